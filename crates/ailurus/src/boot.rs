@@ -94,7 +94,7 @@ impl From<StorageError> for Broken {
                 .hint("use the version of Ailurus that wrote it, or choose another directory with --data-dir"),
             StorageError::Corrupt { path, .. } if path.ends_with("ailurus.version") => {
                 Broken::new(rt::Fatal::DataDirCorrupt, &error).hint(format!(
-                    "nothing was changed; if this version of Ailurus wrote the directory, `echo 2 > {}` repairs it",
+                    "nothing was changed; if this version of Ailurus wrote the directory, `echo 3 > {}` repairs it",
                     path.display()
                 ))
             }

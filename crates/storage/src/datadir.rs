@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! ailurus.lock                                 held while a process uses the directory
-//! ailurus.version                              "2"
+//! ailurus.version                              "3"
 //! journal/layout                               number of shards, salt; written before the first journal file
 //! journal/<shard>/<number>.journal             see docs/formats/journal.md
 //! journal.retired/                             journals of another number of shards; no longer needed
@@ -31,7 +31,7 @@ use crate::segment::{OpenAt, SegmentCheckpoint, SegmentSet, SegmentShard};
 
 /// The version of the directory's formats. It rises with each format that earlier versions of the
 /// broker cannot read.
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 
 /// The lock on the data directory. The first shard holds it as long as the process runs.
 pub struct DataDir {

@@ -2,7 +2,7 @@
 
 use ailurus_model::{Index, Offset, Term};
 
-use crate::position::LogStart;
+use crate::position::{LogStart, Position};
 
 /// A position at which the term, or the difference between index and offset, changes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -29,7 +29,7 @@ impl EpochRow {
 /// term and for every control entry.
 ///
 /// The indexes of the rows increase strictly; offsets and terms never decrease. Rows before the log
-/// start are removed, except the last one, which still applies at the log start.
+/// start are removed, except those that [`crate::Log::first_boundary`] needs.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct EpochTable {
     rows: Vec<EpochRow>,
@@ -45,6 +45,43 @@ impl EpochTable {
                 && pair[0].controls() <= pair[1].controls()
         });
         rise.then_some(EpochTable { rows })
+    }
+
+    /// Returns the table of a log whose entries before `start` are not known. One row stands for
+    /// the last of them, so that its term stays known.
+    pub(crate) fn starting_at(start: Position) -> Self {
+        let row = EpochRow { index: start.index.plus(-1), offset: start.offset, term: start.term, control: true };
+        EpochTable { rows: if start.index > Index::ZERO { vec![row] } else { Vec::new() } }
+    }
+
+    /// Returns a table with the rows of this one before `at`, and those of `later` from there on.
+    pub(crate) fn continued(&self, at: Position, later: &EpochTable) -> Self {
+        let mut table = self.clone();
+        table.truncate_suffix(at.index);
+        if table.rows.is_empty() {
+            table = EpochTable::starting_at(at);
+        }
+        for row in later.rows.iter().filter(|row| row.index >= at.index) {
+            table.on_appended(row.index, row.offset, row.term, row.control);
+        }
+        table
+    }
+
+    /// Records that the entries between two positions are missing. If control entries or the start
+    /// of a term were among them, their places are not known and are assumed at the end of the gap.
+    pub(crate) fn on_gap(&mut self, from: Position, to: Position) {
+        let controls = to.controls() - from.controls();
+        for back in (1..=controls).rev() {
+            self.on_appended(to.index.plus(-back), to.offset, to.term, true);
+        }
+        if controls == 0 && to.term > from.term {
+            self.on_appended(to.index.plus(-1), Offset(to.offset.0 - 1), to.term, false);
+        }
+    }
+
+    /// Returns the row that applies to the entry at `index`.
+    pub(crate) fn row_at(&self, index: Index) -> Option<EpochRow> {
+        self.rows[..self.rows.partition_point(|row| row.index <= index)].last().copied()
     }
 
     /// Returns the rows in order.

@@ -65,7 +65,8 @@ async fn close_overdue(logs: &Logs) {
     }
 }
 
-/// Applies retention: moves the log starts, then removes the records before them.
+/// Applies retention: moves the log starts, then removes the records before them. Also removes the
+/// files of copies that were dropped.
 async fn retain(logs: &Logs) {
     let mut moved = false;
     for log in logs.all() {
@@ -80,6 +81,7 @@ async fn retain(logs: &Logs) {
     }
     for log in logs.all() {
         told(&log, log.drop_before_start().await);
+        told(&log, log.segments.remove_abandoned().await);
         rt::yield_if_needed().await;
     }
 }

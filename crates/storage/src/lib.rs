@@ -17,8 +17,8 @@
 //! - A record is served only if its checksum is correct.
 //!
 //! Modules in reading order:
-//! - [`config`], [`entry`], [`position`], [`frontiers`], [`epochs`], [`error`], `disk_error`: the
-//!   basic types.
+//! - [`config`], [`entry`], [`position`], [`frontiers`], [`epochs`], `controls`, [`error`],
+//!   `disk_error`: the basic types.
 //! - [`journal`]: the journal, into which all entries are written first.
 //! - [`recovery`], `cursor`: how the logs are rebuilt from the journal after a restart, and the
 //!   formats that this needs.
@@ -31,6 +31,7 @@
 
 mod background;
 mod config;
+mod controls;
 mod cursor;
 mod datadir;
 mod disk_error;
@@ -59,9 +60,9 @@ pub use epochs::{EpochRow, EpochTable};
 pub use error::{ReadError, StorageError};
 pub use frontiers::Frontiers;
 pub use journal::JournalStats;
-pub use log::{FoundByTime, Log, ProducerSource, Read, StateSource};
+pub use log::{CopiedState, FoundByTime, Log, ProducerSource, Read, SegmentCopy, StateSink, StateSource};
 pub use offline::OfflineLog;
-pub use position::LogStart;
-pub use segment::{Damage, SegmentError};
+pub use position::{LogStart, Position};
+pub use segment::{Damage, Piece, SegmentError};
 pub use shared::DrainCounts;
 pub use storage::{Storage, StorageStats};

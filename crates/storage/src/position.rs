@@ -31,6 +31,13 @@ impl Position {
     pub fn controls(&self) -> i64 {
         self.index.0 - self.offset.0
     }
+
+    /// Returns whether a log can have this position and then `later`, or both are the same.
+    pub(crate) fn leads_to(&self, later: Position) -> bool {
+        let is_valid = (0..=self.index.0).contains(&self.offset.0);
+        let rises = self.index < later.index && self.offset <= later.offset && self.term <= later.term;
+        *self == later || (is_valid && rises && self.controls() <= later.controls())
+    }
 }
 
 impl fmt::Display for Position {

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use crate::config::{LogConfig, StorageConfig};
 use crate::datadir::{self, OpenedSegments};
 use crate::entry::LogId;
+use crate::epochs::EpochTable;
 use crate::journal::files::first_file;
 use crate::journal::format::Kind;
 use crate::journal::{Journal, JournalStats};
@@ -192,8 +193,9 @@ impl Storage {
             return Ok(log);
         }
         let segments = Bytes::from(SegmentCheckpoint::empty(start).encode());
+        let epochs = EpochTable::starting_at(start);
         let checkpoint =
-            Checkpoint { start, drained: start, ..Checkpoint::genesis(id.topic, config.internal, segments) };
+            Checkpoint { start, drained: start, epochs, ..Checkpoint::genesis(id.topic, config.internal, segments) };
         let LogId { replica, owner_epoch, .. } = id;
         self.begin(CheckpointFile { replica, owner_epoch, checkpoint, tail: Vec::new() }, config).await
     }

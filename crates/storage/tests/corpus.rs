@@ -19,7 +19,7 @@ use ailurus_storage::{DataDir, Entry, HardState, Log, LogConfig, LogId, LogStart
 use bytes::Bytes;
 
 /// The current version.
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 
 fn config() -> StorageConfig {
     StorageConfig { drain_idle: std::time::Duration::from_secs(3600), ..StorageConfig::tiny("/data") }
@@ -61,13 +61,14 @@ async fn write() {
     storage.remove_log(ReplicaId(2)).await.expect("it is removed");
     let released = storage.create_log(id(3), LogConfig::keeping()).await.expect("it is created");
     (0..3).for_each(|_| append(&released, 5));
+    released.append(Term(5), Entry::Control { payload: Bytes::from_static(b"kept") }).expect("it is taken");
     storage.flush_all().await;
     released.committed(released.frontiers().durable);
     storage.release_log(ReplicaId(3)).await.expect("it is released");
     storage.shutdown().await;
 }
 
-async fn check() {
+async fn check(version: u32) {
     let _dir = DataDir::open(&config(), 1).await.expect("it opens");
     let (storage, logs) = Storage::open(config(), ShardId(0)).await.expect("it opens");
     assert_eq!(logs.len(), 1, "the others are removed and released");
@@ -83,6 +84,7 @@ async fn check() {
     let released = storage.create_log(id(3), LogConfig::keeping()).await.expect("it is taken over");
     assert_eq!(released.id().owner_epoch, OwnerEpoch(1));
     assert_eq!(values(&released, Offset(0)).await.last().expect("it has records"), "4 in term 5");
+    assert_eq!(released.kept_controls(), Vec::from_iter((version >= 3).then_some((Index(6), "kept".into()))));
 }
 
 async fn values(log: &Rc<Log>, from: Offset) -> Vec<String> {
@@ -128,7 +130,7 @@ fn every_version_is_read() {
                 let bytes = std::fs::read(&path).expect("it can be read");
                 rt::fs::write_durably(&to, &bytes).await.expect("it is written");
             }
-            check().await;
+            check(version).await;
             let marked = rt::fs::read("/data/ailurus.version".as_ref()).await.expect("it is there");
             assert_eq!(marked, format!("{VERSION}\n").as_bytes(), "earlier versions of the broker are refused");
         })

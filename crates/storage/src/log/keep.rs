@@ -277,6 +277,7 @@ impl Log {
             epochs: EpochTable::from_rows(rows).expect("a part of a table that rises, rises"),
             state: known.map(|bytes| (state.committed(), bytes)).or_else(|| state.recovered.clone()),
             segments: Bytes::from(segments.encode()),
+            controls: state.controls_before(drained.index),
         }
     }
 
@@ -351,7 +352,7 @@ impl Log {
         error
     }
 
-    fn fail(&self, error: &SegmentError) {
+    pub(super) fn fail(&self, error: &SegmentError) {
         if self.state.borrow().life == Life::Open {
             self.shared.offline.add(self.id, error.to_string());
             let mut state = self.state.borrow_mut();

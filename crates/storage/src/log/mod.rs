@@ -14,8 +14,10 @@
 //! that only the consensus core needs; [`read`] serves readers; `damage` handles records that
 //! cannot be read; `journal` writes the log's entries to the journal and records their progress;
 //! [`keep`] has the operations of the background tasks; [`retention`] deletes old records; `state`
-//! has the positions; [`spans`] tracks which journal files a log needs.
+//! has the positions; [`spans`] tracks which journal files a log needs; `copy` copies
+//! segments between replicas.
 
+mod copy;
 mod damage;
 mod journal;
 pub(crate) mod keep;
@@ -33,6 +35,7 @@ use ailurus_model::{Index, Offset, Term};
 use ailurus_rt as rt;
 use bytes::Bytes;
 
+pub use copy::{CopiedState, SegmentCopy};
 pub use read::{FoundByTime, Read};
 
 use crate::StorageError;
@@ -53,6 +56,10 @@ use state::{Life, State};
 /// offset is passed to it; see [`Log::set_state_source`].
 pub type StateSource = Rc<dyn Fn(Offset) -> Bytes>;
 
+/// A function that replaces the producer state by that of another replica; see
+/// [`Log::set_state_sink`].
+pub type StateSink = Rc<dyn Fn(Option<Bytes>)>;
+
 /// A function that returns all producers that are still known, each with the last offset of its
 /// last committed batch. The offset at which the committed records end is passed to it; see
 /// [`Log::set_producer_source`].
@@ -72,6 +79,7 @@ pub struct Log {
     /// Whether the log should be compacted before the next round of compaction.
     pub(crate) to_compact: Cell<bool>,
     state_source: RefCell<Option<StateSource>>,
+    state_sink: RefCell<Option<StateSink>>,
     producer_source: RefCell<Option<ProducerSource>>,
 }
 
@@ -86,8 +94,10 @@ impl Log {
         segment_checkpoint: SegmentCheckpoint,
     ) -> Rc<Self> {
         let chunk_bytes = shared.config.tail_chunk_bytes;
-        let state = State::recovered(found, chunk_bytes, segments.failed(), segment_checkpoint);
+        let mut state = State::recovered(found, chunk_bytes, segments.failed(), segment_checkpoint);
         assert!(segments.end().index >= state.drained().index, "the segments end before the checkpoint does");
+        // Only committed entries are drained, also those that no checkpoint has recorded yet.
+        state.on_committed(segments.end().index.plus(-1).min(state.frontiers.durable));
         let log = Rc::new(Log {
             id,
             shared: shared.clone(),
@@ -99,6 +109,7 @@ impl Log {
             to_compact: Cell::new(false),
             keeper: Semaphore::new(1),
             state_source: RefCell::new(None),
+            state_sink: RefCell::new(None),
             producer_source: RefCell::new(None),
         });
         log.charge(&mut log.state.borrow_mut());
@@ -458,7 +469,10 @@ impl Log {
     /// Answers Kafka's OffsetForLeaderEpoch, see [`crate::EpochTable::end_offset_for`].
     pub fn epoch_end(&self, term: Term) -> Option<(Term, Offset)> {
         let state = self.state.borrow();
-        state.epochs.end_offset_for(term, state.start().offset, state.end_offset)
+        // Terms that ended before the log start are not reported to clients.
+        let mut epochs = state.epochs.clone();
+        epochs.truncate_prefix(state.start().index);
+        epochs.end_offset_for(term, state.start().offset, state.end_offset)
     }
 
     /// Sets the function that returns the producer state. It is called when a checkpoint is

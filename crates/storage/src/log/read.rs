@@ -202,7 +202,7 @@ impl Log {
         Some(self.drained().offset.min(below)).filter(|drained| searched < *drained)
     }
 
-    fn check_open_for_read(&self) -> Result<(), ReadError> {
+    pub(super) fn check_open_for_read(&self) -> Result<(), ReadError> {
         if self.failed() { Err(ReadError::Offline) } else { Ok(()) }
     }
 

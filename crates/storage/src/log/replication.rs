@@ -19,13 +19,15 @@ impl Log {
     }
 
     /// Returns the first position from which all entries are stored and their terms are known. It
-    /// lies between two entries, at or before the log start. The log start itself may lie inside a
-    /// batch whose first records were deleted.
+    /// lies between two entries, at or before the log start and the end of the drained entries. The
+    /// log start itself may lie inside a batch whose first records were deleted.
     pub fn first_boundary(&self) -> LogStart {
         let state = self.state.borrow();
         let (start, stored) = (state.start(), self.segments.start_offset());
-        // The row that applies at the log start. Earlier ones are forgotten.
-        let row = state.epochs.rows().first().filter(|row| row.index < start.index && stored < start.offset);
+        if state.drained().index <= start.index {
+            return state.drained();
+        }
+        let row = state.epochs.row_at(start.index).filter(|row| row.index < start.index && stored < start.offset);
         match row {
             // The log start is the beginning of a segment or of a term.
             None => start,
@@ -33,7 +35,12 @@ impl Log {
                 LogStart { index: state.epochs.index_of(stored, start), offset: stored, term: row.term }
             }
             Some(row) if row.control => LogStart { index: row.index.next(), offset: row.offset, term: row.term },
-            Some(_) => state.drained(),
+            Some(row) => {
+                // Without an earlier row, the batch is the log's first entry or continues a term.
+                let assumed = if row.index == Index::ZERO { LogStart::START.term } else { row.term };
+                let term = state.epochs.term_before(row.index).unwrap_or(assumed);
+                LogStart { index: row.index, offset: row.offset, term }
+            }
         }
     }
 

@@ -7,14 +7,16 @@ use ailurus_rt as rt;
 use bytes::Bytes;
 
 use super::spans::Spans;
+use crate::controls::KeptControls;
 use crate::entry::HardState;
 use crate::epochs::EpochTable;
 use crate::frontiers::Frontiers;
 use crate::journal::format::Kind;
 use crate::position::{LogStart, Position};
+use crate::recovery::checkpoint::Checkpoint;
 use crate::recovery::collect::Found;
-use crate::segment::SegmentCheckpoint;
 use crate::segment::frame::FrameHeader;
+use crate::segment::{Body, SegmentCheckpoint};
 use crate::tail::Tail;
 
 /// Whether a log accepts and serves entries.
@@ -59,6 +61,8 @@ pub(super) struct State {
     /// Cost of the tail when it was last compared with the size at which the tail is drained.
     pub(super) cost: u64,
     pub(super) epochs: EpochTable,
+    /// The latest control entries before `drained`.
+    pub(super) controls: KeptControls,
     pub(super) hard_state: HardState,
     /// Sequence number of the last journal entry.
     pub(super) sequence: u64,
@@ -104,7 +108,7 @@ impl State {
             end = header.end();
             tail.load(sequence, frame);
         }
-        epochs.truncate_prefix(checkpoint.start.index);
+        trim_epochs(&mut epochs, checkpoint.start, checkpoint.drained);
         let last = Index(end.index.0 - 1);
         // Only committed entries are drained or deleted. The leader may know of more committed
         // entries.
@@ -126,6 +130,7 @@ impl State {
             stalled: 0,
             cost: 0,
             epochs,
+            controls: checkpoint.controls,
             hard_state: checkpoint.hard_state,
             sequence: found.last.1,
             durable_sequence: found.last.1,
@@ -171,7 +176,7 @@ impl State {
             self.committed
         );
         self.start = start;
-        self.epochs.truncate_prefix(start.index);
+        trim_epochs(&mut self.epochs, start, self.drained);
     }
 
     /// Records the sequence number of the journal entry with the current log start.
@@ -202,7 +207,40 @@ impl State {
         self.drained = end;
         // After a restart, the segments may prove that more entries are committed than is known.
         self.on_committed(Index(end.index.0 - 1));
+        self.controls = self.controls_before(end.index);
+        trim_epochs(&mut self.epochs, self.start, end);
         self.tail.truncate_prefix(end.index)
+    }
+
+    /// Returns the control entries that are kept once the entries before `end` have left the tail.
+    pub(super) fn controls_before(&self, end: Index) -> KeptControls {
+        let mut controls = self.controls.clone();
+        for entry in self.tail.entries().iter().take_while(|entry| entry.last < end) {
+            if let Body::Control { payload, .. } = &entry.frame.body {
+                controls.note(entry.last, payload);
+            }
+        }
+        controls
+    }
+
+    /// Drops the tail and continues at the end of `checkpoint`, which is durable and describes
+    /// entries of another replica.
+    pub(super) fn on_copied(&mut self, checkpoint: Checkpoint, segments: SegmentCheckpoint) {
+        let (end, last) = (checkpoint.drained, checkpoint.drained.index.plus(-1));
+        assert!(last > self.committed, "a copy ends at {end}, but entries up to {} are committed", self.committed);
+        assert!(self.checkpoints.is_empty(), "a checkpoint of the old log follows that of the new one");
+        self.tail.truncate_suffix(self.drained.index);
+        self.spans = Spans::default();
+        self.frontiers = Frontiers { truncations: self.frontiers.truncations + 1, ..Frontiers::all_at(last) };
+        (self.committed, self.durable_before) = (last, last);
+        (self.drained, self.end_offset) = (end, end.offset);
+        if checkpoint.start.index > self.start.index {
+            (self.start, self.durable_start) = (checkpoint.start, checkpoint.start);
+            self.starts.clear();
+        }
+        (self.epochs, self.controls, self.recovered) = (checkpoint.epochs, checkpoint.controls, checkpoint.state);
+        trim_epochs(&mut self.epochs, self.start, end);
+        self.last_checkpoint = segments;
     }
 
     /// Records that the journal entries up to `sequence` are durable.
@@ -217,6 +255,14 @@ impl State {
             self.starts.pop_front();
         }
     }
+}
+
+/// Removes the rows that are needed neither from the log start on, nor for the tail, nor for the
+/// term before the last entry boundary that is known before the log start.
+fn trim_epochs(epochs: &mut EpochTable, start: LogStart, drained: Position) {
+    let needed = if drained.index < start.index { drained.index.plus(-1) } else { start.index };
+    let batch = epochs.row_at(needed).filter(|row| !row.control);
+    epochs.truncate_prefix(batch.map_or(needed, |row| row.index.plus(-1)));
 }
 
 /// Returns the time at which a recovered entry was appended, according to its timestamps, in ms

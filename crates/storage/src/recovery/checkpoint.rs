@@ -2,28 +2,30 @@
 //! of the journal, or as a file in the directory of a log that a shard has released.
 //!
 //! ```text
-//! body | version u8 = 2 | topic id [u8; 16] | partition i32 | log start: index i64, offset i64, term i32
+//! body | version u8 = 3 | topic id [u8; 16] | partition i32 | log start: index i64, offset i64, term i32
 //!      | hard state: term i32, vote: node i32 (-1: none), replica id u64 | internal u8
 //!      | drained: index i64, offset i64, term i32
 //!      | rows u32 | rows: index i64, offset i64, term i32, control u8
 //!      | state u8 (0: none, 1) | state index i64 | state len u32 | state | segments len u32 | segments
+//!      | controls u32 | controls: index i64, len u32, payload
 //! file | magic "AILURUSC" | crc32c u32 of all that follows | replica id u64 | owner epoch u32 | body
 //!      | tail: the entries after `drained`, each as in a journal
 //! ```
-//! Version 1 has no replica id in the vote, and no tail.
+//! Version 2 has no controls. Version 1 also has no replica id in the vote, and no tail.
 
 use ailurus_base::crc;
 use ailurus_model::{Index, Offset, OwnerEpoch, PartitionId, ReplicaId, TopicId, TopicIdPartition};
 use bytes::Bytes;
 
 use super::payload::{Frames, frame, with_payload};
+use crate::controls::KeptControls;
 use crate::cursor::Cursor;
 use crate::entry::{HardState, VOTE_LEN, decode_vote, encode_vote};
 use crate::epochs::{EpochRow, EpochTable};
 use crate::journal::format::{EntryHead, decode_entries};
 use crate::position::LogStart;
 
-const VERSION: u8 = 2;
+const VERSION: u8 = 3;
 const FILE_MAGIC: [u8; 8] = *b"AILURUSC";
 
 /// The state of a log. It replaces all earlier journal entries of the log, except the batches after
@@ -44,6 +46,8 @@ pub(crate) struct Checkpoint {
     pub(crate) state: Option<(Index, Bytes)>,
     /// The state of the segments, encoded by the `segment` module.
     pub(crate) segments: Bytes,
+    /// The latest control entries before `drained`.
+    pub(crate) controls: KeptControls,
 }
 
 impl Checkpoint {
@@ -58,6 +62,7 @@ impl Checkpoint {
             epochs: EpochTable::default(),
             state: None,
             segments,
+            controls: KeptControls::default(),
         }
     }
 
@@ -85,6 +90,12 @@ impl Checkpoint {
         out.extend_from_slice(&state);
         put_len(&mut out, self.segments.len());
         out.extend_from_slice(&self.segments);
+        put_len(&mut out, self.controls.entries().len());
+        for (index, payload) in self.controls.entries() {
+            out.extend_from_slice(&index.0.to_le_bytes());
+            put_len(&mut out, payload.len());
+            out.extend_from_slice(payload);
+        }
         out
     }
 
@@ -98,9 +109,10 @@ impl Checkpoint {
 
     /// Reads a checkpoint. More bytes may follow it.
     fn read(cursor: &mut Cursor<'_>, replica: ReplicaId) -> Option<Self> {
-        let vote_len = match cursor.take()? {
-            [1] => 4,
-            [VERSION] => VOTE_LEN,
+        let [version] = cursor.take()?;
+        let vote_len = match version {
+            1 => 4,
+            2..=VERSION => VOTE_LEN,
             _ => return None,
         };
         let topic =
@@ -115,6 +127,8 @@ impl Checkpoint {
         let has_state = cursor.flag()?;
         let (index, state) = (Index(cursor.word()?), cursor.bytes()?);
         let segments = cursor.bytes()?;
+        let controls = if version >= 3 { cursor.len()? } else { 0 };
+        let controls = (0..controls).map(|_| Some((Index(cursor.word()?), cursor.bytes()?))).collect::<Option<_>>()?;
         Some(Checkpoint {
             topic,
             start,
@@ -124,6 +138,7 @@ impl Checkpoint {
             epochs: EpochTable::from_rows(rows)?,
             state: has_state.then_some((index, state)),
             segments,
+            controls,
         })
     }
 }
@@ -257,6 +272,7 @@ mod tests {
             epochs,
             state: Some((Index(20), Bytes::from_static(b"producers"))),
             segments: Bytes::from_static(b"position"),
+            controls: [(Index(3), Bytes::from_static(b"members"))].into_iter().collect(),
         }
     }
 

@@ -178,7 +178,8 @@ impl History {
             assert!(at <= self.last, "the last key is the largest");
             checkpoint.hard_state = hard_state;
         }
-        if let Some((_, start)) = self.start.filter(|(at, _)| *at > key) {
+        // Retention may move the old log start while the checkpoint of a restart is being written.
+        if let Some((_, start)) = self.start.filter(|(at, start)| *at > key && start.index > checkpoint.start.index) {
             checkpoint.start = start;
         }
         let (frames, cut) = replay(&checkpoint, key, self.steps).map_err(|(key, what)| senseless(key, what))?;

@@ -177,7 +177,7 @@ impl SegmentSet {
         Ok(())
     }
 
-    async fn make_dir(&self) -> Result<(), SegmentError> {
+    pub(super) async fn make_dir(&self) -> Result<(), SegmentError> {
         if self.state.borrow().dir_exists() {
             return Ok(());
         }

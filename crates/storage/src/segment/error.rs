@@ -66,6 +66,14 @@ pub enum SegmentError {
         /// The directory of the log.
         path: PathBuf,
     },
+    /// Entries or positions of another replica do not fit this log. Nothing was changed.
+    #[error("the copy for {} is not valid: {what}", path.display())]
+    InvalidCopy {
+        /// The file of the copy, or the directory of the log.
+        path: PathBuf,
+        /// The expected and the actual value.
+        what: String,
+    },
     /// The requested offset is not in the files.
     #[error("offset {wanted} is outside {start}..{end}")]
     OutOfRange {

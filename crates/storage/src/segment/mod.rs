@@ -27,6 +27,8 @@
 //!   removing the oldest segments.
 //! - [`retention`], [`compaction`]: deciding which records may be deleted; `skip`: removing damaged
 //!   records.
+//! - `markers`: how far the log is compacted; `piece`, `copy`, `install`: reading segments for
+//!   another replica, writing its copy, and making the copy a segment.
 //! - [`damage`], [`error`]: damaged ranges and errors.
 
 mod append;
@@ -34,14 +36,18 @@ mod blocks;
 pub mod cache;
 pub mod checkpoint;
 pub mod compaction;
+mod copy;
 pub mod damage;
 pub mod error;
 pub mod frame;
 pub mod header;
 pub mod index;
+mod install;
 pub mod lru;
+mod markers;
 pub mod name;
 mod open;
+mod piece;
 mod read;
 mod readers;
 pub mod retention;
@@ -59,10 +65,14 @@ pub(crate) use append::{ROLLS_MAX, TailFacts};
 pub use cache::{BatchCache, CacheStats, CachedBatch};
 pub use checkpoint::SegmentCheckpoint;
 pub use compaction::CompactionReport;
+pub(crate) use copy::CopyFile;
 pub use damage::{Damage, Damages};
 pub use error::SegmentError;
 pub use frame::{Body, Frame};
+pub(crate) use install::Replaced;
 pub use open::OpenAt;
+pub use piece::Piece;
+pub(crate) use piece::PieceRange;
 pub use read::SegmentRead;
 pub use set::SegmentSet;
 pub use shard::{BLOCK, SegmentLimits, SegmentShard};

@@ -4,10 +4,12 @@
 //! <base offset>-<term>.log            a segment; the base offset has 20 digits, so that names sort in log order
 //! <base offset>-<term>.index          the index file of a closed segment
 //! <base offset>-<term>.<end>.merged   a compacted segment that replaces all segments from base offset to end
+//! <base offset>-<term>.<index>.<offset>.copied   a copy that is about to become a segment
+//! <offset>.tombstones, <offset>.dirty markers, which are empty
 //! *.tmp                               an unfinished file, which is deleted after a crash
 //! ```
 
-use ailurus_model::{Offset, Term};
+use ailurus_model::{Index, Offset, Term};
 
 /// The name of a segment, unique within its log. No two segments have the same base offset, because
 /// a segment without a record is never closed.
@@ -17,6 +19,58 @@ pub struct SegmentName {
     pub base: Offset,
     /// Term of the first entry.
     pub term: Term,
+}
+
+/// The name of a complete copy of another replica's entries that is about to become a segment.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct CopiedName {
+    /// The name that the segment gets.
+    pub segment: SegmentName,
+    /// The copy is a part of the log if the checkpoint ends at this index or later.
+    pub valid_at: Index,
+    /// The lowest value that [`Marker::Tombstones`] may have in a log with this copy.
+    pub tombstones_removed_below: Offset,
+}
+
+impl CopiedName {
+    /// Returns the name of the file.
+    pub fn file(&self) -> String {
+        let CopiedName { segment: SegmentName { base, term }, valid_at, tombstones_removed_below } = self;
+        format!("{base:020}-{}.{}.{}.copied", term.0, valid_at.0, tombstones_removed_below.0)
+    }
+
+    fn parse(stem: &str) -> Option<CopiedName> {
+        let (segment, numbers) = stem.split_once('.')?;
+        let (index, offset) = numbers.split_once('.')?;
+        Some(CopiedName {
+            segment: SegmentName::parse(segment)?,
+            valid_at: Index(index.parse().ok()?),
+            tombstones_removed_below: Offset(offset.parse().ok()?),
+        })
+    }
+}
+
+/// An offset of a log that is stored as the name of an empty file.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Marker {
+    /// No tombstone at or after the offset has expired.
+    Tombstones,
+    /// Records from the offset on are dirty, whatever the headers of their segments say.
+    Dirty,
+}
+
+impl Marker {
+    /// Returns the name of the file that sets this marker to `offset`.
+    pub fn name(self, offset: Offset) -> String {
+        match self {
+            Marker::Tombstones => format!("{offset:020}.tombstones"),
+            Marker::Dirty => format!("{offset:020}.dirty"),
+        }
+    }
+
+    fn parse(self, stem: &str) -> Option<FileName> {
+        (stem.len() == 20).then_some(FileName::Marker(self, Offset(stem.parse().ok()?)))
+    }
 }
 
 /// The type of a file according to its name.
@@ -29,6 +83,10 @@ pub enum FileName {
     /// A compacted segment that is about to replace all segments in its range. The offset is the
     /// end of that range.
     Merged(SegmentName, Offset),
+    /// A copy that is about to become a segment.
+    Copied(CopiedName),
+    /// A marker and its value.
+    Marker(Marker, Offset),
     /// A file of an operation that did not finish.
     Temporary,
     /// A file that the storage layer did not create.
@@ -76,6 +134,9 @@ impl FileName {
             "tmp" => Some(FileName::Temporary),
             "log" => SegmentName::parse(stem).map(FileName::Log),
             "index" => SegmentName::parse(stem).map(FileName::Index),
+            "copied" => CopiedName::parse(stem).map(FileName::Copied),
+            "tombstones" => Marker::Tombstones.parse(stem),
+            "dirty" => Marker::Dirty.parse(stem),
             "merged" => {
                 let (stem, end) = stem.split_once('.')?;
                 Some(FileName::Merged(SegmentName::parse(stem)?, Offset(end.parse().ok()?)))

@@ -104,14 +104,21 @@ impl SegmentSet {
     }
 
     /// Completes the replacement of segments by compacted files that were committed before the
-    /// crash, which the extension `.merged` shows. Removes temporary files.
+    /// crash, which the extension `.merged` shows. Does the same for copies, reads the markers, and
+    /// removes temporary files.
     async fn finish_merges(&self) -> Result<(), SegmentError> {
         let entries = self.names().await?;
         for (name, _) in &entries {
+            if let FileName::Marker(marker, offset) = FileName::parse(name) {
+                self.adopt_marker(marker, offset).await?;
+            }
+        }
+        for (name, _) in &entries {
             match FileName::parse(name) {
                 FileName::Merged(merged, end) => self.finish_merge(merged, end, &entries).await?,
+                FileName::Copied(staged) => self.recover_copy(staged).await?,
                 FileName::Temporary => self.remove_file(name).await?,
-                FileName::Log(_) | FileName::Index(_) | FileName::Foreign => {}
+                FileName::Log(_) | FileName::Index(_) | FileName::Marker(..) | FileName::Foreign => {}
             }
         }
         Ok(())
@@ -154,7 +161,11 @@ impl SegmentSet {
             match FileName::parse(&name) {
                 FileName::Log(name) => files.push((name, bytes)),
                 FileName::Index(name) => sidecars.push(name),
-                FileName::Merged(..) | FileName::Temporary | FileName::Foreign => {}
+                FileName::Merged(..)
+                | FileName::Copied(_)
+                | FileName::Marker(..)
+                | FileName::Temporary
+                | FileName::Foreign => {}
             }
         }
         files.sort();

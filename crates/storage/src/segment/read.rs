@@ -379,7 +379,7 @@ impl SegmentSet {
         })
     }
 
-    fn growing_source(&self, offset: Offset, seek: Seek) -> Option<Source> {
+    pub(super) fn growing_source(&self, offset: Offset, seek: Seek) -> Option<Source> {
         let state = self.state.borrow();
         let growing = state.growing().filter(|growing| growing.name().base <= offset)?;
         let (summary, end) = (growing.summary(), state.end().offset);

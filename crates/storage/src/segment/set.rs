@@ -43,6 +43,8 @@ pub struct SegmentSet {
     pub(super) writer: Rc<Semaphore>,
     /// Counts the background tasks that work on this set.
     pub(super) gate: Gate,
+    /// Names of the temporary files of copies that were dropped.
+    pub(super) abandoned: RefCell<Vec<String>>,
     pub(super) me: Weak<SegmentSet>,
 }
 
@@ -67,6 +69,7 @@ impl SegmentSet {
             readers: Readers::default(),
             writer: Semaphore::new(1),
             gate: Gate::new(),
+            abandoned: RefCell::default(),
             me: me.clone(),
         })
     }
@@ -128,7 +131,8 @@ impl SegmentSet {
     /// compacted. Returns 0 for a log without compaction.
     pub(crate) fn dirty_permille(&self) -> u64 {
         let state = self.state.borrow();
-        let dirty = state.closed().iter().filter(|segment| !segment.summary().is_some_and(|known| known.is_clean()));
+        let is_clean = |known: Summary| state.cleaned_below(&known) >= known.end.offset;
+        let dirty = state.closed().iter().filter(|segment| !segment.summary().is_some_and(is_clean));
         let dirty: u64 = dirty.map(|segment| segment.bytes).sum();
         if state.config().compact { (dirty * 1000).div_ceil(state.closed_bytes().max(1)) } else { 0 }
     }
@@ -188,7 +192,10 @@ impl SegmentSet {
     /// as closed may be compacted. If they were compacted earlier, a restart could look for a
     /// position in a file that has been replaced.
     pub fn checkpoint_durable(&self, checkpoint: &SegmentCheckpoint) {
-        self.state.borrow_mut().on_checkpoint_durable(checkpoint);
+        // Segments that failed while a copy was installed are behind their checkpoint.
+        if !self.failed() {
+            self.state.borrow_mut().on_checkpoint_durable(checkpoint);
+        }
     }
 
     async fn flush_files(&self) -> Result<(), SegmentError> {
@@ -238,6 +245,12 @@ impl SegmentSet {
 
     pub(crate) async fn sync_dir(&self) -> Result<(), SegmentError> {
         fs::sync_dir(&self.dir).await.map_err(SegmentError::io("flush", &self.dir))
+    }
+
+    /// Renames a file of the log, and replaces any file with the new name.
+    pub(crate) async fn rename(&self, from: &str, to: &str) -> Result<(), SegmentError> {
+        let from = self.path_of(from);
+        fs::rename(&from, &self.path_of(to)).await.map_err(SegmentError::io("rename", &from))
     }
 
     /// Removes a file. A missing file is not an error.
@@ -326,6 +339,14 @@ impl SegmentSet {
         match segment.summary() {
             Some(summary) => Ok(summary),
             None => Ok(self.load(segment).await?.0),
+        }
+    }
+
+    /// Returns the summary of a closed segment; `None` if its header and its index file are lost.
+    pub(crate) async fn readable_summary(&self, segment: &Rc<Segment>) -> Result<Option<Summary>, SegmentError> {
+        match self.summary(segment).await {
+            Err(SegmentError::Corrupt { .. }) => Ok(None),
+            other => other.map(Some),
         }
     }
 

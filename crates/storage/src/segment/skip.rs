@@ -102,7 +102,7 @@ impl SegmentSet {
 
     /// Returns the closed segment that contains `offset`, and the offset at which the next segment
     /// begins.
-    fn closed_at(&self, offset: Offset) -> Option<(Rc<Segment>, Offset)> {
+    pub(super) fn closed_at(&self, offset: Offset) -> Option<(Rc<Segment>, Offset)> {
         let state = self.state.borrow();
         let place = state.closed().partition_point(|segment| segment.name.base <= offset).checked_sub(1)?;
         let end = state.end_of(place);

@@ -8,6 +8,7 @@
 //! write <name>.index
 //! ```
 
+use std::cell::Cell;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -121,7 +122,17 @@ impl SegmentSet {
         let damaged = closed.iter().find(|segment| segment.is_damaged());
         let damaged_from = damaged.map_or(Offset(i64::MAX), |segment| segment.name.base);
         let unread = Unread::default();
-        let sieve = Sieve { newest: &newest, below: pass_end, now_ms, damaged_from, delete_retention_ms, live, unread };
+        let sieve = Sieve {
+            newest: &newest,
+            below: pass_end,
+            now_ms,
+            damaged_from,
+            clean_below: plan.dirty_from,
+            expired_below: Cell::default(),
+            delete_retention_ms,
+            live,
+            unread,
+        };
         let report = self.rewrite_below(&closed, &facts, &config, &sieve).await?;
         self.report_unread(&sieve.unread);
         Ok(Some(CompactionReport { keys: newest.count() as u64, unread: sieve.unread.count(), ..report }))
@@ -178,7 +189,7 @@ impl SegmentSet {
                 base: summary.base.offset,
                 end: summary.end.offset,
                 bytes: summary.bytes,
-                cleaned_below: summary.cleaned_below,
+                cleaned_below: self.state.borrow().cleaned_below(&summary),
                 max_timestamp: summary.max_timestamp,
                 created_ms: summary.created_ms,
             });
@@ -247,13 +258,15 @@ impl SegmentSet {
                 self.state.borrow_mut().fail();
             }
             if !self.fail_on_error(replaced)? {
-                break;
+                self.state.borrow_mut().set_clean_bytes(clean_bytes);
+                return Ok(report);
             }
             clean_bytes += bytes;
             report.segments = (report.segments.0 + group.len() as u64, report.segments.1 + 1);
             report.bytes = (report.bytes.0 + before, report.bytes.1 + bytes);
         }
         self.state.borrow_mut().set_clean_bytes(clean_bytes);
+        self.on_compacted(sieve.below).await?;
         Ok(report)
     }
 
@@ -342,6 +355,7 @@ impl SegmentSet {
         writer.finish(&file).await.map_err(io("write"))?;
         file.set_len(summary.bytes).await.map_err(io("cut"))?;
         file.sync_data(IoClass::Background).await.map_err(io("flush"))?;
+        self.announce_expiry(sieve.expired_below.take()).await?;
         summary.end = end;
         Ok(Rewritten { temporary: temporary.to_owned(), file, name: group[0].name, end: end.offset, summary, index })
     }
@@ -401,7 +415,7 @@ impl SegmentSet {
     /// handle, the shard closes one of its open files, and this method tries again after a pause.
     /// If the log is being closed, it returns the error: the next opening completes the
     /// replacement.
-    async fn sync_names(&self) -> Result<(), SegmentError> {
+    pub(crate) async fn sync_names(&self) -> Result<(), SegmentError> {
         loop {
             match self.sync_dir().await {
                 Err(SegmentError::NoHandles { .. }) if !self.gate.is_closed() => {

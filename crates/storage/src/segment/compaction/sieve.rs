@@ -20,6 +20,11 @@ pub struct Sieve<'a> {
     pub now_ms: i64,
     /// The base offset of the first segment that the pass skips because it is damaged.
     pub damaged_from: Offset,
+    /// The offset up to which the log was clean before the pass. Only tombstones before it expire:
+    /// a copied batch may have a delete horizon although it was never compacted in this log.
+    pub clean_below: Offset,
+    /// The offset after the last tombstone that has expired; 0 if none has.
+    pub expired_below: Cell<Offset>,
     /// How long tombstones are kept after their first pass, in ms.
     pub delete_retention_ms: i64,
     /// Returns the last offset of the last batch of an active producer.
@@ -124,10 +129,16 @@ impl Judge for Sifting<'_> {
         if record.offset >= self.sieve.below {
             return true;
         }
-        let expired = !record.has_value && self.may_expire;
         // A record without a key cannot be superseded and would stay forever. Kafka removes it as
         // well.
-        record.has_key && !expired && !self.sieve.newest.supersedes(key, record.offset)
+        if !record.has_key || self.sieve.newest.supersedes(key, record.offset) {
+            return false;
+        }
+        let expired = !record.has_value && self.may_expire && record.offset < self.sieve.clean_below;
+        if expired {
+            self.sieve.expired_below.set(self.sieve.expired_below.get().max(record.offset.next()));
+        }
+        !expired
     }
 }
 
@@ -169,8 +180,17 @@ mod tests {
             let live = |producer| (producer == 7).then_some(Offset(1));
             let (below, unread) = (Offset(100), Unread::default());
             let damaged_from = Offset(i64::MAX);
-            let sieve =
-                Sieve { newest: &map, below, now_ms, damaged_from, delete_retention_ms: 50, live: &live, unread };
+            let sieve = Sieve {
+                newest: &map,
+                below,
+                now_ms,
+                damaged_from,
+                clean_below: below,
+                expired_below: Cell::default(),
+                delete_retention_ms: 50,
+                live: &live,
+                unread,
+            };
             let sieved = sieve.sift(&BatchHeader::parse(&batch).expect("sound"), &batch).await;
             assert_eq!(sieve.unread.count(), 0);
             sieved

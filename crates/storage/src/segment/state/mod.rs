@@ -18,7 +18,8 @@ use ailurus_model::Offset;
 use super::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
 use super::frame::FrameHeader;
 use super::index::CHECKPOINT_ROWS_MAX;
-use super::name::SegmentName;
+use super::name::{Marker, SegmentName};
+use super::summary::Summary;
 use crate::config::LogConfig;
 use crate::position::Position;
 pub(crate) use closed::Segment;
@@ -46,6 +47,8 @@ pub(crate) struct State {
     /// what it read from the state before.
     revision: u64,
     names: Names,
+    /// The value of each [`Marker`] that has a file.
+    markers: [Option<Offset>; 2],
     /// Id and path of the segments that were closed but not flushed since, in ascending order of
     /// id.
     closed_unflushed: Vec<(u64, PathBuf)>,
@@ -100,6 +103,7 @@ impl State {
             // The files may be only in the disk's cache, if the previous process did not flush
             // them.
             names: Names { dir_exists, dir_unflushed: dir_exists, unflushed: dir_exists, created: 0 },
+            markers: [None; 2],
             closed_unflushed: Vec::new(),
             failed: false,
         }
@@ -158,6 +162,21 @@ impl State {
 
     pub(crate) fn set_clean_bytes(&mut self, bytes: u64) {
         self.clean_bytes = bytes;
+    }
+
+    pub(crate) fn marker(&self, marker: Marker) -> Option<Offset> {
+        self.markers[marker as usize]
+    }
+
+    pub(crate) fn set_marker(&mut self, marker: Marker, offset: Option<Offset>) {
+        self.markers[marker as usize] = offset;
+    }
+
+    /// Returns the offset below which the records of a segment were compacted against all older
+    /// records that the log has now.
+    pub(crate) fn cleaned_below(&self, summary: &Summary) -> Offset {
+        let dirty = self.marker(Marker::Dirty).unwrap_or(summary.cleaned_below);
+        summary.cleaned_below.min(dirty.max(summary.base.offset))
     }
 
     /// Returns whether a write or flush failed, or the files were closed.
@@ -386,6 +405,22 @@ impl State {
         let range = first..first + segments.len();
         let there = self.closed.get(range.clone())?;
         there.iter().zip(segments).all(|(there, wanted)| there.id == wanted.id).then_some(range)
+    }
+
+    /// Adds a flushed copy as the last segment, which is closed if it has records. Returns the id of
+    /// the growing segment whose control entries and name the copy has taken over.
+    pub(crate) fn extend(&mut self, copy: Growing) -> Option<u64> {
+        let (id, old) = (copy.id(), self.growing.take());
+        assert_eq!(copy.name().base, self.end.offset, "a copy continues the segments");
+        assert!(old.as_ref().is_none_or(|old| old.name() == copy.name()), "a copy follows a growing segment");
+        assert_eq!(self.flushed, self.end, "the segments before a copy are flushed");
+        (self.end, self.flushed) = (copy.summary().end, copy.summary().end);
+        if self.growing.insert(copy).has_records() {
+            self.close_segment();
+            self.forget_unflushed(id);
+        }
+        self.revision += 1;
+        old.map(|old| old.id())
     }
 
     /// Replaces the closed segments at `places` by one segment with the remaining entries.

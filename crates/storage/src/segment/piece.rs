@@ -1,0 +1,133 @@
+//! Reads segments in pieces, for another replica that copies them.
+
+use ailurus_model::{Index, Offset};
+use ailurus_rt::IoClass;
+
+use super::frame::{Frame, FrameHeader};
+use super::read::{Seek, Source};
+use super::set::SegmentSet;
+use super::walker::{Met, Walked};
+use super::{Position, SegmentError};
+
+/// All stored entries of a range of a log. The range lies within one segment.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Piece {
+    /// The entries in order. There may be gaps before, between and after them, and there may be no
+    /// entries at all.
+    pub frames: Vec<Frame>,
+    /// The end of the range, where the next piece begins.
+    pub end: Position,
+    /// Whether `end` is the end of a closed segment or of the drained entries.
+    pub ends_segment: bool,
+    /// No tombstone at or after this offset had expired in the log when the read ended.
+    pub tombstones_removed_below: Offset,
+    /// When the read began, the log had no value that a tombstone before this offset deletes.
+    pub compacted_below: Offset,
+}
+
+/// The range from which a piece is read.
+#[derive(Clone, Copy)]
+pub(crate) struct PieceRange {
+    pub(crate) from: Position,
+    /// The piece ends here at the latest.
+    pub(crate) until: Position,
+    /// An index from which the log is known to be stored.
+    pub(crate) stored_from: Index,
+}
+
+impl SegmentSet {
+    /// Reads the first piece of `range`. The result, including an error, is valid only if
+    /// [`SegmentSet::revision`] has not changed meanwhile.
+    pub(crate) async fn try_piece(&self, range: PieceRange, max_bytes: usize) -> Result<Piece, SegmentError> {
+        let compacted_below = self.compacted_below().await?;
+        let (frames, end, ends_segment) = match range.from.index < range.until.index {
+            true => self.first_frames(range, max_bytes).await?,
+            false => (Vec::new(), range.from, false),
+        };
+        let tombstones_removed_below = self.tombstones_removed_below();
+        Ok(Piece { frames, end, ends_segment, tombstones_removed_below, compacted_below })
+    }
+
+    /// Returns the frames of a piece, its end, and whether a closed segment ends there.
+    async fn first_frames(
+        &self,
+        PieceRange { from, until, stored_from }: PieceRange,
+        max_bytes: usize,
+    ) -> Result<(Vec<Frame>, Position, bool), SegmentError> {
+        if from.offset < self.start_offset() || until.index > self.end().index || self.segments_count() == 0 {
+            return Err(self.out_of_range(from));
+        }
+        let Some((source, segment_end)) = self.source_after(from).await? else {
+            // The last segment ends with control entries that are damaged.
+            return if from.offset == until.offset {
+                Ok((Vec::new(), until, false))
+            } else {
+                Err(self.out_of_range(from))
+            };
+        };
+        if source.base.offset == self.start_offset() && from.index < source.base.index.min(stored_from) {
+            return Err(self.out_of_range(from));
+        }
+        let until = segment_end.filter(|end| end.index < until.index).unwrap_or(until);
+        let (frames, end) = self.frames_between(source, from, until, max_bytes).await?;
+        Ok((frames, end, segment_end.is_some_and(|segment_end| segment_end.index == end.index)))
+    }
+
+    /// Returns the segment with the entry after `from`. Also returns its end, unless it is growing
+    /// or its last records are damaged.
+    async fn source_after(&self, from: Position) -> Result<Option<(Source, Option<Position>)>, SegmentError> {
+        let seek = Seek::Index(from.index);
+        // The segment that ends at this offset may end with control entries after `from`.
+        for offset in [Offset(from.offset.0 - 1), from.offset] {
+            let Some((segment, next)) = self.closed_at(offset) else { continue };
+            let summary = self.readable_summary(&segment).await?;
+            let end = summary.map(|summary| summary.end).filter(|end| end.offset == next);
+            if end.map_or(from.offset < next, |end| from.index < end.index) {
+                return Ok(Some((self.closed_source(&segment, next, seek).await?, end)));
+            }
+        }
+        Ok(self.growing_source(from.offset, seek).map(|source| (source, None)))
+    }
+
+    /// Returns the first frames of `from..until` in one segment, and the position up to which they
+    /// are complete.
+    async fn frames_between(
+        &self,
+        source: Source,
+        from: Position,
+        until: Position,
+        max_bytes: usize,
+    ) -> Result<(Vec<Frame>, Position), SegmentError> {
+        let (least, most) = self.shard.limits.read_bytes;
+        let mut walker = self.walk(source, IoClass::Background, max_bytes.clamp(least, most)).await?;
+        let wanted = |header: &FrameHeader| header.end().index > from.index && header.index < until.index;
+        let (mut frames, mut end, mut left) = (Vec::new(), from, max_bytes);
+        while let Some(met) = walker.meet(wanted).await? {
+            ailurus_rt::yield_if_needed().await;
+            let Walked { header, payload, .. } = match met {
+                Met::Frame(walked) if wanted(&walked.header) => walked,
+                Met::Frame(walked) if walked.header.index >= until.index => break,
+                Met::Frame(_) => continue,
+                Met::Damage(damage) if damage.from >= until.offset => break,
+                // The damage is before the range, or only in control entries. Those have no records
+                // that could be lost, so they become a gap.
+                Met::Damage(damage) if damage.to <= from.offset.max(damage.from) => continue,
+                Met::Damage(damage) if frames.is_empty() => return Err(SegmentError::Damaged(Box::new(damage))),
+                Met::Damage(_) => return Ok((frames, end)),
+            };
+            if header.index < from.index || header.end().index > until.index {
+                return Err(self.out_of_range(from));
+            }
+            if payload.len() > left && !frames.is_empty() {
+                return Ok((frames, end));
+            }
+            (left, end) = (left.saturating_sub(payload.len()), header.end());
+            frames.push(Frame { term: header.term, index: header.index, body: header.body(payload) });
+        }
+        Ok((frames, until))
+    }
+
+    fn out_of_range(&self, from: Position) -> SegmentError {
+        SegmentError::OutOfRange { wanted: from.offset, start: self.start_offset(), end: self.end().offset }
+    }
+}

@@ -10,6 +10,7 @@ use ailurus_rt as rt;
 
 use crate::Log;
 use crate::disk_error::{disk_failed, is_out_of_handles};
+use crate::log::hold::Hold;
 use crate::log::keep::Drained;
 use crate::logs::Logs;
 use crate::segment::{PendingFlush, ROLLS_MAX};
@@ -28,7 +29,7 @@ pub(crate) async fn run(logs: Rc<Logs>) {
     let shared = logs.shared().clone();
     loop {
         let turned = shared.journal.turned().notified();
-        let mut worked = drain_together(&shared, &due(&shared, &logs.all())).await;
+        let mut worked = drain_round(&shared, &due(&shared, &logs.all())).await;
         worked |= make_space(&logs).await;
         if worked {
             rt::yield_if_needed().await;
@@ -37,7 +38,7 @@ pub(crate) async fn run(logs: Rc<Logs>) {
         // Logs can become due without a notification: an idle tail after some time, the tail of a
         // log with write caching after its flush, and any tail after its commit while the tails are
         // too large.
-        let cached = || logs.all().iter().any(|log| log.caches() && log.tail_cost() > 0);
+        let cached = || logs.all().iter().any(|log| log.caches() && log.tail_cost() > 0 && !log.is_held_back());
         if shared.tail_bytes() > 0 {
             let soon = shared.is_pressed() || cached();
             let _ = rt::timeout(if soon { SOON } else { shared.config.drain_idle / 2 }, turned).await;
@@ -49,29 +50,34 @@ pub(crate) async fn run(logs: Rc<Logs>) {
 
 /// Returns the logs to drain: those whose tail is large or has been idle for long enough, and the
 /// largest ones while all tails together are too large.
-fn due(shared: &Shared, logs: &[Rc<Log>]) -> Vec<Rc<Log>> {
-    let (now, config) = (rt::now(), &shared.config);
+fn due(shared: &Shared, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     let mut logs: Vec<(u64, &Rc<Log>)> =
         logs.iter().filter(|log| log.is_drainable()).map(|log| (log.tail_cost(), log)).collect();
     logs.sort_by_key(|(cost, log)| (std::cmp::Reverse(*cost), log.id().replica));
     let mut excess = shared.excess_bytes();
     let mut due = Vec::new();
     for (cost, log) in logs {
-        let quiet = now - log.last_append() >= config.drain_idle;
-        if cost >= log.drain_bytes() || excess > 0 || quiet {
+        let hold = if excess > 0 { Some(Hold::Ignore) } else { log.due_drain() };
+        if let Some(hold) = hold {
             excess = excess.saturating_sub(cost);
-            due.push(log.clone());
+            due.push((log.clone(), hold));
         }
     }
     due
 }
 
-/// Drains these logs with as few flushes as possible. Returns false if nothing could be drained.
+/// Drains these logs with as few flushes as possible, whatever their holds. Returns false if
+/// nothing could be drained.
 pub(crate) async fn drain_together(shared: &Rc<Shared>, logs: &[Rc<Log>]) -> bool {
+    let logs: Vec<_> = logs.iter().map(|log| (log.clone(), Hold::Ignore)).collect();
+    drain_round(shared, &logs).await
+}
+
+async fn drain_round(shared: &Rc<Shared>, logs: &[(Rc<Log>, Hold)]) -> bool {
     let _turn = shared.drains.acquire(1).await;
     let (mut drained, mut rolls_left) = (Vec::new(), ROLLS_MAX);
-    for log in logs {
-        match log.drain(&mut rolls_left).await {
+    for (log, hold) in logs {
+        match log.drain(*hold, &mut rolls_left).await {
             Ok(Some(one)) => drained.push((one.log.segments.begin_flush(), one)),
             Ok(None) => {}
             Err(error) if error.is_passing() => {

@@ -208,6 +208,11 @@ impl Shared {
         self.tail_bytes.get() < self.config.tail_bytes_max && self.journal.has_space()
     }
 
+    /// Returns whether the tails are below their limit without the bytes of stalled logs.
+    pub(crate) fn has_space_without_stalled(&self) -> bool {
+        self.tail_bytes.get().saturating_sub(self.stalled_bytes.get()) < self.config.tail_bytes_max
+    }
+
     /// Waits until there is memory for more appends. Also returns when the disk is full: appends
     /// are then refused, because nothing can be drained.
     pub(crate) async fn until_space(&self) {

@@ -14,6 +14,7 @@ use ailurus_model::{Index, Offset};
 use ailurus_rt as rt;
 use bytes::Bytes;
 
+use super::hold::Hold;
 use super::state::Life;
 use super::{Log, StateSink};
 use crate::entry::Ticket;
@@ -378,7 +379,7 @@ impl Log {
 
     async fn drain_committed(self: &Rc<Self>) -> Result<(), StorageError> {
         let mut rolls_left = ROLLS_MAX;
-        if let Some(_drained) = self.drain(&mut rolls_left).await? {
+        if let Some(_drained) = self.drain(Hold::Ignore, &mut rolls_left).await? {
             self.finish_drain(self.flush_segments().await?);
         }
         self.check_open()

@@ -11,6 +11,7 @@ use ailurus_rt as rt;
 use bytes::Bytes;
 
 use super::Log;
+use super::hold::Hold;
 use super::state::Life;
 use crate::epochs::EpochTable;
 use crate::journal::format::Kind;
@@ -65,11 +66,6 @@ impl Log {
         if self.is_loaded_whole() { most.min(self.segments.roll_bytes()) } else { most }
     }
 
-    /// Returns the time of the last append.
-    pub(crate) fn last_append(&self) -> rt::Instant {
-        self.state.borrow().last_append
-    }
-
     /// Returns whether the tail has entries that may be drained.
     pub(crate) fn is_drainable(&self) -> bool {
         let state = self.state.borrow();
@@ -92,14 +88,19 @@ impl Log {
     /// # Errors
     /// [`SegmentError`]. Any error other than a lack of disk space or file handles takes the log
     /// offline.
-    pub(crate) async fn drain(self: &Rc<Self>, rolls_left: &mut usize) -> Result<Option<Drained>, SegmentError> {
+    pub(crate) async fn drain(
+        self: &Rc<Self>,
+        hold: Hold,
+        rolls_left: &mut usize,
+    ) -> Result<Option<Drained>, SegmentError> {
         let keeper = self.keeper.acquire(1).await;
         let (frames, since_ms) = {
             let state = self.state.borrow();
             if state.life != Life::Open {
                 return Ok(None);
             }
-            let upto = state.committed();
+            let held = state.hold.filter(|_| hold == Hold::Respect);
+            let upto = held.map_or(state.committed(), |after| after.min(state.committed()));
             // Some entries may already be in the segments, if an earlier round wrote them but could
             // not flush them.
             let written = self.segments.end().index;

@@ -15,10 +15,11 @@
 //! cannot be read; `journal` writes the log's entries to the journal and records their progress;
 //! [`keep`] has the operations of the background tasks; [`retention`] deletes old records; `state`
 //! has the positions; [`spans`] tracks which journal files a log needs; `copy` copies
-//! segments between replicas.
+//! segments between replicas; [`hold`] keeps entries in the tail for a leader.
 
 mod copy;
 mod damage;
+pub(crate) mod hold;
 mod journal;
 pub(crate) mod keep;
 mod read;
@@ -522,6 +523,7 @@ impl Log {
         let stalled = if is_stalled { state.tail.cost_after(state.committed()) } else { 0 };
         self.shared.stalled_changed(state.stalled, stalled);
         state.stalled = stalled;
+        self.review_hold(state);
         let cost = if state.life == Life::Open { state.tail.cost() } else { 0 };
         let before = std::mem::replace(&mut state.cost, cost);
         if self.is_loaded_whole() && (before..cost).contains(&(self.drain_bytes() - 1)) {

@@ -60,6 +60,10 @@ pub(super) struct State {
     pub(super) stalled: u64,
     /// Cost of the tail when it was last compared with the size at which the tail is drained.
     pub(super) cost: u64,
+    /// The index after which a leader still has to send the entries.
+    pub(super) hold: Option<Index>,
+    /// Whether `hold` blocks the drains that are due to the tail's size or to idleness.
+    pub(super) held_back: bool,
     pub(super) epochs: EpochTable,
     /// The latest control entries before `drained`.
     pub(super) controls: KeptControls,
@@ -129,6 +133,8 @@ impl State {
             durable_before: committed,
             stalled: 0,
             cost: 0,
+            hold: None,
+            held_back: false,
             epochs,
             controls: checkpoint.controls,
             hard_state: checkpoint.hard_state,

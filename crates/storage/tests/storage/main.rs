@@ -20,6 +20,7 @@ use bytes::Bytes;
 mod caching;
 mod cleaning;
 mod files;
+mod holding;
 mod placement;
 mod stalled;
 

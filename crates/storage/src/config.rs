@@ -50,6 +50,11 @@ pub struct StorageConfig {
     pub clean_interval: Duration,
     /// Maximum memory of the key map of one compaction pass on this shard, in bytes.
     pub compaction_map_bytes: u64,
+    /// Time between the beginnings of two passes of the scrubber; `None` turns it off. The first
+    /// pass begins five minutes after the start, or after this time if it is shorter.
+    pub scrub_interval: Option<Duration>,
+    /// Maximum bytes of segments that the scrubber of this shard checks per second. At least 1.
+    pub scrub_bytes_per_second: u64,
     /// Whether the journal and segments use direct I/O where the file system supports it.
     pub direct_io: bool,
     /// False omits every flush of the journal. A test uses this to show that the crash tests detect
@@ -78,6 +83,8 @@ impl StorageConfig {
             housekeeping_interval: Duration::from_secs(5),
             clean_interval: Duration::from_secs(15),
             compaction_map_bytes: 16 << 20,
+            scrub_interval: Some(Duration::from_secs(7 * 24 * 3600)),
+            scrub_bytes_per_second: 8 << 20,
             direct_io: true,
             honest_flush: true,
         }
@@ -103,6 +110,7 @@ impl StorageConfig {
             housekeeping_interval: Duration::from_millis(20),
             clean_interval: Duration::from_millis(20),
             compaction_map_bytes: 512,
+            scrub_interval: None,
             ..StorageConfig::new(dir)
         }
     }

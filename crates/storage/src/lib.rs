@@ -26,8 +26,8 @@
 //! - [`tail`], [`log`]: the end of a log in memory, and the log itself.
 //! - [`segment`]: the segment files, where entries are stored permanently.
 //! - `offline`: reports of logs that went offline.
-//! - [`shared`], [`logs`], [`drain`], [`housekeeping`], [`storage`], [`datadir`]: the storage of
-//!   one shard, its background tasks, and the data directory.
+//! - [`shared`], [`logs`], [`drain`], [`housekeeping`], `scrubber`, [`storage`], [`datadir`]: the
+//!   storage of one shard, its background tasks, and the data directory.
 
 mod background;
 mod config;
@@ -47,6 +47,7 @@ mod logs;
 mod offline;
 mod position;
 mod recovery;
+mod scrubber;
 pub mod segment;
 mod shared;
 mod storage;
@@ -63,6 +64,7 @@ pub use journal::JournalStats;
 pub use log::{CopiedState, FoundByTime, Log, ProducerSource, Read, SegmentCopy, StateSink, StateSource};
 pub use offline::OfflineLog;
 pub use position::{LogStart, Position};
+pub use scrubber::ScrubCounts;
 pub use segment::{Damage, Piece, SegmentError};
 pub use shared::DrainCounts;
 pub use storage::{Storage, StorageStats};

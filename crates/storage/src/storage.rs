@@ -22,6 +22,7 @@ use crate::offline::OfflineLog;
 use crate::recovery::checkpoint::{Checkpoint, CheckpointFile};
 use crate::recovery::collect::{Collector, Ended, Found, FoundLogs};
 use crate::recovery::scan::scan;
+use crate::scrubber::{ScrubCounts, Scrubber};
 use crate::segment::{CacheStats, Damage, SegmentCheckpoint, SegmentSet, SegmentShard};
 use crate::shared::{DrainCounts, Shared};
 use crate::{Log, LogStart, StorageError, drain, housekeeping};
@@ -33,6 +34,7 @@ const LAST_FLUSH_MAX: Duration = Duration::from_secs(5);
 pub struct Storage {
     shared: Rc<Shared>,
     logs: Rc<Logs>,
+    scrubber: Rc<Scrubber>,
     writer: RefCell<Option<rt::Task<()>>>,
     keepers: RefCell<Vec<rt::Task<()>>>,
 }
@@ -44,6 +46,8 @@ pub struct StorageStats {
     pub journal: JournalStats,
     /// Counters of the work that moves entries from tails to segments.
     pub drain: DrainCounts,
+    /// Counters of the scrubber.
+    pub scrub: ScrubCounts,
     /// Statistics of the batch cache.
     pub cache: CacheStats,
     /// Number of logs on this shard.
@@ -93,6 +97,7 @@ impl Storage {
         let storage = Rc::new(Storage {
             logs: Logs::new(shared.clone()),
             shared,
+            scrubber: Rc::default(),
             writer: RefCell::new(None),
             keepers: RefCell::default(),
         });
@@ -161,6 +166,7 @@ impl Storage {
             rt::spawn(rt::TaskClass::Compaction, housekeeping::compact(self.logs.clone())),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::compact_at_once(self.logs.clone(), true)),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::compact_at_once(self.logs.clone(), false)),
+            rt::spawn(rt::TaskClass::Recovery, self.scrubber.clone().run(self.logs.clone())),
         ];
     }
 
@@ -357,7 +363,7 @@ impl Storage {
         self.shared.offline.wait().await;
     }
 
-    /// Returns the damage that readers have found in this shard's logs; at most
+    /// Returns the damage that readers or the scrubber have found in this shard's logs; at most
     /// [`crate::segment::damage::DAMAGES_MAX`] places.
     pub fn damages(&self) -> Vec<(TopicIdPartition, Damage)> {
         let known = self.shared.segments.damages.list().into_iter();
@@ -369,7 +375,7 @@ impl Storage {
         known.filter_map(located).collect()
     }
 
-    /// Notified when readers have found new damage.
+    /// Notified when readers or the scrubber have found new damage.
     pub fn damage_noted(&self) -> &Notify {
         self.shared.segments.damages.changed()
     }
@@ -380,6 +386,7 @@ impl Storage {
         StorageStats {
             journal: self.shared.journal.stats(),
             drain: self.shared.counts(),
+            scrub: self.scrubber.counts(),
             cache: self.shared.segments.cache_stats(),
             logs: logs.len() as u64,
             logs_offline: logs.iter().filter(|log| log.failed()).count() as u64,

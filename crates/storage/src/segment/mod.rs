@@ -29,7 +29,7 @@
 //!   records.
 //! - `markers`: how far the log is compacted; `piece`, `copy`, `install`: reading segments for
 //!   another replica, writing its copy, and making the copy a segment.
-//! - [`damage`], [`error`]: damaged ranges and errors.
+//! - [`damage`], [`error`]: damaged ranges and errors; `scrub`: searching a segment for damage.
 
 mod append;
 mod blocks;
@@ -51,6 +51,7 @@ mod piece;
 mod read;
 mod readers;
 pub mod retention;
+mod scrub;
 mod set;
 mod shard;
 mod skip;
@@ -74,6 +75,7 @@ pub use open::OpenAt;
 pub use piece::Piece;
 pub(crate) use piece::PieceRange;
 pub use read::SegmentRead;
+pub(crate) use scrub::ListedSegment;
 pub use set::SegmentSet;
 pub use shard::{BLOCK, SegmentLimits, SegmentShard};
 pub use state::PendingFlush;

@@ -152,7 +152,7 @@ fn a_failed_log_does_not_make_the_producers_of_others_wait() {
 }
 
 /// Fills log 1 with closed segments of a few batches each, drains it, and shuts down.
-fn closed_segments(sim: &mut Sim) {
+pub(super) fn closed_segments(sim: &mut Sim) {
     sim.run(|| async {
         let (_dir, storage, _) = open().await;
         let config = LogConfig { segment_bytes: 4 << 10, ..LogConfig::keeping() };
@@ -169,7 +169,7 @@ fn closed_segments(sim: &mut Sim) {
 }
 
 /// Returns the segment files of log 1, oldest first.
-async fn segment_files() -> Vec<String> {
+pub(super) async fn segment_files() -> Vec<String> {
     let dir = format!("/data/topics/{}/1-1", TopicId(7));
     let listed = rt::fs::read_dir(dir.as_ref()).await.expect("it is there");
     let names = listed.into_iter().filter_map(|entry| entry.name.into_string().ok());

@@ -22,6 +22,7 @@ mod cleaning;
 mod files;
 mod holding;
 mod placement;
+mod scrubbing;
 mod stalled;
 
 const TERM: Term = Term(1);

@@ -7,6 +7,7 @@
 //! journal/layout                               number of shards, salt; written before the first journal file
 //! journal/<shard>/<number>.journal             see docs/formats/journal.md
 //! journal.retired/                             journals of another number of shards; no longer needed
+//! set-aside-<number>/                          earlier content of the directory; never read
 //! topics/<topic id>/<partition>-<replica id>/    segments of one log; see docs/formats/segment.md
 //!     checkpoint                               exists only while no shard owns the log
 //! ```
@@ -28,6 +29,7 @@ use crate::recovery::checkpoint::CheckpointFile;
 use crate::recovery::collect::{Collector, Ended, Found};
 use crate::recovery::scan::scan;
 use crate::segment::{OpenAt, SegmentCheckpoint, SegmentSet, SegmentShard};
+use crate::set_aside::{self, LOCK_FILE};
 
 /// The version of the directory's formats. It rises with each format that earlier versions of the
 /// broker cannot read.
@@ -57,10 +59,8 @@ impl DataDir {
     pub async fn open(config: &StorageConfig, shards: u16) -> Result<DataDir, StorageError> {
         let dir = &config.dir;
         rt::fs::create_dir_all(dir).await.map_err(StorageError::io("a creation", dir))?;
-        let lock = rt::fs::lock(&dir.join("ailurus.lock")).await.map_err(|error| match error.kind() {
-            std::io::ErrorKind::WouldBlock => StorageError::InUse(dir.clone()),
-            _ => StorageError::io("a lock", dir)(error),
-        })?;
+        let lock = lock(dir).await?;
+        set_aside::resume(dir).await?;
         match read_version(dir).await? {
             None => {
                 furnish(dir, shards).await?;
@@ -102,6 +102,21 @@ impl DataDir {
         Ok(DataDir { dir: dir.clone(), _lock: lock })
     }
 
+    /// Moves the content of the directory, including the broker's identity, into a new
+    /// subdirectory, and returns its path. A broker with a damaged journal can then start empty and
+    /// get new replicas from its peers. Nothing is deleted, so no disk space becomes free.
+    ///
+    /// This takes the lock itself. The caller first shuts down every [`crate::Storage`] that did
+    /// open, and drops its `DataDir`. After a crash or an error, the directory is either unchanged,
+    /// or the next [`DataDir::open`] completes the move.
+    ///
+    /// # Errors
+    /// [`StorageError::InUse`], or an I/O error.
+    pub async fn set_aside(config: &StorageConfig) -> Result<PathBuf, StorageError> {
+        let _lock = lock(&config.dir).await?;
+        set_aside::run(&config.dir).await
+    }
+
     /// Returns the directories of all logs except `kept`. The caller passes the logs that should
     /// exist and the logs that are in a journal. The remaining logs were complete in their
     /// directories, without an owner, when their partitions were deleted, so nothing refers to them
@@ -135,6 +150,13 @@ impl DataDir {
         }
         Ok(())
     }
+}
+
+async fn lock(dir: &Path) -> Result<rt::fs::Lock, StorageError> {
+    rt::fs::lock(&dir.join(LOCK_FILE)).await.map_err(|error| match error.kind() {
+        std::io::ErrorKind::WouldBlock => StorageError::InUse(dir.to_owned()),
+        _ => StorageError::io("a lock", dir)(error),
+    })
 }
 
 /// Returns whether the path has a name that [`log_dir`] creates. Other directories do not belong to

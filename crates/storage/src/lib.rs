@@ -28,6 +28,7 @@
 //! - `offline`: reports of logs that went offline.
 //! - [`shared`], [`logs`], [`drain`], [`housekeeping`], `scrubber`, [`storage`], [`datadir`]: the
 //!   storage of one shard, its background tasks, and the data directory.
+//! - `set_aside`: how a data directory with a damaged journal is emptied.
 
 mod background;
 mod config;
@@ -49,6 +50,7 @@ mod position;
 mod recovery;
 mod scrubber;
 pub mod segment;
+mod set_aside;
 mod shared;
 mod storage;
 mod tail;

@@ -23,6 +23,7 @@ mod files;
 mod holding;
 mod placement;
 mod scrubbing;
+mod set_aside;
 mod stalled;
 
 const TERM: Term = Term(1);

@@ -21,6 +21,14 @@ pub struct Options {
     pub early_answers: bool,
 }
 
+impl Options {
+    /// Returns the time of the next round. The rounds of all logs fall on the same multiples of the
+    /// interval.
+    pub(crate) fn round_after(&self, now: u64) -> u64 {
+        (now / self.round_interval + 1) * self.round_interval
+    }
+}
+
 impl Default for Options {
     fn default() -> Self {
         Options { election_timeout: 1500, round_interval: 150, in_transit_max: 16, early_answers: false }
@@ -97,6 +105,11 @@ pub enum Event {
     },
     /// The host has received a copy of another replica's log, because of an [`Action::Copy`] there.
     /// The copy has only committed entries, and possibly none.
+    ///
+    /// A copy travels with the term in which the sender was when it chose the entries. Directly
+    /// before this event, the host reports that term as a message with [`Body::Outdated`] (S20).
+    ///
+    /// [`Body::Outdated`]: crate::Body::Outdated
     Copied {
         /// The terms of the copied entries.
         log: TermTable,
@@ -118,6 +131,9 @@ pub enum Control {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Action {
     /// Store the term and the vote, then report [`Event::Saved`].
+    ///
+    /// Later entries may become durable first. A later committed position, removal of a prefix or
+    /// [`Action::Replace`] must not (S20).
     Save(HardState),
     /// Send a message, with the entries that it names.
     Send {

@@ -32,7 +32,7 @@ impl Raft {
     pub(crate) fn on_append(&mut self, turn: &mut Turn<'_>, from: ReplicaId, append: &Append) {
         self.hear_leader(turn, from);
         let previous = append.previous;
-        // Each leader has all committed entries.
+        // The leader has all entries that are committed here (S20).
         let own = self.log.at(previous.index).filter(|own| *own == previous || planted!("S19"));
         if previous.index > self.committed && own.is_none() {
             let candidate = self.log.shared(previous).unwrap_or(self.log.base());
@@ -111,8 +111,9 @@ impl Raft {
         if matches!(self.role, Role::Leader(_)) || last.index <= self.committed || has_last {
             return false;
         }
-        if !matches!(self.role, Role::Follower) {
-            self.follow(turn, self.hard_state.term, None);
+        // No entry of a log has a later term than the replica (S11).
+        if last.term > self.hard_state.term || !matches!(self.role, Role::Follower) {
+            self.follow(turn, self.hard_state.term.max(last.term), None);
         }
         self.log.clone_from(log);
         self.members.clone_from(members);

@@ -20,9 +20,10 @@ impl Raft {
             term_start: last.next(),
             peers: others.map(|member| (member, Progress::new(last, turn.now))).collect(),
             round: 0,
-            next_round_at: turn.now,
+            next_round_at: self.options.round_after(turn.now),
             changed_in: 0,
             transfer: None,
+            handed_over_in: 0,
             reads: Reads::default(),
         };
         self.role = Role::Leader(Box::new(leadership));
@@ -69,6 +70,9 @@ impl Raft {
         if turn.now < leadership.next_round_at {
             return;
         }
+        // Only this function moves the timer. If the rounds of reads did, they could keep it from
+        // ever being due.
+        leadership.next_round_at = self.options.round_after(turn.now);
         if self.hears_majority(turn.now) {
             self.begin_round(turn);
         } else {
@@ -88,12 +92,12 @@ impl Raft {
     }
 
     /// Sends a message to every member, which also tells that this leader still leads.
-    ///
-    /// The rounds of all logs fall on the same multiples of the interval.
     fn begin_round(&mut self, turn: &mut Turn<'_>) {
         let Role::Leader(leadership) = &mut self.role else { return };
         leadership.round += 1;
-        leadership.next_round_at = (turn.now / self.options.round_interval + 1) * self.options.round_interval;
+        if planted!("reads move the timer") {
+            leadership.next_round_at = self.options.round_after(turn.now);
+        }
         for place in 0..leadership.peers.len() {
             self.contact(turn, place);
         }
@@ -195,6 +199,7 @@ impl Raft {
         match &mut self.role {
             Role::Leader(leadership) if is_possible && to != self.id && leadership.transfer.is_none() => {
                 leadership.transfer = Some((to, until));
+                leadership.handed_over_in = 0;
                 self.hand_over(turn);
             }
             _ => turn.act(Action::Refused(Event::Transfer { to })),
@@ -202,12 +207,13 @@ impl Raft {
     }
 
     /// Lets the chosen voter take over once it has all entries. Until then this leader accepts no
-    /// more entries.
+    /// more entries. The request can be lost, so each round repeats it once.
     fn hand_over(&mut self, turn: &mut Turn<'_>) {
-        let Role::Leader(leadership) = &self.role else { return };
+        let Role::Leader(leadership) = &mut self.role else { return };
         let Some((to, _)) = leadership.transfer else { return };
         let has_all = |peer: &Progress| peer.appended == self.log.last().index || planted!("early transfer");
-        if leadership.progress(to).is_some_and(has_all) {
+        if leadership.handed_over_in < leadership.round && leadership.progress(to).is_some_and(has_all) {
+            leadership.handed_over_in = leadership.round;
             turn.send(to, self.hard_state.term, Body::TakeOver);
         }
     }

@@ -15,7 +15,7 @@
 //! - The leaders of all logs of a host contact their followers at the same moments. A log in which
 //!   nothing happens then sends a [`Body::Heartbeat`], which has no content beside the term.
 //!
-//! The rules (S1) to (S19) are in `docs/safety.md`.
+//! The rules (S1) to (S20) are in `docs/safety.md`.
 //!
 //! Reading order: `event` (the interface to the host), `message`, `terms` (the terms of a log),
 //! `members`. Then the state machine: `state` (what a replica knows), `following`, `leading` with

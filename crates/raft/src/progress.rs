@@ -78,8 +78,7 @@ impl Progress {
         self.in_transit.len() >= if self.is_found { in_transit_max } else { 1 }
     }
 
-    /// Takes an answer of the member. If the member lacks an entry before those that were sent to
-    /// it, returns the position after which it may differ.
+    /// Takes an answer of the member. Begins a new attempt if it shows that messages were lost.
     pub(crate) fn on_answer(&mut self, answer: &Appended) {
         if let Position::Agrees { appended, flushed } = answer.position {
             let is_lost =

@@ -73,6 +73,8 @@ pub(crate) struct Leadership {
     pub(crate) changed_in: u64,
     /// The voter that is to take over, and when the attempt is given up.
     pub(crate) transfer: Option<(ReplicaId, u64)>,
+    /// The round in which that voter was last asked to take over, or 0.
+    pub(crate) handed_over_in: u64,
     pub(crate) reads: Reads,
 }
 
@@ -199,6 +201,17 @@ impl Raft {
         match &self.role {
             Role::Leader(leadership) => leadership.next_round_at,
             _ => self.election_at,
+        }
+    }
+
+    /// Sets all timers to zero, so that a search can recognise states that differ only in time.
+    #[cfg(feature = "planted")]
+    #[doc(hidden)]
+    pub fn forget_time(&mut self) {
+        (self.random, self.heard_at, self.patience, self.election_at) = (0, 0, 0, 0);
+        if let Role::Leader(leadership) = &mut self.role {
+            leadership.next_round_at = 0;
+            leadership.peers.iter_mut().for_each(|(_, peer)| peer.heard_at = 0);
         }
     }
 

@@ -62,11 +62,12 @@ impl World {
             return;
         }
         let follower = others[self.random.below(others.len() as u64) as usize];
-        match self.random.below(6) {
+        match self.random.below(7) {
             0 => self.starve(follower),
             1 => self.cut_off(follower),
             2 => self.stall_disks(),
             3 | 4 => return self.cut_off_leader(id),
+            5 => self.hand_over_in_vain(leader, follower),
             _ => return self.hand_over(leader, follower),
         }
         assert_eq!(self.leader(), (leader, term), "a healthy leader is replaced");
@@ -135,6 +136,18 @@ impl World {
         self.commit_more("after the leadership was handed over");
     }
 
+    /// A transfer to a voter that is cut off is given up, also if a read comes before each timer.
+    fn hand_over_in_vain(&mut self, leader: usize, to: ReplicaId) {
+        self.cuts = links_to(to);
+        self.event(leader, Event::Transfer { to });
+        for _ in 0..2 * self.options.election_timeout / self.options.round_interval {
+            self.hosts.iter_mut().for_each(|host| host.now += self.options.round_interval);
+            self.event(leader, Event::Read { token: self.truth.committed.len() as u64 });
+            self.fire_timer(leader);
+            self.exchange();
+        }
+    }
+
     /// Lets clients append until something new is committed.
     fn commit_more(&mut self, when: &str) {
         let goal = self.truth.committed.len() + 3;
@@ -188,7 +201,7 @@ impl World {
     fn is_starved(&self, packet: &Packet) -> bool {
         let has_entries = |content: &Content| match content {
             Content::Message(message, _) => matches!(&message.body, Body::Append(append) if !append.entries.is_empty()),
-            Content::Copy(_) => true,
+            Content::Copy(..) => true,
         };
         self.starved == Some(packet.to) && has_entries(&packet.content)
     }
@@ -199,10 +212,15 @@ impl World {
         let left = self.hosts.iter().map(left).min().unwrap().max(1);
         for place in 0..self.hosts.len() {
             self.hosts[place].now += left;
-            if self.hosts[place].raft.as_ref().unwrap().next_time() <= self.hosts[place].now {
-                self.event(place, Event::Time);
-            }
+            self.fire_timer(place);
         }
         left
+    }
+
+    /// Tells a replica the time if its timer is due.
+    fn fire_timer(&mut self, place: usize) {
+        if self.hosts[place].raft.as_ref().unwrap().next_time() <= self.hosts[place].now {
+            self.event(place, Event::Time);
+        }
     }
 }

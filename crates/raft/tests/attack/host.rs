@@ -104,8 +104,14 @@ impl Host {
     }
 
     /// Loses power. The disk has performed the first `kept` operations of the queue, but stores a
-    /// changed term or vote only if it was among the first `saved`.
+    /// changed term or vote only if it was among the first `saved`, or if the disk has learned of a
+    /// commit after it (S20).
     pub(crate) fn lose_power(&mut self, kept: usize, saved: usize) {
+        let commits = |(_, operation): &(u32, Operation)| {
+            matches!(operation, Operation::Commit(_) | Operation::RemovePrefix(_) | Operation::Replace(_))
+        };
+        let last_commit = self.queue.iter().take(kept).rposition(commits).filter(|_| !is_planted("S20 disk"));
+        let saved = saved.max(last_commit.unwrap_or(0));
         for (place, (_, operation)) in self.queue.drain(..).take(kept).enumerate() {
             if place < saved || !matches!(operation, Operation::Save(_)) {
                 self.disk.perform(operation);

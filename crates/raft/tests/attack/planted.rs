@@ -29,9 +29,12 @@ const BUGS: &[(&str, u64)] = &[
     ("S13", 20_000),
     ("S14", 1_000),
     ("S15", 1_000),
+    ("S16", 1_000),
     ("S17", 1_000),
     ("S18", 1_000),
     ("S19", 1_000),
+    ("S20 disk", 100_000),
+    ("S20 copy", 100_000),
     ("old answers", 20_000),
     ("old votes", 20_000),
     ("compare offsets", 1_000_000),
@@ -55,6 +58,7 @@ const BUGS: &[(&str, u64)] = &[
     ("lost message", 1_000),
     ("volatile floor", 20_000),
     ("early transfer", 1_000),
+    ("reads move the timer", 1_000),
 ];
 
 /// Bugs that need at most so many thousands of steps are found by each run of the tests.

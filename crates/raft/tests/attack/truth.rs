@@ -2,7 +2,7 @@
 //! not against the knowledge of the replicas.
 
 use ailurus_model::{Index, ReplicaId, Term};
-use ailurus_raft::{Appended, Body, HardState, Message, Position};
+use ailurus_raft::{Append, Appended, Body, HardState, Message, Position};
 
 use crate::host::{Host, Proposal};
 use crate::log::{Entry, Log};
@@ -12,7 +12,7 @@ use crate::log::{Entry, Log};
 pub(crate) struct Truth {
     /// The contents of all committed entries, in order.
     pub(crate) committed: Vec<u32>,
-    /// The terms in which they were committed.
+    /// The earliest terms in which a replica knew them as committed.
     terms: Vec<Term>,
     /// The leader of each term.
     leaders: Vec<Option<ReplicaId>>,
@@ -44,6 +44,14 @@ impl Truth {
     pub(crate) fn on_started(&self, host: &Host) {
         let (term, last) = (host.raft.as_ref().expect("it runs").term(), host.log.last().id);
         assert!(term >= last.term, "{} starts in term {term} with {last:?}", host.id);
+        self.check_term(host, host.committed);
+    }
+
+    /// A replica that takes `count` entries as committed from its disk or from a copy is at least
+    /// in the term in which they were committed (S20).
+    pub(crate) fn check_term(&self, host: &Host, count: usize) {
+        let (term, needed) = (host.raft.as_ref().expect("it runs").term(), self.terms[..count].last());
+        assert!(Some(&term) >= needed, "{} knows in term {term} what was committed in {needed:?}", host.id);
     }
 
     /// There is one leader in a term, and it has all entries that were committed in earlier terms.
@@ -70,13 +78,16 @@ impl Truth {
     /// A committed entry is the same everywhere, and durable at a majority.
     pub(crate) fn on_committed(&mut self, hosts: &[Host], place: usize, last: Index) {
         let host = &hosts[place];
+        let raft = host.raft.as_ref().expect("it runs");
         assert!(host.log.at(last).is_some(), "{last} is within an entry");
         for at in host.committed.max(host.log.start())..host.log.after(last) {
             let entry = host.log.get(at).expect("it is in the log");
             match self.committed.get(at) {
-                Some(committed) => assert_eq!(*committed, entry.content, "{:?} has another entry", host.id),
+                Some(committed) => {
+                    assert_eq!(*committed, entry.content, "{:?} has another entry", host.id);
+                    self.terms[at] = self.terms[at].min(raft.term());
+                }
                 None => {
-                    let raft = host.raft.as_ref().expect("it runs");
                     let members = raft.members();
                     let has = |voter: &&ReplicaId| {
                         hosts[place_of(**voter)].disk.log.get(at).is_some_and(|own| own.content == entry.content)
@@ -125,6 +136,14 @@ impl Truth {
             let is_removed = |log: &Log| flushed < log.index_before(log.start());
             let is_durable = own.map(|entry| entry.content) == stored.map(|entry| entry.content);
             assert!(is_durable || is_removed(&host.log) || is_removed(&host.disk.log), "{flushed} is not durable");
+        }
+        // In later attempts, a message without entries can also be part of a search.
+        if let Body::Append(Append { previous, entries, attempt: 0, .. }) = &message.body
+            && entries.is_empty()
+            && host.log.after(previous.index) > self.committed.len()
+        {
+            let content = host.log.at(previous.index).expect("it is in the log").content;
+            assert!(self.holders[content as usize - 1] >> place_of(to) & 1 == 1, "{to} never had {previous:?} (S16)");
         }
         if matches!(message.body, Body::TakeOver) {
             let raft = host.raft.as_ref().expect("it runs");

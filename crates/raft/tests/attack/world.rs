@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use ailurus_model::{Index, ReplicaId};
+use ailurus_model::{Index, ReplicaId, Term};
 use ailurus_raft::planted::is_planted;
 use ailurus_raft::{Action, Body, Control, EntryId, Event, Members, Message, Options};
 
@@ -24,8 +24,8 @@ pub(crate) struct Packet {
 pub(crate) enum Content {
     /// A message of the core, with the entries that it names.
     Message(Message, Vec<Entry>),
-    /// A copy of committed entries.
-    Copy(Rc<Log>),
+    /// A copy of committed entries, with the term of the sender.
+    Copy(Term, Rc<Log>),
 }
 
 /// The number of events of each kind in a world.
@@ -75,6 +75,8 @@ pub(crate) struct World {
     pub(crate) are_disks_stalled: bool,
     /// Number of messages from leaders to other replicas, apart from heartbeats.
     pub(crate) news_of_leaders: u64,
+    /// Empty. It is kept so that an event needs no allocation.
+    actions: Vec<Action>,
     pub(crate) truth: Truth,
     pub(crate) totals: Totals,
     /// Prints every event and action.
@@ -113,6 +115,7 @@ impl World {
             are_disks_stalled: false,
             news_of_leaders: 0,
             empty,
+            actions: Vec::new(),
             truth: Truth::default(),
             totals: Totals::default(),
             is_traced: false,
@@ -148,17 +151,17 @@ impl World {
             return self.deliver_any();
         } else if self.slow >> place & 1 == 1 && self.random.chance(950) {
             return;
+        } else if is(f.flush) {
+            let count = 1 + self.random.below(self.hosts[place].unflushed() as u64 + 1);
+            return self.flush(place, count);
+        } else if is(f.time) {
+            return self.pass_time(place);
         }
         // Most requests go to a leader, if there is one.
         let leads = |place: &usize| self.hosts[*place].raft.as_ref().is_some_and(|raft| raft.leads_in().is_some());
         let leader = (place..self.hosts.len()).chain(0..place).find(leads).unwrap_or(place);
         let victim = if self.random.below(2) == 0 { leader } else { place };
-        if is(f.flush) {
-            let count = 1 + self.random.below(self.hosts[place].unflushed() as u64 + 1);
-            self.flush(place, count);
-        } else if is(f.time) {
-            self.pass_time(place);
-        } else if is(f.propose) {
+        if is(f.propose) {
             self.propose(leader);
         } else if is(f.crash) {
             self.crash(victim);
@@ -207,7 +210,10 @@ impl World {
                 self.event_with(place, Event::Received { from, message }, &entries, None);
                 self.truth.on_progress(&self.hosts[place], from);
             }
-            Content::Copy(copy) => {
+            Content::Copy(term, copy) => {
+                if !is_planted("S20 copy") {
+                    self.event(place, Event::Received { from, message: Message { term, body: Body::Outdated } });
+                }
                 let event = Event::Copied { log: copy.terms(), members: copy.members() };
                 self.event_with(place, event, &[], Some(&copy));
             }
@@ -360,17 +366,18 @@ impl World {
     fn event_with(&mut self, place: usize, event: Event, received: &[Entry], copy: Option<&Rc<Log>>) {
         let host = &mut self.hosts[place];
         let Some(raft) = &mut host.raft else { return };
-        let mut actions = Vec::new();
+        let mut actions = std::mem::take(&mut self.actions);
         if self.is_traced {
             println!("{} at {}: {event:?}", host.id, host.now);
         }
         raft.step(host.now, event, &host.log, &mut actions);
-        for action in actions {
+        for action in actions.drain(..) {
             if self.is_traced {
                 println!("        {action:?}");
             }
             self.perform(place, action, received, copy);
         }
+        self.actions = actions;
     }
 
     fn perform(&mut self, place: usize, action: Action, received: &[Entry], copy: Option<&Rc<Log>>) {
@@ -414,6 +421,7 @@ impl World {
                 self.truth.before_truncation(&host.log, copy.end());
                 let (own, last) = (host.log.at(copy.last().id.index), copy.last().content);
                 assert!(own.is_none_or(|own| own.content != last), "{} has the entries of the copy (S3)", host.id);
+                self.truth.check_term(host, copy.end());
                 host.replace(copy);
                 self.totals.copies += 1;
             }
@@ -429,7 +437,7 @@ impl World {
             }
             Action::Copy { to } => {
                 let start = host.log.start() + self.random.below(host.log.end() as u64 + 1) as usize;
-                let content = Content::Copy(Rc::new(host.copy(start)));
+                let content = Content::Copy(host.raft.as_ref().unwrap().term(), Rc::new(host.copy(start)));
                 self.packets.push(Packet { from: host.id, to, content });
             }
             Action::Changed { .. } | Action::Refused(_) => {}

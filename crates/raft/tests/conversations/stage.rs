@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use ailurus_model::{Index, ReplicaId, Term};
+use ailurus_raft::planted::is_planted;
 use ailurus_raft::{
     Action, Body, Control, Entries, EntryId, Event, HardState, Members, MembersHistory, Message, Options, Raft,
     Restored, Span, TermTable,
@@ -101,6 +102,10 @@ impl Stage {
                 }
             }
             ["crash", id] => self.player(id).crash(),
+            ["kill", id] => self.player(id).kill(),
+            ["wipe", id, "as", next] => self.wipe(replica(id), replica(next)),
+            ["outcome", id, entry] => self.outcome(id, parse_log(&[entry]).0[0].0),
+            ["tick", id] => self.tick(id),
             ["time", id] => self.time(id),
             ["poll", id] => self.event(replica(id), Event::Time, &[]),
             ["wait", time] => self.players.values_mut().for_each(|player| player.now += number(time) as u64),
@@ -126,7 +131,11 @@ impl Stage {
                 self.event(replica(id), Event::ChangeMembers(parse_members(members)), &[]);
             }
             ["trim", id, last] => self.event(replica(id), Event::RemovedPrefix { last: Index(number(last)) }, &[]),
-            ["copy", from, to] => self.copy(from, replica(to)),
+            ["copy", from, to] => {
+                self.tell_term(from, replica(to));
+                self.copy(from, replica(to));
+            }
+            ["copy", from, to, "without", "term"] => self.copy(from, replica(to)),
             ["show", ref ids @ ..] => ids.iter().for_each(|id| self.show(id)),
             ["quietly", ..] => {
                 self.perform(&words[1..].join(" "));
@@ -181,6 +190,7 @@ impl Stage {
         let now: Vec<Letter> = now;
         for Letter { from, to, message, entries } in now {
             self.note(&format!("{from}-{to}, {}", text::message(&message)));
+            let entries = if is_planted("S8") { self.players[&from].entries_of(&message) } else { entries };
             self.event(to, Event::Received { from, message }, &entries);
         }
     }
@@ -226,14 +236,52 @@ impl Stage {
         self.event(replica(id), Event::Time, &[]);
     }
 
+    /// Tells a replica the time if its timer is due, as a host does.
+    fn tick(&mut self, id: &str) {
+        let player = self.player(id);
+        if player.raft().next_time() <= player.now {
+            self.event(replica(id), Event::Time, &[]);
+        }
+    }
+
+    /// Gives the machine of a replica an empty disk. The replica on it is another one (S17).
+    fn wipe(&mut self, id: ReplicaId, next: ReplicaId) {
+        self.players.get_mut(&id).expect("it exists").crash();
+        let next = if is_planted("S17") { id } else { next };
+        self.players.insert(next, Player::new(Log::default(), HardState::default()));
+        self.start(next);
+    }
+
+    /// Notes what a host tells the producer of an entry (S6).
+    fn outcome(&mut self, id: &str, entry: EntryId) {
+        let raft = self.player(id).raft();
+        let outcome = if raft.committed() < entry.index {
+            "waits"
+        } else if raft.log().at(entry.index) == Some(entry) || is_planted("S6") {
+            "success"
+        } else {
+            "failure"
+        };
+        self.note(&format!("  {outcome}"));
+    }
+
     /// Appends an entry with `count` records at a leader.
     fn propose(&mut self, id: ReplicaId, count: i64) {
         let player = self.players.get_mut(&id).expect("it exists");
-        let Some(term) = player.raft().leads_in() else { return self.note("  refused") };
+        let term = player.raft().leads_in().or_else(|| is_planted("S7").then(|| player.raft().term()));
+        let Some(term) = term else { return self.note("  refused") };
         let last = Index(player.log.last().0 + count);
         player.log.0.push((EntryId { term, index: last }, None));
         player.write();
         self.event(id, Event::Proposed { last }, &[]);
+    }
+
+    /// Reports the term with which a copy travels (S20).
+    fn tell_term(&mut self, from: &str, to: ReplicaId) {
+        let message = Message { term: self.player(from).raft().term(), body: Body::Outdated };
+        if !is_planted("S20 copy") {
+            self.event(to, Event::Received { from: replica(from), message }, &[]);
+        }
     }
 
     /// Sends the state at the beginning of one log to another replica.
@@ -273,7 +321,15 @@ impl Player {
     }
 
     fn start(&mut self, id: ReplicaId, options: Options, founders: &Members) {
+        let durable = self.disk.clone();
+        // A new process reads what its predecessor wrote, and flushes it (S12).
+        for operation in std::mem::take(&mut self.queue) {
+            self.store(operation);
+        }
         let (log, hard_state) = self.disk.clone();
+        if is_planted("S12") {
+            self.disk = durable;
+        }
         let mut terms = TermTable::new(TermTable::EMPTY);
         let mut members = MembersHistory::new(Index(-1), founders.clone());
         for (entry, change) in &log.0 {
@@ -283,6 +339,11 @@ impl Player {
         (self.log, self.truncations) = (log, 0);
         let restored = Restored { hard_state, log: terms, members, committed: Index(-1) };
         self.raft = Some(Raft::new(id, options, restored, id.0, self.now));
+    }
+
+    /// Ends the process. The operating system keeps what was written.
+    fn kill(&mut self) {
+        self.raft = None;
     }
 
     fn crash(&mut self) {

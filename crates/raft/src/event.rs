@@ -53,6 +53,12 @@ pub trait Entries {
     /// Returns the last index of the last whole entry after `after` that still fits into one
     /// message. The message has at least one entry, and the log has at least one after `after`.
     fn end_of_message(&self, after: Index) -> Index;
+
+    /// Returns whether the entries after `after` may be sent to the member `to` now. If not, the
+    /// leader asks again after the next answer, round or [`Event::Unblocked`].
+    fn may_send(&self, _to: ReplicaId, _after: Index) -> bool {
+        true
+    }
 }
 
 /// An event for a replica.
@@ -85,6 +91,8 @@ pub enum Event {
     },
     /// The state of an [`Action::Save`] is durable.
     Saved(HardState),
+    /// [`Entries::may_send`] may permit what it has refused before.
+    Unblocked,
     /// Another voter is to take over the leadership.
     Transfer {
         /// The voter.

@@ -68,6 +68,10 @@ impl Raft {
             };
             // The first guess of a search is usually right, the next ones often are not.
             let has_entries = previous.index < last && (peer.is_found || peer.attempt == 0);
+            let has_entries = has_entries && turn.may_send(*to, previous.index);
+            if peer.is_found && !has_entries {
+                return;
+            }
             let end = if has_entries { turn.end_of_message(previous.index) } else { previous.index };
             assert!(previous.index <= end && end <= last, "a message from {previous:?} cannot end at {end}");
             peer.in_transit.push_back(end);

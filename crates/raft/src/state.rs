@@ -103,6 +103,11 @@ impl Turn<'_> {
         }
     }
 
+    /// Returns whether the entries after `after` may be sent to a member now.
+    pub(crate) fn may_send(&self, to: ReplicaId, after: Index) -> bool {
+        self.control == Some(after.next()) || self.entries.may_send(to, after)
+    }
+
     /// Adds an action.
     pub(crate) fn act(&mut self, action: Action) {
         self.actions.push(action);
@@ -194,6 +199,37 @@ impl Raft {
     pub fn progress(&self, member: ReplicaId) -> Option<(Index, u64)> {
         let Role::Leader(leadership) = &self.role else { return None };
         leadership.progress(member).map(|peer| (peer.flushed, peer.heard_at))
+    }
+
+    /// Returns the last index that consumers may read, if this replica leads.
+    pub fn visible(&self) -> Index {
+        self.visible
+    }
+
+    /// Returns whether the current members are committed.
+    pub fn members_are_committed(&self) -> bool {
+        self.members.changed_at() <= self.committed
+    }
+
+    /// Returns the index after which entries have yet to be sent to a member that answers. Returns
+    /// `None` if all entries were sent, or if this replica does not lead.
+    pub fn unsent_after(&self, now: u64) -> Option<Index> {
+        let Role::Leader(leadership) = &self.role else { return None };
+        let answering = leadership.peers.iter().filter(|(_, peer)| now < peer.heard_at + self.options.election_timeout);
+        answering.map(|(_, peer)| peer.sent).min().filter(|sent| *sent < self.log.last().index)
+    }
+
+    /// Changes [`Options::early_answers`].
+    pub fn set_early_answers(&mut self, early_answers: bool) {
+        self.options.early_answers = early_answers;
+    }
+
+    /// Ends the wait for a leader, if none is known: the next [`Event::Time`] begins a pre-vote. An
+    /// election that is in progress is left alone.
+    pub fn stop_waiting(&mut self, now: u64) {
+        if self.leader.is_none() && !matches!(self.role, Role::Candidate { .. }) {
+            self.election_at = now;
+        }
     }
 
     /// Returns when the next [`Event::Time`] is due.

@@ -16,6 +16,7 @@ impl Raft {
             Event::Proposed { last } => self.on_proposed(turn, last),
             Event::Flushed { truncations, last } => self.on_flushed(turn, truncations, last),
             Event::Saved(state) => self.on_saved(turn, state),
+            Event::Unblocked => self.advance(turn),
             Event::Transfer { to } => self.on_transfer(turn, to),
             Event::ChangeMembers(members) => self.on_change_members(turn, members),
             Event::Read { token } => self.on_read(turn, token),

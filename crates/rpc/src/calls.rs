@@ -72,9 +72,10 @@ impl Calls {
         Calls { space: Semaphore::new(space_bytes), space_bytes, open: RefCell::default(), next_id: Cell::new(0) }
     }
 
-    /// Waits until the other end can take a request with this cost. Returns `None` if it never can.
-    pub(crate) async fn reserve(&self, cost: u64) -> Option<Units> {
-        if cost > self.space_bytes { None } else { Some(self.space.acquire(cost).await) }
+    /// Waits until the other end can take a request with this cost. A request that costs more than
+    /// the limit waits until it is the only one.
+    pub(crate) async fn reserve(&self, cost: u64) -> Units {
+        self.space.acquire(cost.min(self.space_bytes)).await
     }
 
     /// Registers a request. Returns its id, and the future of its response.
@@ -115,18 +116,20 @@ impl Calls {
 pub(crate) struct Served {
     /// The free bytes of the limit that this end has announced.
     space: Rc<Semaphore>,
+    space_bytes: u64,
     tasks: RefCell<HashMap<u32, (rt::Task<()>, Units)>>,
 }
 
 impl Served {
     pub(crate) fn new(space_bytes: u32) -> Self {
-        Served { space: Semaphore::new(u64::from(space_bytes)), tasks: RefCell::default() }
+        let space_bytes = u64::from(space_bytes);
+        Served { space: Semaphore::new(space_bytes), space_bytes, tasks: RefCell::default() }
     }
 
     /// Returns the space for a request with this cost, or `None` if the other end has exceeded the
     /// limit.
     pub(crate) fn admit(&self, cost: u64) -> Option<Units> {
-        self.space.try_acquire(cost)
+        self.space.try_acquire(cost.min(self.space_bytes))
     }
 
     /// Registers the task that works on a request. Returns false if the id is in use.

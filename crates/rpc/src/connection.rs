@@ -224,7 +224,7 @@ impl Connection {
             return Err(CallError::TooLarge);
         }
         let cost = calls::cost(request.bytes(), response_bytes_max);
-        let space = self.calls.reserve(cost).await.ok_or(CallError::TooLarge)?;
+        let space = self.calls.reserve(cost).await;
         if let Some(end) = self.end_reason() {
             return Err(CallError::Unconnected(end.to_string()));
         }

@@ -407,7 +407,7 @@ mod tests {
         let id = LogId { replica: CONTROLLER_REPLICA, topic: CONTROLLER, owner_epoch: OwnerEpoch(1) };
         let log = storage.create_log(id, LogConfig::keeping()).await.unwrap();
         let settings = Rc::new(TopicOverrides::default().config(&BrokerSettings::default()));
-        let partition = Partition::open(CONTROLLER, log, NodeId(1), settings).await.unwrap();
+        let partition = Partition::open_alone(log, NodeId(1), settings).await.unwrap();
         partition.lead().await.unwrap();
         let (controller, history) = Controller::open(partition, history_bytes_min).await.unwrap();
         Bench { _dir: dir, storage, controller, history }

@@ -234,7 +234,7 @@ async fn open_controller(
     // Use Kafka's defaults regardless of the broker's settings. The latter are meant for users'
     // topics and may not suit this log, whose records have no keys, for example.
     let settings = Rc::new(TopicOverrides::default().config(&BrokerSettings::default()));
-    let partition = Partition::open(CONTROLLER, log, node, settings).await?;
+    let partition = Partition::open_alone(log, node, settings).await?;
     partition.lead().await?;
     // A start reads the journal anyway. The history of the controller's log must be short in
     // comparison.

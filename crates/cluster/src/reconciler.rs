@@ -284,7 +284,7 @@ impl Reconciler {
 
     async fn try_open(&self, partition: TopicIdPartition, wish: &Wish) -> Result<Rc<Partition>, String> {
         let log = self.take_log(partition, wish).await?;
-        let opened = open_and_lead(partition, log.clone(), self.node, wish.config.clone()).await;
+        let opened = open_and_lead(log.clone(), self.node, wish.config.clone()).await;
         if opened.is_err() {
             self.found.borrow_mut().insert(wish.replica, log);
         }
@@ -408,13 +408,8 @@ fn cleaning(settings: &BrokerConfig) -> (Duration, u64) {
     (settings.clean_interval(), settings.log_cleaner_dedupe_buffer_size as u64)
 }
 
-async fn open_and_lead(
-    partition: TopicIdPartition,
-    log: Rc<Log>,
-    node: NodeId,
-    config: Rc<TopicConfig>,
-) -> Result<Rc<Partition>, String> {
-    let partition = Partition::open(partition, log, node, config).await.map_err(|error| error.to_string())?;
+async fn open_and_lead(log: Rc<Log>, node: NodeId, config: Rc<TopicConfig>) -> Result<Rc<Partition>, String> {
+    let partition = Partition::open_alone(log, node, config).await.map_err(|error| error.to_string())?;
     match partition.lead().await {
         Ok(()) => Ok(partition),
         Err(error) => {

@@ -245,7 +245,7 @@ mod tests {
         let id = LogId { replica: ReplicaId(50), topic, owner_epoch: OwnerEpoch(1) };
         let log = storage.create_log(id, LogConfig { internal: true, ..LogConfig::keeping() }).await.unwrap();
         let settings = Rc::new(TopicOverrides::default().config(&BrokerSettings::default()));
-        let partition = Partition::open(topic, log, NodeId(1), settings).await.unwrap();
+        let partition = Partition::open_alone(log, NodeId(1), settings).await.unwrap();
         partition.lead().await.unwrap();
         (dir, storage, partition)
     }

@@ -5,7 +5,7 @@
 use ailurus_cluster::command::ConfigRefusal;
 use ailurus_cluster::plan::TopicRefusal;
 use ailurus_coordinator::GroupError;
-use ailurus_partition::{EpochMismatch, ReadError, Refusal};
+use ailurus_partition::{EpochMismatch, ReadError, Refusal, Refused};
 use ailurus_record::RecordError;
 use ailurus_settings::AlterError;
 use ailurus_wire::ErrorCode;
@@ -27,6 +27,14 @@ pub(crate) fn of_read(error: ReadError) -> ErrorCode {
         // for ever.
         ReadError::Damaged { .. } => ErrorCode::CorruptMessage,
         ReadError::Storage => ErrorCode::KafkaStorageError,
+    }
+}
+
+/// Returns the code for a deletion of records that was not committed.
+pub(crate) fn of_deletion(refused: Refused) -> ErrorCode {
+    match refused {
+        Refused::NotLeader => ErrorCode::NotLeaderOrFollower,
+        Refused::Log(_) => ErrorCode::KafkaStorageError,
     }
 }
 

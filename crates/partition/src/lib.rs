@@ -19,9 +19,9 @@ mod producer_budget;
 pub mod producers;
 pub mod read;
 
-pub use ailurus_replica::{LeadError, Registration, Waiter};
+pub use ailurus_replica::{LeadError, Refused, Registration, Waiter};
 pub use ailurus_storage::{Background, Damage};
 pub use append::{AppendOutcome, Appended, Refusal};
-pub use partition::{Deletion, EpochMismatch, OpenError, Partition};
+pub use partition::{EpochMismatch, OpenError, Partition};
 pub use producer_budget::ProducerBudget;
 pub use read::{OffsetAt, Read, ReadError};

@@ -3,12 +3,12 @@
 use std::cell::{Cell, OnceCell, Ref, RefCell, RefMut};
 use std::rc::Rc;
 
-use ailurus_model::{NodeId, Offset, Term, TopicIdPartition};
-use ailurus_record::VerifiedBatch;
-use ailurus_replica::{LeadError, Registration, Replica, Role, Waiter};
+use ailurus_model::{NodeId, Offset, Term, TopicIdPartition, Voter};
+use ailurus_record::{BatchHeader, VerifiedBatch};
+use ailurus_replica::{AckOutcome, Host, LeadError, Observer, Receipt, Refused, Registration, Replica, Role, Waiter};
 use ailurus_rt as rt;
 use ailurus_settings::TopicConfig;
-use ailurus_storage::{Log, StorageError, Ticket};
+use ailurus_storage::{Log, StorageError};
 
 use crate::producer_budget::{ProducerBudget, Share};
 use crate::producers::{self, ProducerBatch, ProducerView, Producers};
@@ -28,17 +28,6 @@ pub enum EpochMismatch {
     Unknown,
 }
 
-/// A deletion of records that has begun.
-#[derive(Clone, Copy, Debug)]
-pub enum Deletion {
-    /// The log start has moved. With the ticket, the caller can wait until this is durable.
-    Begun(Ticket),
-    /// The records before this offset are not committed yet. This is possible only in a topic with
-    /// `write.caching`. The log start moves once they are, because it must never be after the end
-    /// of a log that was truncated.
-    Uncommitted(Offset),
-}
-
 /// Counters of one partition since it was opened.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct PartitionStats {
@@ -55,51 +44,99 @@ pub struct Partition {
     id: TopicIdPartition,
     replica: Rc<Replica>,
     config: RefCell<Rc<TopicConfig>>,
-    producers: Rc<RefCell<Producers>>,
-    /// The part of the shard's budget that `producers` takes.
-    producer_share: OnceCell<Rc<Share>>,
+    state: Rc<ProducerState>,
     stats: Cell<PartitionStats>,
 }
 
+/// The producers of a partition. They follow the log on leaders and on followers.
+struct ProducerState {
+    producers: Rc<RefCell<Producers>>,
+    /// The part of the shard's budget that `producers` takes.
+    share: OnceCell<Rc<Share>>,
+}
+
+impl ProducerState {
+    /// Connects `producers` with the checkpoints, the compaction and the copies of `log`.
+    fn attach(producers: Producers, log: &Log) -> Rc<ProducerState> {
+        let state = Rc::new(ProducerState { producers: Rc::new(RefCell::new(producers)), share: OnceCell::new() });
+        let source = state.producers.clone();
+        log.set_state_source(Rc::new(move |committed| producers::encode(&source.borrow(), committed).into()));
+        let source = state.producers.clone();
+        log.set_producer_source(Rc::new(move |committed| source.borrow().last_batches(committed).collect()));
+        let sink = state.producers.clone();
+        // Without a state, all producers are unknown and may continue with any sequence number.
+        log.set_state_sink(Rc::new(move |copied| {
+            *sink.borrow_mut() = copied.and_then(|copied| producers::decode(&copied)).unwrap_or_default();
+        }));
+        log.forget_recovered_state();
+        state
+    }
+
+    /// Updates the budget after the number of producers may have changed.
+    fn changed(&self) {
+        if let Some(share) = self.share.get() {
+            share.update();
+        }
+    }
+}
+
+impl Observer for ProducerState {
+    fn on_replicated(&self, header: &BatchHeader, committed: Offset) {
+        if let Some(batch) = ProducerBatch::of(header) {
+            self.producers.borrow_mut().replay(&batch, header.last_offset(), committed, rt::unix_ms());
+            self.changed();
+        }
+    }
+
+    fn on_truncated(&self, end: Offset) {
+        self.producers.borrow_mut().truncate(end);
+    }
+
+    fn on_elected(&self, may_have_lost: bool) {
+        let mut producers = self.producers.borrow_mut();
+        producers.forget_refused();
+        if may_have_lost {
+            producers.note_loss();
+        }
+    }
+}
+
 impl Partition {
-    /// Opens the partition over its log and rebuilds the producer state. The partition accepts and
-    /// serves nothing before [`Partition::lead`].
+    /// Opens the partition over its log and rebuilds the producer state. The partition accepts
+    /// nothing before its replica leads. See [`Host::open`] for `founders`.
     ///
     /// # Errors
     /// [`OpenError`].
     pub async fn open(
-        id: TopicIdPartition,
         log: Rc<Log>,
-        node: NodeId,
+        host: &Host,
+        founders: &[Voter],
         config: Rc<TopicConfig>,
     ) -> Result<Rc<Partition>, OpenError> {
         let (producers, is_news) = rebuild(&log).await?;
-        let producers = Rc::new(RefCell::new(producers));
-        let source = producers.clone();
-        log.set_state_source(Rc::new(move |committed| producers::encode(&source.borrow(), committed).into()));
-        let source = producers.clone();
-        log.set_producer_source(Rc::new(move |committed| source.borrow().last_batches(committed).collect()));
-        let replica = Replica::open(log, node);
-        replica.log().forget_recovered_state();
-        let rolled_back = producers.clone();
-        replica.on_truncated(Box::new(move |end| rolled_back.borrow_mut().truncate(end)));
+        let state = ProducerState::attach(producers, &log);
         if is_news {
             // The checkpoint must record that batches may be missing, because the next start may
             // not detect it.
-            replica.log().keep_state().await;
+            log.keep_state().await;
         }
-        Ok(Rc::new(Partition {
-            id,
-            replica,
-            config: RefCell::new(config),
-            producers,
-            producer_share: OnceCell::new(),
-            stats: Cell::default(),
-        }))
+        let (id, replica) = (log.id().topic, host.open(log, founders));
+        replica.observe(state.clone());
+        Ok(Rc::new(Partition { id, replica, config: RefCell::new(config), state, stats: Cell::default() }))
     }
 
-    /// Begins a new term with this replica as the leader. Returns when the partition accepts
-    /// appends and serves reads.
+    /// Opens a partition that has no other replicas, and never gets any. It leads after
+    /// [`Partition::lead`].
+    ///
+    /// # Errors
+    /// [`OpenError`].
+    pub async fn open_alone(log: Rc<Log>, node: NodeId, config: Rc<TopicConfig>) -> Result<Rc<Partition>, OpenError> {
+        let own = Voter { node, replica: log.id().replica };
+        Partition::open(log, &Host::isolated(node), &[own], config).await
+    }
+
+    /// Begins a new term with this replica, the only member of its log, as the leader. Returns when
+    /// the partition accepts appends and serves reads.
     ///
     /// # Errors
     /// [`LeadError`].
@@ -107,7 +144,6 @@ impl Partition {
     /// # Panics
     /// If the partition already leads.
     pub async fn lead(&self) -> Result<(), LeadError> {
-        self.producers_mut().forget_refused();
         self.replica.lead()?;
         self.replica.until_leader().await?;
         self.producers_mut().trim(self.replica.committed_end());
@@ -183,7 +219,7 @@ impl Partition {
 
     /// Returns the producers for DescribeProducers.
     pub fn describe_producers(&self) -> Vec<ProducerView> {
-        self.producers.borrow().describe()
+        self.producers().describe()
     }
 
     /// Forgets producers that have appended nothing for `expiration_ms`. Also forgets the batches
@@ -198,46 +234,37 @@ impl Partition {
 
     /// Counts the producers of this partition in the shard's `budget` from now on.
     pub fn count_producers(&self, budget: &Rc<ProducerBudget>) {
-        self.producer_share.get_or_init(|| budget.share(&self.producers));
+        self.state.share.get_or_init(|| budget.share(&self.state.producers));
     }
 
     /// Updates the budget after the number of producers may have changed.
     pub(crate) fn producers_changed(&self) {
-        if let Some(share) = self.producer_share.get() {
-            share.update();
-        }
+        self.state.changed();
     }
 
-    /// Begins to delete the records before `offset`. [`Partition::records_deleted`] waits until the
-    /// deletion is durable. Many deletions can be begun first, so that they share one flush.
+    /// Begins to delete the records before `offset` on all replicas.
+    /// [`Partition::records_deleted`] waits until the deletion is committed. Many deletions can be
+    /// begun first, so that they share one flush.
     ///
     /// The caller must have checked that `offset` is not after the high watermark. If the log start
     /// is already after `offset`, it does not change.
     ///
     /// # Errors
-    /// The log is offline.
-    pub fn delete_records(&self, offset: Offset) -> Result<Deletion, StorageError> {
-        if offset <= self.replica.committed_end() {
-            return self.replica.truncate_prefix(offset).map(Deletion::Begun);
-        }
-        self.replica.log().flush_soon();
-        Ok(Deletion::Uncommitted(offset))
+    /// The log is offline, or the partition does not lead.
+    pub fn delete_records(&self, offset: Offset) -> Result<Receipt, Refused> {
+        self.replica.truncate_prefix(offset)
     }
 
-    /// Waits until the deletion is durable, and returns the log start.
+    /// Waits until the deletion is committed, and returns the log start.
     ///
     /// # Errors
     /// The log is offline, or the partition no longer leads.
-    pub async fn records_deleted(&self, deletion: Deletion) -> Result<Offset, StorageError> {
-        let ticket = match deletion {
-            Deletion::Begun(ticket) => ticket,
-            Deletion::Uncommitted(offset) => {
-                self.replica.until_committed(offset).await?;
-                self.replica.truncate_prefix(offset)?
-            }
-        };
-        self.replica.log().until_durable(ticket).await?;
-        Ok(self.log_start())
+    pub async fn records_deleted(&self, deletion: Receipt) -> Result<Offset, Refused> {
+        match self.replica.until_deleted(deletion).await {
+            AckOutcome::Acked => Ok(self.log_start()),
+            _ if self.replica.log().failed() => Err(Refused::Log(StorageError::Offline)),
+            AckOutcome::Truncated | AckOutcome::Unknown => Err(Refused::NotLeader),
+        }
     }
 
     /// Returns the counters since the partition was opened.
@@ -257,11 +284,11 @@ impl Partition {
     }
 
     pub(crate) fn producers(&self) -> Ref<'_, Producers> {
-        self.producers.borrow()
+        self.state.producers.borrow()
     }
 
     pub(crate) fn producers_mut(&self) -> RefMut<'_, Producers> {
-        self.producers.borrow_mut()
+        self.state.producers.borrow_mut()
     }
 
     pub(crate) fn count_append(&self, batch: &VerifiedBatch) {

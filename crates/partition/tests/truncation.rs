@@ -46,7 +46,7 @@ async fn open() -> (Rc<Storage>, Rc<Partition>) {
         None => storage.create_log(id, LogConfig::default()).await.unwrap(),
     };
     let topic = Rc::new(TopicOverrides::default().config(&BrokerSettings::default()));
-    let partition = Partition::open(ID, log, NodeId(1), topic).await.unwrap();
+    let partition = Partition::open_alone(log, NodeId(1), topic).await.unwrap();
     partition.lead().await.unwrap();
     (storage, partition)
 }
@@ -158,7 +158,6 @@ fn a_repeated_deletion_waits_until_the_first_is_durable() {
             let receipt = appended(&partition, &batch(0, 5));
             assert_eq!(partition.until_acked(receipt, Acks::All).await, AckOutcome::Acked);
             let _first = partition.delete_records(Offset(3)).unwrap();
-            assert_eq!(partition.log_start(), Offset(3));
             let second = partition.delete_records(Offset(2)).unwrap();
             assert_eq!(partition.records_deleted(second).await.unwrap(), Offset(3));
         })
@@ -168,7 +167,7 @@ fn a_repeated_deletion_waits_until_the_first_is_durable() {
             let (_storage, partition) = open().await;
             assert!(partition.log_start() >= Offset(2), "starts at {}", partition.log_start());
             let again = partition.delete_records(Offset(1)).unwrap();
-            assert_eq!(partition.records_deleted(again).await.unwrap(), Offset(3), "what is durable is not waited for");
+            assert_eq!(partition.records_deleted(again).await.unwrap(), Offset(3), "a log start never moves back");
         })
         .finished();
     }

@@ -2,10 +2,18 @@
 //! [`ailurus_storage::Log`] and the consensus core `raft`, which decides about terms, leaders and
 //! commits.
 //!
-//! Currently, a group has only one member. It leads as soon as it is asked to, and an entry is
-//! committed once it is flushed on this node. The API is already that of a group with several
-//! members: opening a replica does not make it the leader, leadership can end and begin again in a
-//! later term, and the end of the log can be truncated.
+//! ```text
+//!  proposals -> Replica -> Consensus -> Log (tail, journal, segments)
+//!                             |  ^                      ^
+//!                        rows v  |                      | pieces of segments
+//!                           Link Host ----------------> copy
+//!                             |  ^                      |
+//!                             v  |                      v
+//!                           Network (rpc): the shards of other brokers
+//! ```
+//!
+//! A leader sends entries from the tail of its log, while it writes them to its own journal. A
+//! follower that needs older entries copies them from the leader's segments.
 //!
 //! Invariants:
 //! - The term increases with every election and becomes durable before the first entry of this
@@ -20,16 +28,33 @@
 //! This crate knows the offsets of records, but not their content, nor producers, nor the Kafka
 //! protocol.
 //!
-//! Reading order: `positions` has the committed and the visible position, `waiters` notifies tasks
-//! that wait for several replicas, `control` has the entries of the protocol itself, `consensus`
-//! connects the core with the log, and `replica` is what the layer above sees.
+//! Modules, in reading order:
+//! - `config`, `membership`, `observer`, `network`: what the layer above provides.
+//! - `format`: control entries and messages; `links`: collects the messages of a shard.
+//! - `consensus`: connects the core with the log and the links.
+//! - `positions`, `waiters`, `replica`: what the layer above sees of one replica.
+//! - `copy`: catch-up and repair.
+//! - `host`: all replicas of a shard; `over_rpc`: connects the hosts of different brokers.
 
+mod config;
 mod consensus;
-mod control;
+mod copy;
+mod format;
+mod host;
+mod links;
+mod membership;
+mod network;
+mod observer;
+mod over_rpc;
 mod positions;
 mod replica;
 mod waiters;
 
-pub use consensus::OnTruncated;
+pub use config::Config;
+pub use host::Host;
+pub use membership::Membership;
+pub use network::{Endpoint, Network};
+pub use observer::Observer;
+pub use over_rpc::RpcNetwork;
 pub use replica::{AckOutcome, LeadError, Proposal, Receipt, Refused, Replica, Role};
 pub use waiters::{Registration, Waiter};

@@ -4,11 +4,15 @@ use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
 
 use ailurus_base::sync::Notify;
-use ailurus_model::{Acks, Index, NodeId, Offset, Term, Voter};
+use ailurus_model::{Acks, Index, NodeId, Offset, ReplicaId, Term, Voter};
+use ailurus_raft::Event;
 use ailurus_rt as rt;
-use ailurus_storage::{Entry, Log, StorageError, Ticket};
+use ailurus_storage::{Entry, Log, StorageError};
 
-use crate::consensus::{Consensus, OnTruncated};
+use crate::consensus::Consensus;
+use crate::links::Links;
+use crate::membership::Membership;
+use crate::observer::Observer;
 use crate::positions::{End, Positions};
 use crate::waiters::{Registration, Waiter, Waiters};
 
@@ -32,7 +36,7 @@ pub enum LeadError {
 /// The role of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Role {
-    /// The replica does not lead. It accepts and serves nothing.
+    /// The replica does not lead. It accepts no proposals.
     Follower,
     /// The replica has begun a term, but no entry of this term is committed yet. Until then it
     /// accepts and serves nothing, because it does not know which older entries are committed.
@@ -88,12 +92,13 @@ pub enum AckOutcome {
 /// One replica of a replicated log, on the shard that owns it.
 ///
 /// The role and the positions are those of the consensus core and the log at the latest call of
-/// [`Replica::settle`], which follows every event.
+/// [`Replica::refresh`], which follows every event.
 pub struct Replica {
     log: Rc<Log>,
-    node: NodeId,
     consensus: Consensus,
     role: Cell<Role>,
+    /// Number of transfers that wait until all entries are committed. No proposal is accepted then.
+    transfers: Cell<u32>,
     positions: Cell<Positions>,
     /// Notified when the committed or the visible position, the log start or the role has changed,
     /// and at a truncation. A completed write notifies only [`Log::progress`], because tasks that
@@ -111,12 +116,12 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Opens the replica as a follower. It accepts and serves nothing before it leads.
-    pub fn open(log: Rc<Log>, node: NodeId) -> Rc<Replica> {
+    /// See [`crate::Host::open`].
+    pub(crate) fn open(log: Rc<Log>, founders: Membership, links: Rc<Links>) -> Rc<Replica> {
         let committed = log.last_committed();
-        let own = Voter { node, replica: log.id().replica };
         let replica = Rc::new(Replica {
-            consensus: Consensus::alone(log.clone(), own),
+            consensus: Consensus::new(log.clone(), founders, links),
+            transfers: Cell::new(0),
             role: Cell::new(Role::Follower),
             positions: Cell::new(Positions::new(End { last: committed, next: log.offset_after(committed) })),
             moved: Notify::new(),
@@ -126,20 +131,21 @@ impl Replica {
             role_changed: OnceCell::new(),
             driver: Cell::new(None),
             log,
-            node,
         });
         let driver = rt::spawn(rt::TaskClass::Raft, drive(replica.clone()));
         replica.driver.set(Some(driver));
         replica
     }
 
-    /// Begins an election at once, in the next term. This replica is the only member of its group,
-    /// so it is elected when this returns. [`Replica::until_leader`] waits until the first entry of
+    /// Begins an election at once, in the next term, even if there is a leader. The only member of
+    /// a log is elected when this returns. [`Replica::until_leader`] waits until the first entry of
     /// the term is committed.
     ///
-    /// # Errors [`LeadError`]. The replica accepts and serves nothing then.
+    /// # Errors
+    /// [`LeadError`]. The replica accepts and serves nothing then.
     ///
-    /// # Panics If the replica is not a follower.
+    /// # Panics
+    /// If the replica is not a follower.
     pub fn lead(&self) -> Result<Term, LeadError> {
         if self.log.failed() {
             return Err(LeadError::Log(StorageError::Offline));
@@ -148,11 +154,9 @@ impl Replica {
         if self.term() >= TERM_MAX {
             return Err(LeadError::TermsExhausted(self.term()));
         }
-        let begun = self.consensus.stand_for_election();
-        self.settle();
-        begun?;
-        assert_eq!(self.role.get(), Role::Elected, "a single voter elects itself");
-        Ok(self.term())
+        self.consensus.stand_for_election();
+        self.refresh();
+        if self.role() == Role::Offline { Err(LeadError::Log(StorageError::Offline)) } else { Ok(self.term()) }
     }
 
     /// Waits until an entry of the term that [`Replica::lead`] began is committed. All entries of
@@ -176,7 +180,7 @@ impl Replica {
     pub fn resign(&self) {
         if matches!(self.role.get(), Role::Elected | Role::Leader) {
             self.consensus.resign();
-            self.settle();
+            self.refresh();
         }
     }
 
@@ -185,15 +189,88 @@ impl Replica {
         &self.log
     }
 
-    /// Returns the id of this node.
+    /// Returns the id of this broker.
     pub fn node(&self) -> NodeId {
-        self.node
+        self.consensus.own().node
     }
 
     /// Returns the latest term that this replica has seen. If it leads, this is the term in which
     /// it leads. It is Kafka's leader epoch.
     pub fn term(&self) -> Term {
-        self.consensus.term()
+        self.consensus.core().term()
+    }
+
+    /// Returns the leader of the current term, if this replica knows it.
+    pub fn leader(&self) -> Option<Voter> {
+        self.consensus.locate(self.consensus.core().leader()?)
+    }
+
+    /// Returns the current members. They may not be committed yet.
+    pub fn members(&self) -> Membership {
+        self.consensus.membership()
+    }
+
+    /// Returns the members that keep up with this leader, including itself. Empty on a follower.
+    pub fn in_sync(&self) -> Vec<Voter> {
+        self.members().iter().filter(|member| self.consensus.is_in_sync(member.replica)).collect()
+    }
+
+    /// Returns the number of voters among [`Replica::in_sync`].
+    pub fn in_sync_count(&self) -> usize {
+        self.consensus.core().members().voters.iter().filter(|voter| self.consensus.is_in_sync(**voter)).count()
+    }
+
+    /// Takes the next step from the current members towards `desired`, if this replica leads and a
+    /// step is possible now. Returns whether `desired` are the committed members.
+    ///
+    /// A leader that removes itself steps down. To avoid the wait for an election, transfer the
+    /// leadership first.
+    pub fn reconcile_members(&self, desired: &Membership) -> bool {
+        if self.leads_in().is_err() || !self.consensus.core().members_are_committed() {
+            return false;
+        }
+        if *self.consensus.core().members() == desired.ids() {
+            return true;
+        }
+        if let Some(next) = self.members().step_towards(desired, &self.in_sync(), self.consensus.own()) {
+            self.consensus.change_members(&next);
+            self.refresh();
+        }
+        false
+    }
+
+    /// Hands the leadership to the voter `to`, and returns whether this replica has stepped down.
+    /// Gives up after two election timeouts at most.
+    ///
+    /// New proposals are refused meanwhile. Earlier ones are committed first, so that their
+    /// producers need not repeat them.
+    pub async fn transfer(&self, to: ReplicaId) -> bool {
+        let is_other_voter = to != self.log.id().replica && self.consensus.core().members().is_voter(to);
+        if self.leads_in().is_err() || !is_other_voter || !self.consensus.is_in_sync(to) {
+            return false;
+        }
+        let (_refusing, time_max) = (Counted::new(&self.transfers), self.consensus.links().config.election_timeout);
+        let has_stepped_down = || self.role() != Role::Leader;
+        let is_acked = || has_stepped_down() || self.acked_by_all() >= self.log.frontiers().appended;
+        if rt::timeout(time_max, self.moved.until(|| is_acked().then_some(()))).await.is_err() {
+            return false;
+        }
+        self.consensus.take(Event::Transfer { to });
+        rt::timeout(time_max, self.moved.until(|| has_stepped_down().then_some(()))).await.is_ok()
+    }
+
+    /// Returns an offset before which all records lie that were committed before this call. A
+    /// majority has confirmed since the call that this replica leads; no clock is involved.
+    ///
+    /// # Errors
+    /// [`Refused::NotLeader`].
+    pub async fn read_barrier(&self) -> Result<Offset, Refused> {
+        let index = self.consensus.read().await.map_err(|_| Refused::NotLeader)?;
+        let outcome = || match self.positions.get().committed() {
+            committed if committed.last >= index => Some(Ok(committed.next)),
+            _ => (self.role() == Role::Offline).then_some(Err(Refused::NotLeader)),
+        };
+        self.moved.until(outcome).await
     }
 
     /// Returns the current role.
@@ -267,18 +344,22 @@ impl Replica {
             // many earlier ones are not committed.
             self.advance();
         }
-        let Some(term) = self.consensus.leads_in().filter(|_| self.role.get() == Role::Leader) else {
-            return Err(Refused::NotLeader);
-        };
+        let term = self.leads_in()?;
         assert_eq!(base, self.next_offset(), "a proposal follows the log's end");
         let index = self.log.append(term, entry)?;
-        self.consensus.on_proposed(index);
+        self.consensus.take(Event::Proposed { last: index });
         if self.log.frontiers().visible >= index {
             // Consumers may read the entry from memory, and the log does not notify the driver in
             // this case.
-            self.settle();
+            self.refresh();
         }
         Ok(Receipt { base, last, index, term: Some(term) })
+    }
+
+    /// Returns the term in which entries may be appended in this step (S7).
+    fn leads_in(&self) -> Result<Term, Refused> {
+        let accepts = self.role.get() == Role::Leader && self.transfers.get() == 0;
+        self.consensus.core().leads_in().filter(|_| accepts).ok_or(Refused::NotLeader)
     }
 
     /// Returns a receipt for entries that are already in the log, such as the original of a
@@ -311,14 +392,22 @@ impl Replica {
         self.log.epoch_end(term)
     }
 
-    /// Moves the log start to `offset`, which must not be after [`Replica::committed_end`]. Pass
-    /// the ticket to [`Log::until_durable`] to wait until the move is durable.
+    /// Begins to delete the records before `offset` on all replicas. Each replica moves its log
+    /// start when it learns that the deletion is committed; [`Replica::until_deleted`] waits for
+    /// this. A log start never moves back.
     ///
     /// # Errors
-    /// The log is offline.
-    pub fn truncate_prefix(&self, offset: Offset) -> Result<Ticket, StorageError> {
-        assert!(offset <= self.committed_end(), "the log start never passes the committed records");
-        self.log.move_log_start(self.log.start_at(offset))
+    /// [`Refused`]. The log is unchanged then.
+    pub fn truncate_prefix(&self, offset: Offset) -> Result<Receipt, Refused> {
+        let term = self.leads_in()?;
+        assert!(offset <= self.next_offset(), "the log start never passes the end of the log");
+        let index = self.consensus.propose_start(offset)?;
+        Ok(Receipt { base: offset, last: offset, index, term: Some(term) })
+    }
+
+    /// Waits until a deletion is committed, also in a log with `write.caching`.
+    pub async fn until_deleted(&self, deletion: Receipt) -> AckOutcome {
+        self.until_outcome(&self.moved, deletion, || self.positions.get().committed().last).await
     }
 
     /// Waits until the records before `offset` are committed.
@@ -333,25 +422,29 @@ impl Replica {
         self.moved.until(outcome).await
     }
 
-    /// Sets the function that is called after every truncation, before new entries are appended.
-    /// State that is derived from the log must be rolled back there.
-    pub fn on_truncated(&self, told: OnTruncated) {
-        self.consensus.on_truncated(told);
+    /// Tells `observer` of all changes of the log that this replica has not proposed.
+    ///
+    /// # Panics
+    /// If the function was called before.
+    pub fn observe(&self, observer: Rc<dyn Observer>) {
+        self.consensus.observe(observer);
     }
 
-    /// Makes a newer leader truncate the log, as if the group had other members: the entries from
+    /// Makes a newer leader truncate the log, as if the log had other members: the entries from
     /// `to` on are replaced by the first entry of the leader's term, which has no records. The
-    /// truncation is durable when this returns. A group with one member never truncates its log by
-    /// itself, so this is how tests of the layers above see a truncation.
+    /// truncation is durable when this returns. Tests of the layers above use this to see a
+    /// truncation without a second broker.
     ///
-    /// # Errors The log is offline.
+    /// # Errors
+    /// The log is offline.
     ///
-    /// # Panics If a committed entry would be removed (S3), or if the replica leads.
+    /// # Panics
+    /// If a committed entry would be removed (S3), or if the replica leads.
     pub async fn truncate_suffix(&self, to: Index) -> Result<(), StorageError> {
         assert_eq!(self.role.get(), Role::Follower, "only a follower truncates its log");
         assert!(to > self.positions.get().committed().last, "committed entries are never truncated");
-        self.consensus.follow_rival(to)?;
-        self.settle();
+        self.consensus.follow_rival(to);
+        self.refresh();
         let last = self.log.frontiers().appended;
         let durable = || match self.log.frontiers().durable >= last {
             true => Some(Ok(())),
@@ -360,17 +453,31 @@ impl Replica {
         self.log.progress().until(durable).await
     }
 
-    /// Returns the number of replicas in the group.
-    pub fn member_count(&self) -> usize {
-        1
-    }
-
     /// Closes the replica. It accepts no more proposals, and all waiting tasks are notified. The
     /// log is kept.
     pub fn close(&self) {
         self.change_role(Role::Offline);
+        self.consensus.stop();
         self.driver.set(None);
         self.notify_everyone();
+    }
+
+    pub(crate) fn consensus(&self) -> &Consensus {
+        &self.consensus
+    }
+
+    /// Returns whether this replica follows `leader` in `term`.
+    pub(crate) fn follows(&self, leader: ReplicaId, term: Term) -> bool {
+        let follows = self.role() == Role::Follower && !self.consensus.is_stopped();
+        follows && self.term() == term && self.consensus.core().leader() == Some(leader)
+    }
+
+    /// Passes the time to the core, and returns when the core needs it next, in milliseconds.
+    pub(crate) fn on_time(&self, now: u64) -> u64 {
+        if self.consensus.on_time(now) {
+            self.refresh();
+        }
+        self.consensus.core().next_time()
     }
 
     fn notify_moved(&self) {
@@ -445,14 +552,17 @@ impl Replica {
     }
 
     /// Passes the progress of the log to the core, and updates the role and the positions.
-    fn advance(&self) {
+    pub(crate) fn advance(&self) {
         self.consensus.on_progress();
-        self.settle();
+        self.refresh();
     }
 
     /// Updates the role and the positions from the core and the log, and notifies the tasks that
     /// wait for a change.
-    fn settle(&self) {
+    pub(crate) fn refresh(&self) {
+        if self.consensus.is_installing() {
+            return;
+        }
         let before = (self.role.get(), self.positions.get());
         let truncations = self.log.frontiers().truncations;
         let has_truncated = self.told_truncations.replace(truncations) != truncations;
@@ -460,7 +570,10 @@ impl Replica {
             // Other entries may have taken the place of those that were visible.
             self.update(|positions| positions.on_truncated(positions.committed()));
         }
-        self.commit();
+        // Committed entries may be drained, which must not be durable before the term is (S20).
+        if !self.consensus.is_stopped() && !self.consensus.is_saving() {
+            self.commit();
+        }
         self.change_role(self.current_role());
         let start = self.log.log_start().offset;
         let told = self.told_start.replace(start);
@@ -478,7 +591,7 @@ impl Replica {
         let is_committed = || self.positions.get().committed().last >= self.consensus.term_start();
         match self.role.get() {
             Role::Offline => Role::Offline,
-            _ if self.log.failed() || self.consensus.has_failed() => Role::Offline,
+            _ if self.log.failed() || self.consensus.is_stopped() => Role::Offline,
             _ if !self.consensus.is_elected() => Role::Follower,
             // Entries of earlier terms are committed only together with an entry of the own term
             // (S9).
@@ -490,13 +603,19 @@ impl Replica {
     /// Takes over the positions of the core, as far as the log has the entries.
     fn commit(&self) {
         let mut positions = self.positions.get();
-        let committed = self.consensus.committed();
+        let frontiers = self.log.frontiers();
+        // An entry counts as committed here only once it is also durable here (S10).
+        let committed = self.consensus.core().committed().min(frontiers.durable);
         if committed > positions.committed().last {
             positions.on_committed(self.end_at(committed));
             self.log.committed(committed);
         }
+        if let Some(start) = self.consensus.take_start(committed, positions.committed().next) {
+            // This fails only if the log is offline, which ends the replica.
+            let _ = self.log.move_log_start(self.log.start_at(start));
+        }
         // With `write.caching`, entries are visible before they are flushed.
-        let visible = self.log.frontiers().visible;
+        let visible = self.consensus.core().visible().min(frontiers.visible);
         if self.consensus.is_elected() && visible > positions.visible().last {
             positions.on_visible(self.end_at(visible));
         }
@@ -505,6 +624,22 @@ impl Replica {
 
     fn end_at(&self, last: Index) -> End {
         End { last, next: self.log.offset_after(last) }
+    }
+}
+
+/// Adds one to a counter until this value is dropped.
+struct Counted<'a>(&'a Cell<u32>);
+
+impl<'a> Counted<'a> {
+    fn new(counter: &'a Cell<u32>) -> Self {
+        counter.update(|count| count + 1);
+        Counted(counter)
+    }
+}
+
+impl Drop for Counted<'_> {
+    fn drop(&mut self) {
+        self.0.update(|count| count - 1);
     }
 }
 

@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use ailurus_model::{
     Acks, Index, NodeId, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, Term, TimestampType, TopicId,
-    TopicIdPartition,
+    TopicIdPartition, Voter,
 };
 use ailurus_record::{BatchBuilder, Limits, verify};
-use ailurus_replica::{AckOutcome, LeadError, Receipt, Refused, Replica, Role, Waiter};
+use ailurus_replica::{AckOutcome, Host, LeadError, Receipt, Refused, Replica, Role, Waiter};
 use ailurus_rt as rt;
 use ailurus_rt::sim::{Sim, SimConfig};
 use ailurus_storage::{DataDir, Entry, LogConfig, LogId, Storage, StorageConfig, WriteCaching};
@@ -45,7 +45,7 @@ async fn open(config: LogConfig) -> (DataDir, Rc<Storage>, Rc<Replica>) {
         }
     };
     log.set_config(config);
-    (dir, storage, Replica::open(log, NodeId(1)))
+    (dir, storage, Host::isolated(NodeId(1)).open(log, &[Voter { node: NodeId(1), replica: ReplicaId(50) }]))
 }
 
 fn caching() -> LogConfig {

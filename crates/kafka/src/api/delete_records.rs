@@ -13,6 +13,7 @@ use ailurus_wire::delete_records::{
     DeleteRecordsTopicResult,
 };
 
+use crate::errors;
 use crate::partitions::ask_leaders;
 use crate::request::{Request, enqueued};
 
@@ -72,13 +73,13 @@ fn delete_before(partition: Rc<Partition>, offset: i64) -> impl Future<Output = 
     let begin = |high_watermark: Offset| {
         let offset = if offset == -1 { high_watermark } else { Offset(offset) };
         match (Offset::ZERO..=high_watermark).contains(&offset) {
-            true => partition.delete_records(offset).map_err(|_| ErrorCode::KafkaStorageError),
+            true => partition.delete_records(offset).map_err(errors::of_deletion),
             false => Err(ErrorCode::OffsetOutOfRange),
         }
     };
     let begun = partition.high_watermark().ok_or(ErrorCode::NotLeaderOrFollower).and_then(begin);
     async move {
         let start = partition.records_deleted(begun?).await;
-        start.map(|start| start.0).map_err(|_| ErrorCode::KafkaStorageError)
+        start.map(|start| start.0).map_err(errors::of_deletion)
     }
 }

@@ -332,7 +332,7 @@ impl Log {
     }
 
     /// Returns the position before which all entries were drained and removed from the tail.
-    pub(crate) fn drained(&self) -> Position {
+    pub fn drained(&self) -> Position {
         self.state.borrow().drained()
     }
 

@@ -53,6 +53,15 @@ impl Log {
         entry.filter(|entry| entry.frame.index <= committed).map_or(committed, |entry| entry.last)
     }
 
+    /// Calls `visit` with each entry of the tail after the index `after`, and with the position
+    /// after this entry, until `visit` returns false. `visit` must not change the log.
+    pub fn visit_tail(&self, after: Index, mut visit: impl FnMut(&Frame, LogStart) -> bool) {
+        let state = self.state.borrow();
+        let entries = state.tail.entries();
+        let first = entries.partition_point(|entry| entry.last <= after);
+        entries.range(first..).all(|entry| visit(&entry.frame, entry.end()));
+    }
+
     /// Returns whether there is disk space for batches of clients.
     ///
     /// # Errors

@@ -93,7 +93,7 @@ fn append(
 ) -> Result<(Rc<Partition>, Appended), Failure> {
     let partition = owner.partition(target).filter(|partition| partition.is_leader());
     let partition = partition.ok_or_else(|| Failure::of(ErrorCode::NotLeaderOrFollower))?;
-    let in_sync = partition.replica().member_count();
+    let in_sync = partition.replica().in_sync_count();
     if acks == Acks::All && (partition.config().min_insync_replicas as usize) > in_sync {
         partition.refused(batch, now);
         return Err(Failure::of(ErrorCode::NotEnoughReplicas));

@@ -1,0 +1,71 @@
+//! The timeouts and limits of replication.
+
+use std::time::Duration;
+
+use ailurus_raft::Options;
+
+/// The timeouts and limits of all replicas of a shard.
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// A follower that hears nothing from a leader for this long, or for up to twice as long,
+    /// begins an election.
+    pub election_timeout: Duration,
+    /// The interval at which leaders send a message to each member.
+    pub round_interval: Duration,
+    /// Bytes of entries in one message. A larger entry is sent alone.
+    pub message_bytes: usize,
+    /// Maximum number of unanswered messages with entries per log and follower.
+    pub in_transit_max: usize,
+    /// Bytes that may wait in one link. Beyond this limit, leaders leave entries in their logs.
+    pub link_bytes_max: usize,
+    /// Bytes of entries that a replica requests at a time when it copies segments.
+    pub piece_bytes: u32,
+    /// Bytes per second that the replicas of a shard may copy together.
+    pub copy_bytes_per_second: u64,
+    /// Maximum number of replicas of a shard that copy at the same time.
+    pub copies_max: u64,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Config {
+            election_timeout: Duration::from_millis(1200),
+            round_interval: Duration::from_millis(150),
+            message_bytes: 256 << 10,
+            in_transit_max: 64,
+            link_bytes_max: 2 << 20,
+            piece_bytes: 1 << 20,
+            copy_bytes_per_second: 100 << 20,
+            copies_max: 4,
+        }
+    }
+}
+
+impl Config {
+    /// Returns a configuration for tests, whose limits are reached all the time.
+    pub fn tiny() -> Self {
+        Config {
+            message_bytes: 1 << 10,
+            in_transit_max: 4,
+            link_bytes_max: 4 << 10,
+            piece_bytes: 1 << 10,
+            copies_max: 2,
+            ..Config::default()
+        }
+    }
+
+    /// Returns the options of the consensus core.
+    pub(crate) fn options(&self) -> Options {
+        Options {
+            election_timeout: self.election_timeout.as_millis() as u64,
+            round_interval: self.round_interval.as_millis() as u64,
+            in_transit_max: self.in_transit_max,
+            early_answers: false,
+        }
+    }
+}
+
+/// Returns the time of the monotonic clock in milliseconds, the unit of the consensus core.
+pub(crate) fn now_ms() -> u64 {
+    ailurus_rt::now().as_nanos() / 1_000_000
+}

@@ -1,0 +1,409 @@
+//! The consensus core of a replica, connected to the replica's log and to the other replicas.
+//!
+//! The core decides about terms, leadership and commits. This module passes events to it and
+//! performs its actions. Nothing here waits: an action is complete when its entry is in the log's
+//! tail or its row is in a link, and the core learns of flushes as further events.
+//!
+//! Invariants:
+//! - The core and the log have the same entries after each event.
+//! - Terms and votes are in the journal before the entries that follow them, and durable before
+//!   another replica learns of them (S11).
+//!
+//! `stored` reads the core's state from the log, `routes` finds the other replicas, this file has
+//! the events, and `actions` performs what the core decides.
+
+mod actions;
+mod routes;
+mod stored;
+
+use std::cell::{Cell, OnceCell, Ref, RefCell};
+use std::rc::Rc;
+
+use ailurus_base::sync::oneshot;
+use ailurus_model::{Index, NodeId, Offset, ReplicaId, Term, Voter};
+use ailurus_raft::{Action, Append, Body, EntryId, Event, HardState, Message, Raft};
+use ailurus_rt as rt;
+use ailurus_storage::segment::{Body as Content, Frame};
+use ailurus_storage::{Log, StorageError, Ticket};
+
+use crate::config::now_ms;
+use crate::format::control::ControlEntry;
+use crate::format::fields::entry_before;
+use crate::format::rows::{Row, RowBody, describe};
+use crate::links::Links;
+use crate::membership::Membership;
+use crate::network::Endpoint;
+use crate::observer::Observer;
+use routes::{Routes, Sendable};
+
+/// The leader of [`Consensus::follow_rival`]. No replica has this id.
+const RIVAL: Voter = Voter { node: NodeId(-1), replica: ReplicaId(u64::MAX) };
+
+/// Number of rounds for which a leader sends no batches to a follower that is busy. The follower
+/// repeats in each round that it is busy, and one of these rows may be late.
+const BUSY_ROUNDS: u64 = 2;
+
+/// Whether the core takes events.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Running,
+    /// A copy is being installed in the log. Events are dropped, like messages that are lost.
+    Installing,
+    /// The replica was closed, or the log refused an entry of the core.
+    Stopped,
+}
+
+/// The consensus core of one replica, with its log.
+pub(crate) struct Consensus {
+    log: Rc<Log>,
+    own: Voter,
+    founders: Membership,
+    links: Rc<Links>,
+    routes: RefCell<Routes>,
+    raft: RefCell<Raft>,
+    mode: Cell<Mode>,
+    /// The log's number of truncations before the core was created.
+    truncations_before: u32,
+    /// Index of the entry that began the latest term in which this replica was elected.
+    term_start: Cell<Index>,
+    /// The latest term and vote, if they are not durable yet.
+    saving: Cell<Option<(Ticket, HardState)>>,
+    /// Log starts that control entries have set and that are not applied yet, by their indexes.
+    starts: RefCell<Vec<(Index, Offset)>>,
+    /// Reads that wait for a majority, by their tokens, which ascend.
+    reads: RefCell<Vec<(u64, oneshot::Sender<Index>)>>,
+    observer: OnceCell<Rc<dyn Observer>>,
+}
+
+thread_local! {
+    /// Empty between two events. Shared by all replicas, so that an event costs no allocation and
+    /// an idle replica no memory.
+    static ACTIONS: Cell<Vec<Action>> = const { Cell::new(Vec::new()) };
+}
+
+impl Consensus {
+    /// Creates the core from the state in the log.
+    pub(crate) fn new(log: Rc<Log>, founders: Membership, links: Rc<Links>) -> Consensus {
+        let own = Voter { node: links.node, replica: log.id().replica };
+        let restored = stored::restored(&log, &founders);
+        let consensus = Consensus {
+            raft: RefCell::new(Raft::new(own.replica, links.config.options(), restored, rt::random_u64(), now_ms())),
+            routes: RefCell::default(),
+            mode: Cell::new(Mode::Running),
+            truncations_before: log.frontiers().truncations,
+            term_start: Cell::new(Index::ZERO),
+            saving: Cell::new(None),
+            starts: RefCell::default(),
+            reads: RefCell::default(),
+            observer: OnceCell::new(),
+            own,
+            founders,
+            links,
+            log,
+        };
+        consensus.note_stored_controls();
+        consensus
+    }
+
+    fn note_stored_controls(&self) {
+        self.add_routes(&self.founders);
+        self.starts.take();
+        for (index, control) in stored::controls(&self.log) {
+            self.note_control(index, &control);
+        }
+    }
+
+    /// Returns the core, to read its state.
+    pub(crate) fn core(&self) -> Ref<'_, Raft> {
+        self.raft.borrow()
+    }
+
+    /// Returns this replica.
+    pub(crate) fn own(&self) -> Voter {
+        self.own
+    }
+
+    /// Returns the links of this shard.
+    pub(crate) fn links(&self) -> &Links {
+        &self.links
+    }
+
+    /// Returns whether this replica was elected in the current term and has not stepped down.
+    pub(crate) fn is_elected(&self) -> bool {
+        self.core().leader() == Some(self.own.replica)
+    }
+
+    /// Returns the index of the entry that began the latest term in which this replica was elected.
+    pub(crate) fn term_start(&self) -> Index {
+        self.term_start.get()
+    }
+
+    /// Returns the shard on which another replica was last seen.
+    pub(crate) fn endpoint(&self, replica: ReplicaId) -> Option<Endpoint> {
+        self.routes.borrow().get(replica).map(|route| route.link.to)
+    }
+
+    /// Returns a replica with its broker, if this is known.
+    pub(crate) fn locate(&self, replica: ReplicaId) -> Option<Voter> {
+        if replica == self.own.replica {
+            return Some(self.own);
+        }
+        self.endpoint(replica).map(|endpoint| Voter { node: endpoint.node, replica })
+    }
+
+    /// Returns the current members.
+    pub(crate) fn membership(&self) -> Membership {
+        let locate =
+            |ids: &[ReplicaId]| ids.iter().map(|id| self.locate(*id).expect("each member has a route")).collect();
+        let core = self.core();
+        Membership { voters: locate(&core.members().voters), learners: locate(&core.members().learners) }
+    }
+
+    /// Returns whether a member answers this leader, and has all committed entries or receives them
+    /// from the tail. The leader itself is in sync.
+    pub(crate) fn is_in_sync(&self, member: ReplicaId) -> bool {
+        let Some((flushed, heard_at)) = self.core().progress(member) else {
+            return member == self.own.replica && self.is_elected();
+        };
+        let now = now_ms();
+        let lags = self.routes.borrow().get(member).is_some_and(|route| now < route.lags_until.get());
+        let answers = now < heard_at + self.links.config.options().election_timeout;
+        answers && flushed >= self.term_start() && (flushed >= self.core().committed() || !lags)
+    }
+
+    /// Returns whether the core takes no more events.
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.mode.get() == Mode::Stopped
+    }
+
+    /// Returns whether the term or the vote is not durable yet.
+    pub(crate) fn is_saving(&self) -> bool {
+        self.saving.get().is_some()
+    }
+
+    /// Returns whether a copy is being installed. The core and the log may differ meanwhile.
+    pub(crate) fn is_installing(&self) -> bool {
+        self.mode.get() == Mode::Installing
+    }
+
+    /// Ignores all further events.
+    pub(crate) fn stop(&self) {
+        self.mode.set(Mode::Stopped);
+        self.reads.take();
+        self.log.hold_tail(None);
+    }
+
+    pub(crate) fn observe(&self, observer: Rc<dyn Observer>) {
+        assert!(self.observer.set(observer).is_ok(), "a replica has one observer");
+    }
+
+    /// Begins an election now. Without other members, this replica is elected when this returns.
+    pub(crate) fn stand_for_election(&self) {
+        let term = self.core().term();
+        self.take_message(self.own.replica, term, Body::TakeOver, &[]);
+    }
+
+    /// Ends the leadership of this replica, if it leads, by beginning a term without a leader.
+    pub(crate) fn resign(&self) {
+        let term = Term(self.core().term().0 + 1);
+        self.take_message(self.own.replica, term, Body::Outdated, &[]);
+    }
+
+    /// Receives the first entry of a newer leader. It has the index `to`, so it replaces all
+    /// entries from there on.
+    pub(crate) fn follow_rival(&self, to: Index) {
+        let (term, before) = (Term(self.core().term().0 + 1), to.plus(-1));
+        let previous = self.core().log().at(before).expect("the log has an entry before the truncated ones");
+        let payload = ControlEntry::TermStart(RIVAL.node).encode();
+        let frames =
+            [Frame { term, index: to, body: Content::Control { offset: self.log.offset_after(before), payload } }];
+        let append = describe(previous, &frames, before).expect("the entry follows the previous one");
+        self.take_message(RIVAL.replica, term, Body::Append(append), &frames);
+    }
+
+    /// Passes on the time, if the core waits for it. Returns whether the role or a position may
+    /// have changed.
+    pub(crate) fn on_time(&self, now: u64) -> bool {
+        // The first founder of a new log does not wait for a timeout, so it usually leads.
+        if self.core().term() == Term(0) && self.founders.voters.first() == Some(&self.own) {
+            self.raft.borrow_mut().stop_waiting(now);
+        }
+        let is_due = self.core().next_time() <= now;
+        is_due && self.take_at(now, Event::Time, &[])
+    }
+
+    /// Takes a row of another replica. Returns whether the role or a position may have changed.
+    pub(crate) fn on_row(&self, now: u64, endpoint: Endpoint, row: Row) -> bool {
+        let Row { from, term, body, .. } = row;
+        if from == self.own.replica || !self.routes.borrow_mut().admit(from, endpoint, &self.links) {
+            return false;
+        }
+        let received = |body| Event::Received { from, message: Message { term, body } };
+        match body {
+            // The rows of idle logs need nothing of the log.
+            RowBody::Core(body @ (Body::Heartbeat | Body::Alive { .. }), _) => self.step(now, received(body), &[]),
+            RowBody::Core(Body::Append(append), frames) if !self.log.has_space_for_replicated() => {
+                rt::rare!("replica: a follower has no space for batches");
+                self.send(from, term, RowBody::Busy);
+                let (append, frames) = self.without_batches(append, &frames);
+                self.take_at(now, received(Body::Append(append)), frames)
+            }
+            RowBody::Core(body, frames) => self.take_at(now, received(body), &frames),
+            RowBody::Busy => {
+                self.note_lag(from, now, BUSY_ROUNDS);
+                false
+            }
+            RowBody::Behind => false,
+        }
+    }
+
+    /// Returns the part of a message that a follower without space accepts: the control entries at
+    /// its beginning. The answer then confirms what the follower has, and is never a rejection
+    /// because of batches that it has dropped itself.
+    fn without_batches<'a>(&self, append: Append, frames: &'a [Frame]) -> (Append, &'a [Frame]) {
+        let controls = frames.iter().take_while(|frame| matches!(frame.body, Content::Control { .. })).count();
+        let last = self.core().log().last();
+        // All entries of one term come from one leader, so this leader has the entry `last`, too.
+        let is_ahead = append.previous.term == last.term && append.previous.index > last.index;
+        let (previous, frames) = if is_ahead { (last, &[][..]) } else { (append.previous, &frames[..controls]) };
+        let shorter = describe(previous, frames, append.committed).expect("the beginning of a valid message is valid");
+        (Append { attempt: append.attempt, round: append.round, ..shorter }, frames)
+    }
+
+    /// Records that a member lags, and sends it no batches for `busy_rounds`.
+    fn note_lag(&self, member: ReplicaId, now: u64, busy_rounds: u64) {
+        let options = self.links.config.options();
+        if let Some(route) = self.routes.borrow().get(member) {
+            route.busy_until.update(|until| until.max(now + busy_rounds * options.round_interval));
+            route.lags_until.set(now + options.election_timeout);
+        }
+    }
+
+    /// Continues to send entries, because the link to `endpoint` has space again.
+    pub(crate) fn on_space(&self, endpoint: Endpoint) {
+        self.routes.borrow().on_space(endpoint);
+        self.take(Event::Unblocked);
+    }
+
+    /// Tells the core which entries and which vote are durable.
+    pub(crate) fn on_progress(&self) {
+        if let Some((_, state)) = self.saving.get().filter(|(ticket, _)| self.log.is_durable(*ticket))
+            && !self.is_installing()
+        {
+            self.saving.set(None);
+            self.take(Event::Saved(state));
+        }
+        let frontiers = self.log.frontiers();
+        let last =
+            if rt::planted!("report appended entries as flushed") { frontiers.appended } else { frontiers.durable };
+        self.take(Event::Flushed { truncations: frontiers.truncations - self.truncations_before, last });
+    }
+
+    /// Appends the entry that moves the log start, and returns its index. This replica must lead.
+    pub(crate) fn propose_start(&self, offset: Offset) -> Result<Index, StorageError> {
+        // A checkpoint keeps only the last of these entries, so they must never go back.
+        let offset = self.starts.borrow().iter().map(|(_, start)| *start).fold(offset, Offset::max);
+        let last = self.append_control(&ControlEntry::LogStart(offset.max(self.log.log_start().offset)))?;
+        self.take(Event::Proposed { last });
+        Ok(last)
+    }
+
+    /// Takes over the log start of another replica, once this log has reached it.
+    pub(crate) fn adopt_start(&self, offset: Offset) {
+        self.starts.borrow_mut().push((Index(-1), offset));
+    }
+
+    /// Returns the latest log start that has become valid, now that the entries up to `committed`
+    /// and the records before `end` are committed. Each start is returned once.
+    pub(crate) fn take_start(&self, committed: Index, end: Offset) -> Option<Offset> {
+        let mut starts = self.starts.borrow_mut();
+        // A start that came with a copy may lie after the end of this log.
+        starts.extract_if(.., |(index, start)| *index <= committed && *start <= end).map(|(_, start)| start).max()
+    }
+
+    /// Proposes other members. The core refuses while an earlier change is not committed.
+    pub(crate) fn change_members(&self, next: &Membership) {
+        self.forget_former_members();
+        self.add_routes(next);
+        self.take(Event::ChangeMembers(next.ids()));
+    }
+
+    /// Begins a read barrier. The channel is dropped if this replica does not lead, or ceases to.
+    pub(crate) fn read(&self) -> oneshot::Receiver<Index> {
+        let (sender, receiver) = oneshot::channel();
+        if self.mode.get() == Mode::Running {
+            let token = self.reads.borrow().last().map_or(0, |(token, _)| token + 1);
+            self.reads.borrow_mut().push((token, sender));
+            self.take(Event::Read { token });
+        }
+        receiver
+    }
+
+    /// Returns whether the log has an entry that is committed on another replica.
+    pub(crate) fn has_entry(&self, entry: EntryId) -> bool {
+        entry.index <= self.core().committed() || self.core().log().at(entry.index) == Some(entry)
+    }
+
+    /// Drops all events until [`Consensus::end_install`].
+    pub(crate) fn begin_install(&self) {
+        assert!(self.mode.replace(Mode::Installing) == Mode::Running, "one copy is installed at a time");
+    }
+
+    /// Takes events again. If the log has changed, it ends with copied entries now.
+    pub(crate) fn end_install(&self, has_changed: bool) {
+        if !self.is_installing() {
+            return;
+        }
+        self.mode.set(Mode::Running);
+        if has_changed {
+            self.note_stored_controls();
+            let restored = stored::restored(&self.log, &self.founders);
+            self.step(now_ms(), Event::Copied { log: restored.log, members: restored.members }, &[]);
+            assert_eq!(self.core().log().last().index, self.log.frontiers().appended, "the core has refused a copy");
+        }
+    }
+
+    /// Passes an event without entries to the core.
+    pub(crate) fn take(&self, event: Event) {
+        self.take_at(now_ms(), event, &[]);
+    }
+
+    /// Passes a message with its entries to the core.
+    pub(crate) fn take_message(&self, from: ReplicaId, term: Term, body: Body, frames: &[Frame]) {
+        self.take_at(now_ms(), Event::Received { from, message: Message { term, body } }, frames);
+    }
+
+    /// Like [`Consensus::step`], after the core has learned what the log has changed by itself.
+    fn take_at(&self, now: u64, event: Event, frames: &[Frame]) -> bool {
+        if self.log.failed() {
+            self.stop();
+            return true;
+        }
+        let last = entry_before(self.log.drained()).index;
+        if last > self.core().log().base().index {
+            self.step(now, Event::RemovedPrefix { last }, &[]);
+        }
+        self.raft.borrow_mut().set_early_answers(self.log.caches());
+        let has_changed = self.step(now, event, frames);
+        if !self.routes.borrow().is_empty() && !self.is_stopped() {
+            self.log.hold_tail(self.core().unsent_after(now));
+        }
+        has_changed
+    }
+
+    /// Passes an event to the core and performs its actions. `frames` are the entries of a received
+    /// message. Returns whether the core did more than send messages.
+    fn step(&self, now: u64, event: Event, frames: &[Frame]) -> bool {
+        if self.mode.get() != Mode::Running {
+            return false;
+        }
+        let (mut actions, routes) = (ACTIONS.take(), self.routes.borrow());
+        let message_bytes = self.links.config.message_bytes;
+        let sendable = Sendable { log: &self.log, routes: &routes, message_bytes, now, planned: Cell::default() };
+        self.raft.borrow_mut().step(now, event, &sendable, &mut actions);
+        drop(routes);
+        let has_changed = !actions.is_empty() && self.perform_all(now, &mut actions, frames);
+        ACTIONS.set(actions);
+        has_changed
+    }
+}

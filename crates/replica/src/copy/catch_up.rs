@@ -1,0 +1,168 @@
+//! Brings a follower to the end of the leader's segments. From there on, the leader sends it the
+//! entries of its tail.
+//!
+//! Each step begins at the follower's committed position, so a catch-up can end at any time, and
+//! the next one continues with any leader.
+
+use ailurus_model::{Offset, ReplicaId, Term};
+use ailurus_raft::{Append, Body};
+use ailurus_rt as rt;
+use ailurus_storage::segment::Frame;
+use ailurus_storage::{CopiedState, Piece, Position, StorageError};
+
+use super::copier::{Copier, CopyError, Throttle};
+use crate::format::fields::entry_before;
+use crate::format::pieces::PieceResponse;
+use crate::format::rows::describe;
+use crate::replica::Replica;
+
+/// A follower that copies from the leader of one term.
+struct CatchUp<'a> {
+    replica: &'a Replica,
+    leader: ReplicaId,
+    term: Term,
+    copier: Copier<'a>,
+}
+
+/// Copies the segments of `leader` while it leads in `term`. The future must not be dropped while
+/// the replica is open.
+pub(crate) async fn catch_up(
+    replica: &Replica,
+    leader: ReplicaId,
+    term: Term,
+    throttle: &Throttle,
+) -> Result<(), CopyError> {
+    let mut catch_up = CatchUp { replica, leader, term, copier: Copier::new(replica, leader, throttle) };
+    loop {
+        let from = catch_up.committed_position().await?;
+        // The turn ends after each segment, so that a long log does not delay the short ones.
+        let _turn = throttle.turn(replica.log()).await;
+        match catch_up.step(from).await {
+            Ok(true) => return Ok(()),
+            Ok(false) => {}
+            Err(CopyError::MissedTombstones) => catch_up.copier.refill(from.offset).await?,
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+impl CatchUp<'_> {
+    /// Copies at most one segment. Returns whether the follower has reached the leader's tail.
+    async fn step(&mut self, from: Position) -> Result<bool, CopyError> {
+        self.check_leader()?;
+        self.replica.log().check_space()?;
+        match self.copier.request(from, None).await? {
+            PieceResponse::Unavailable(reason) => Err(CopyError::Unavailable(reason)),
+            PieceResponse::Deleted { first, log_start, state } => {
+                self.restart(first, log_start, state).await.map(|()| false)
+            }
+            PieceResponse::Piece { piece, is_last, .. } if self.has_entry_before(piece.end) => {
+                self.confirm(piece.end).map(|()| is_last)
+            }
+            PieceResponse::Piece { piece, is_last: true, .. } if let Some(append) = self.as_message(from, &piece) => {
+                rt::rare!("replica: the last piece of a catch-up goes through the journal");
+                self.deliver(append, &piece.frames).map(|()| true)
+            }
+            first_piece => self.extend(from, first_piece).await,
+        }
+    }
+
+    /// Returns the position after the committed entries, once they are durable here.
+    async fn committed_position(&self) -> Result<Position, CopyError> {
+        let (log, consensus) = (self.replica.log(), self.replica.consensus());
+        log.flush_soon();
+        let is_durable = || consensus.is_stopped() || log.last_committed() >= consensus.core().committed();
+        self.replica.moved().until(|| is_durable().then_some(())).await;
+        self.check_leader()?;
+        let core = consensus.core();
+        let last = core.log().at(core.committed()).expect("the log has its last committed entry");
+        Ok(Position { index: last.index.next(), offset: self.replica.committed_end(), term: last.term })
+    }
+
+    /// Returns a piece as a message of the leader, unless it was compacted. A follower that lacks
+    /// few entries then needs no file and no flush of its own.
+    fn as_message(&self, from: Position, piece: &Piece) -> Option<Append> {
+        let is_whole = piece.compacted_below <= from.offset && piece.frames.last()?.header().end() == piece.end;
+        let append = describe(entry_before(from), &piece.frames, entry_before(piece.end).index).ok()?;
+        (is_whole && self.replica.log().has_space_for_replicated()).then_some(append)
+    }
+
+    /// Copies the entries up to the end of the leader's segment. `response` has the first of them.
+    async fn extend(&mut self, from: Position, mut response: PieceResponse) -> Result<bool, CopyError> {
+        let log = self.replica.log();
+        let mut copy = log.begin_extension().await?;
+        if copy.end().index != from.index {
+            return Err(CopyError::Outdated);
+        }
+        let (is_last, state) = loop {
+            let (piece, is_last, state) = match response {
+                PieceResponse::Piece { piece, is_last, state } => (piece, is_last, state),
+                PieceResponse::Deleted { .. } => return Ok(false),
+                PieceResponse::Unavailable(reason) => return Err(CopyError::Unavailable(reason)),
+            };
+            self.check_leader()?;
+            log.check_space()?;
+            self.copier.append(&mut copy, &piece).await?;
+            match state {
+                Some(state) => break (is_last, state),
+                None => response = self.copier.request(piece.end, None).await?,
+            }
+        };
+        copy.finish().await?;
+        rt::rare!("replica: a follower installs a copied segment");
+        self.install(copy.end(), log.extend(copy, state)).await.map(|()| is_last)
+    }
+
+    /// Lets the log continue at `first`, because the leader has deleted the entries before it.
+    async fn restart(&self, first: Position, log_start: Offset, state: CopiedState) -> Result<(), CopyError> {
+        rt::rare!("replica: a follower's log starts in the middle");
+        let log = self.replica.log();
+        self.install(first, async { log.restart_at(first, state).await.map(|()| true) }).await?;
+        self.replica.consensus().adopt_start(log_start);
+        Ok(())
+    }
+
+    /// Makes the log reach `end`. Awaits `change`, which replaces the tail, unless the log already
+    /// has the entry there: the entries after that one may count towards a majority (S3).
+    async fn install(
+        &self,
+        end: Position,
+        change: impl Future<Output = Result<bool, StorageError>>,
+    ) -> Result<(), CopyError> {
+        self.check_leader()?;
+        if !self.has_entry_before(end) {
+            let consensus = self.replica.consensus();
+            consensus.begin_install();
+            let changed = change.await;
+            consensus.end_install(matches!(changed, Ok(true)));
+            self.replica.advance();
+            if !changed? {
+                return Err(CopyError::Outdated);
+            }
+        }
+        self.confirm(end)
+    }
+
+    fn has_entry_before(&self, end: Position) -> bool {
+        self.replica.consensus().has_entry(entry_before(end))
+    }
+
+    /// Commits the entries before `end`, and tells the leader that this log has them.
+    fn confirm(&self, end: Position) -> Result<(), CopyError> {
+        let last = entry_before(end);
+        self.deliver(describe(last, &[], last.index)?, &[])
+    }
+
+    /// Passes committed entries to the consensus core, as a message that the leader could have
+    /// sent.
+    fn deliver(&self, append: Append, frames: &[Frame]) -> Result<(), CopyError> {
+        self.check_leader()?;
+        self.replica.consensus().take_message(self.leader, self.term, Body::Append(append), frames);
+        self.replica.refresh();
+        Ok(())
+    }
+
+    fn check_leader(&self) -> Result<(), CopyError> {
+        if self.replica.follows(self.leader, self.term) { Ok(()) } else { Err(CopyError::Outdated) }
+    }
+}

@@ -1,0 +1,190 @@
+//! Requests pieces of another replica's log, and replaces segments of this log by them.
+//!
+//! # Deleted keys
+//!
+//! Each replica compacts its log by itself. Compaction first removes the values that a tombstone
+//! deletes, and after `delete.retention.ms` the tombstone. A log that is put together from two
+//! replicas could get a value from one, and a gap in place of its tombstone from the other. The key
+//! would then exist again. So each piece is checked in both directions:
+//!
+//! - If the source may have removed tombstones within the piece, this log must not have their
+//!   values. Otherwise this log is copied again from its beginning ([`Copier::refill`]).
+//! - If this log may have removed tombstones after the start of the piece, the source must not have
+//!   their values. Otherwise the piece is refused until the source has compacted its log.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_base::sync::{Semaphore, Units};
+use ailurus_model::{Offset, ReplicaId};
+use ailurus_rpc::{CallError, Received};
+use ailurus_rt as rt;
+use ailurus_storage::{Log, Piece, Position, SegmentCopy, StorageError};
+
+use crate::config::Config;
+use crate::format::fields::Malformed;
+use crate::format::pieces::{PieceRequest, PieceResponse};
+use crate::replica::Replica;
+
+/// Size in bytes of the largest response: the largest request of a client, and the producer state.
+const RESPONSE_BYTES_MAX: u32 = 101 << 20;
+
+/// The reason why a copy has ended early. Segments that were installed before are kept.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CopyError {
+    #[error(transparent)]
+    Call(#[from] CallError),
+    #[error("the response is not valid: {0}")]
+    Malformed(#[from] Malformed),
+    #[error(transparent)]
+    Log(#[from] StorageError),
+    #[error("the other replica cannot provide the entries: {0}")]
+    Unavailable(String),
+    #[error("the other replica has removed tombstones whose values this replica may still have")]
+    MissedTombstones,
+    #[error("the leader or the log has changed during the copy")]
+    Outdated,
+}
+
+/// Limits how many replicas of a shard copy at a time, and how fast.
+pub(crate) struct Throttle {
+    turns: Rc<Semaphore>,
+    bytes_per_second: u64,
+    /// The time at which all bytes so far are paid for.
+    paid_at: Cell<rt::Instant>,
+    copied_bytes: Cell<u64>,
+}
+
+impl Throttle {
+    pub(crate) fn new(config: &Config) -> Throttle {
+        Throttle {
+            turns: Semaphore::new(config.copies_max),
+            bytes_per_second: config.copy_bytes_per_second,
+            paid_at: Cell::new(rt::Instant::ZERO),
+            copied_bytes: Cell::new(0),
+        }
+    }
+
+    /// Returns the number of bytes that were copied since the start of the process.
+    pub(crate) fn copied_bytes(&self) -> u64 {
+        self.copied_bytes.get()
+    }
+
+    /// Waits until one more replica may copy. The broker's own logs do not wait, because everything
+    /// else depends on them.
+    pub(crate) async fn turn(&self, log: &Log) -> Option<Units> {
+        if log.config().internal { None } else { Some(self.turns.acquire(1).await) }
+    }
+
+    /// Waits for the time that `bytes` may take, counted from `begun`.
+    async fn pay(&self, begun: rt::Instant, bytes: u64) {
+        self.copied_bytes.update(|copied| copied + bytes);
+        let cost = Duration::from_nanos(bytes * 1_000_000_000 / self.bytes_per_second);
+        self.paid_at.update(|paid_at| paid_at.max(begun) + cost);
+        rt::sleep(self.paid_at.get() - rt::now()).await;
+    }
+}
+
+/// The state of a replica that copies from one source.
+pub(crate) struct Copier<'a> {
+    replica: &'a Replica,
+    source: ReplicaId,
+    throttle: &'a Throttle,
+    /// The records before the next piece contain no value that a tombstone before this offset
+    /// deletes.
+    compacted_below: Offset,
+}
+
+impl<'a> Copier<'a> {
+    pub(crate) fn new(replica: &'a Replica, source: ReplicaId, throttle: &'a Throttle) -> Self {
+        Copier { replica, source, throttle, compacted_below: Offset::ZERO }
+    }
+
+    /// Requests the piece that begins at `from`.
+    pub(super) async fn request(&self, from: Position, until: Option<Position>) -> Result<PieceResponse, CopyError> {
+        let (bytes, begun) = (self.piece_bytes(), rt::now());
+        let request = PieceRequest { source: self.source, term: self.replica.term(), from, until, bytes };
+        let response = match self.call(request, bytes + bytes / 2).await {
+            Err(CopyError::Call(CallError::TooLarge)) => self.call(request, RESPONSE_BYTES_MAX).await?,
+            response => response?,
+        };
+        self.throttle.pay(begun, response.bytes() as u64).await;
+        Ok(PieceResponse::decode(&response)?)
+    }
+
+    fn piece_bytes(&self) -> u32 {
+        self.replica.consensus().links().config.piece_bytes
+    }
+
+    async fn call(&self, request: PieceRequest, response_bytes_max: u32) -> Result<Received, CopyError> {
+        let consensus = self.replica.consensus();
+        let to = consensus.endpoint(self.source).filter(|_| !consensus.is_stopped()).ok_or(CopyError::Outdated)?;
+        Ok(consensus.links().network.call(to, request.encode(), response_bytes_max).await?)
+    }
+
+    /// Adds a piece of the source to `copy`, unless a deleted key could return by this.
+    pub(super) async fn append(&mut self, copy: &mut SegmentCopy, piece: &Piece) -> Result<(), CopyError> {
+        let (log, from) = (self.replica.log(), copy.end());
+        if piece.end.index <= from.index {
+            return Err(CopyError::Unavailable("it does not know that they are committed".to_owned()));
+        }
+        if from.offset <= log.log_start().offset {
+            self.compacted_below = piece.compacted_below;
+        }
+        let is_missed = piece.tombstones_removed_below > from.offset.max(self.compacted_below);
+        if is_missed && !rt::planted!("copy across removed tombstones") {
+            return Err(CopyError::MissedTombstones);
+        }
+        if log.tombstones_removed_below() > from.offset.max(piece.compacted_below) {
+            return Err(CopyError::Unavailable("it has values that this replica has deleted".to_owned()));
+        }
+        self.compacted_below = self.compacted_below.min(piece.compacted_below);
+        Ok(copy.append(piece).await?)
+    }
+
+    /// Replaces all segments that begin before `end` by the source's entries, oldest first.
+    pub(super) async fn refill(&mut self, end: Offset) -> Result<(), CopyError> {
+        rt::rare!("replica: a log is copied again because tombstones were removed");
+        let mut next = self.replica.log_start();
+        while next < end {
+            next = self.replace(next, false).await?;
+        }
+        Ok(())
+    }
+
+    /// Replaces the segment that holds the offset `at`, and returns the offset at its end. With
+    /// `keeps_readable`, only the pieces that cannot be read here are requested.
+    pub(super) async fn replace(&mut self, at: Offset, keeps_readable: bool) -> Result<Offset, CopyError> {
+        let log = self.replica.log();
+        let mut copy = log.begin_replacement(at).await?.ok_or(CopyError::Outdated)?;
+        let until = copy.until().expect("a replacement ends where its segment ends");
+        while copy.end().index < until.index {
+            if keeps_readable
+                && let Ok(own) = log.read_piece(copy.end(), Some(until), self.piece_bytes() as usize).await
+            {
+                // Compaction may not have seen the tombstones of a damaged batch.
+                self.compacted_below = Offset::ZERO;
+                copy.append(&own).await?;
+                continue;
+            }
+            match self.request(copy.end(), Some(until)).await? {
+                PieceResponse::Piece { piece, .. } => self.append(&mut copy, &piece).await?,
+                PieceResponse::Deleted { first, .. } => {
+                    skip_deleted(log, &mut copy, if first.index < until.index { first } else { until }).await?;
+                }
+                PieceResponse::Unavailable(reason) => return Err(CopyError::Unavailable(reason)),
+            }
+        }
+        copy.finish().await?;
+        if log.replace_segment(copy).await? { Ok(until.offset) } else { Err(CopyError::Outdated) }
+    }
+}
+
+/// Deletes the records before `end` as the source has done, and leaves them out of `copy`.
+async fn skip_deleted(log: &Rc<Log>, copy: &mut SegmentCopy, end: Position) -> Result<(), StorageError> {
+    log.set_log_start(log.start_at(end.offset)).await?;
+    let (tombstones_removed_below, compacted_below) = Default::default();
+    copy.append(&Piece { frames: Vec::new(), end, ends_segment: false, tombstones_removed_below, compacted_below })
+        .await
+}

@@ -1,0 +1,40 @@
+//! Replaces damaged batches by those of another replica.
+
+use ailurus_rt as rt;
+use ailurus_storage::Damage;
+
+use super::copier::{Copier, CopyError, Throttle};
+use crate::replica::Replica;
+
+/// Tries to repair each damage that readers or the scrubber have found in the replica's log.
+/// Returns the last error if some of the damage remains.
+pub(crate) async fn repair(replica: &Replica, throttle: &Throttle) -> Result<(), CopyError> {
+    let (log, mut result) = (replica.log(), Ok(()));
+    for damage in log.known_damage() {
+        let _turn = throttle.turn(log).await;
+        // The repair of earlier damage may have replaced the same segment.
+        if log.known_damage().contains(&damage) {
+            result = from_any_member(replica, &damage, throttle).await.and(result);
+        }
+    }
+    result
+}
+
+async fn from_any_member(replica: &Replica, damage: &Damage, throttle: &Throttle) -> Result<(), CopyError> {
+    let mut last_error = CopyError::Outdated;
+    for source in replica.members().iter().filter(|member| member.node != replica.node()) {
+        let mut copier = Copier::new(replica, source.replica, throttle);
+        let repaired = match copier.replace(damage.from, true).await {
+            Err(CopyError::MissedTombstones) => copier.refill(damage.to).await,
+            replaced => replaced.map(drop),
+        };
+        let Err(error) = repaired else {
+            rt::rare!("replica: damaged records are replaced");
+            let (partition, from, broker) = (replica.log().id().topic, damage.from, source.node);
+            tracing::info!(%partition, %from, %broker, "damaged records were replaced by those of another broker");
+            return Ok(());
+        };
+        last_error = error;
+    }
+    Err(last_error)
+}

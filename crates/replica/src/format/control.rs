@@ -1,0 +1,53 @@
+//! The payload of control entries.
+
+use ailurus_model::{NodeId, Offset, Voter};
+use bytes::Bytes;
+
+use super::fields::{Malformed, Reader, Writer};
+use crate::membership::Membership;
+
+const TERM_START: u8 = 1;
+const MEMBERS: u8 = 2;
+const LOG_START: u8 = 3;
+
+/// The content of a control entry.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum ControlEntry {
+    /// The first entry of a term, with the broker of its leader.
+    TermStart(NodeId),
+    /// Sets the members, as soon as the entry is appended (S13).
+    Members(Membership),
+    /// Deletes the records before this offset, once the entry is committed.
+    LogStart(Offset),
+}
+
+impl ControlEntry {
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut out = Writer::default();
+        match self {
+            ControlEntry::TermStart(leader) => out.u8(TERM_START).i32(leader.0),
+            ControlEntry::Members(members) => {
+                put_members(put_members(out.u8(MEMBERS), &members.voters), &members.learners)
+            }
+            ControlEntry::LogStart(offset) => out.u8(LOG_START).i64(offset.0),
+        };
+        out.finish().head
+    }
+
+    pub(crate) fn decode(payload: &[u8]) -> Result<ControlEntry, Malformed> {
+        let mut reader = Reader::of_head(payload);
+        let member = |reader: &mut Reader<'_>| Ok(Voter { node: NodeId(reader.i32()?), replica: reader.replica()? });
+        Ok(match reader.u8()? {
+            TERM_START => ControlEntry::TermStart(NodeId(reader.i32()?)),
+            MEMBERS => {
+                ControlEntry::Members(Membership { voters: reader.list(member)?, learners: reader.list(member)? })
+            }
+            LOG_START => ControlEntry::LogStart(reader.offset()?),
+            _ => return Err(Malformed("a control entry is of an unknown kind")),
+        })
+    }
+}
+
+fn put_members<'a>(out: &'a mut Writer, members: &[Voter]) -> &'a mut Writer {
+    members.iter().fold(out.count(members.len()), |out, member| out.i32(member.node.0).u64(member.replica.0))
+}

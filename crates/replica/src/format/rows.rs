@@ -1,0 +1,135 @@
+//! Rows: the messages between the replicas of a log. One message between two shards carries the
+//! rows of all their logs.
+
+use ailurus_model::{Index, ReplicaId, Term};
+use ailurus_raft::{Append, Appended, Body, EntryId, Position, Span};
+use ailurus_storage::segment::{self, Frame};
+
+use super::control::ControlEntry;
+use super::fields::{Malformed, Reader, Writer, entry_before, require};
+
+const HEARTBEAT: u8 = 1;
+const ALIVE: u8 = 2;
+const APPEND: u8 = 3;
+const AGREES: u8 = 4;
+const DIFFERS: u8 = 5;
+const ASK_PRE_VOTE: u8 = 6;
+const PRE_VOTE: u8 = 7;
+const ASK_VOTE: u8 = 8;
+const VOTE: u8 = 9;
+const OUTDATED: u8 = 10;
+const TAKE_OVER: u8 = 11;
+const BUSY: u8 = 12;
+const BEHIND: u8 = 13;
+
+/// A message of one replica to another one.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Row {
+    pub(crate) to: ReplicaId,
+    pub(crate) from: ReplicaId,
+    pub(crate) term: Term,
+    pub(crate) body: RowBody,
+}
+
+/// The content of a row.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum RowBody {
+    /// A message of the consensus core, with the entries that it names.
+    Core(Body, Vec<Frame>),
+    /// The follower has no space for batches now.
+    Busy,
+    /// The follower needs entries that have left the leader's tail, and must copy them.
+    Behind,
+}
+
+impl Row {
+    pub(crate) fn write(&self, out: &mut Writer) {
+        out.u64(self.to.0).u64(self.from.0).i32(self.term.0);
+        match &self.body {
+            RowBody::Core(body, frames) => write_core(out, body, frames),
+            RowBody::Busy => out.u8(BUSY),
+            RowBody::Behind => out.u8(BEHIND),
+        };
+    }
+
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Row, Malformed> {
+        let (to, from, term) = (reader.replica()?, reader.replica()?, reader.term()?);
+        let body = match reader.u8()? {
+            BUSY => RowBody::Busy,
+            BEHIND => RowBody::Behind,
+            APPEND => read_append(reader, term)?,
+            kind => RowBody::Core(read_core(reader, kind)?, Vec::new()),
+        };
+        Ok(Row { to, from, term, body })
+    }
+}
+
+fn write_core<'a>(out: &'a mut Writer, body: &Body, frames: &[Frame]) -> &'a mut Writer {
+    match body {
+        Body::Heartbeat => out.u8(HEARTBEAT),
+        Body::Alive { complete } => out.u8(ALIVE).flag(*complete),
+        Body::Append(Append { previous, committed, attempt, round, .. }) => {
+            out.u8(APPEND).entry_id(*previous).i64(committed.0).frames(frames).u32(*attempt).u64(*round)
+        }
+        Body::Appended(Appended { position, attempt, round }) => {
+            let out = match position {
+                Position::Agrees { appended, flushed } => out.u8(AGREES).i64(appended.0).i64(flushed.0),
+                Position::Differs { candidate } => out.u8(DIFFERS).entry_id(*candidate),
+            };
+            out.u32(*attempt).u64(*round)
+        }
+        Body::AskPreVote { last } => out.u8(ASK_PRE_VOTE).entry_id(*last),
+        Body::PreVote { granted } => out.u8(PRE_VOTE).flag(*granted),
+        Body::AskVote { last, transfer } => out.u8(ASK_VOTE).entry_id(*last).flag(*transfer),
+        Body::Vote { granted } => out.u8(VOTE).flag(*granted),
+        Body::Outdated => out.u8(OUTDATED),
+        Body::TakeOver => out.u8(TAKE_OVER),
+    }
+}
+
+fn read_core(reader: &mut Reader<'_>, kind: u8) -> Result<Body, Malformed> {
+    let answer = |position, reader: &mut Reader<'_>| {
+        Ok(Body::Appended(Appended { position, attempt: reader.u32()?, round: reader.u64()? }))
+    };
+    Ok(match kind {
+        HEARTBEAT => Body::Heartbeat,
+        ALIVE => Body::Alive { complete: reader.flag()? },
+        AGREES => answer(Position::Agrees { appended: reader.index()?, flushed: reader.index()? }, reader)?,
+        DIFFERS => answer(Position::Differs { candidate: reader.entry_id()? }, reader)?,
+        ASK_PRE_VOTE => Body::AskPreVote { last: reader.entry_id()? },
+        PRE_VOTE => Body::PreVote { granted: reader.flag()? },
+        ASK_VOTE => Body::AskVote { last: reader.entry_id()?, transfer: reader.flag()? },
+        VOTE => Body::Vote { granted: reader.flag()? },
+        OUTDATED => Body::Outdated,
+        TAKE_OVER => Body::TakeOver,
+        _ => return Err(Malformed("a row is of an unknown kind")),
+    })
+}
+
+fn read_append(reader: &mut Reader<'_>, term: Term) -> Result<RowBody, Malformed> {
+    let (previous, committed, frames) = (reader.entry_id()?, reader.index()?, reader.frames()?);
+    require(frames.last().map_or(previous.term, |last| last.term) <= term, "an entry is newer than its leader")?;
+    let append = Append { attempt: reader.u32()?, round: reader.u64()?, ..describe(previous, &frames, committed)? };
+    Ok(RowBody::Core(Body::Append(append), frames))
+}
+
+/// Returns the message that describes `frames` to the consensus core. It belongs to no attempt and
+/// no round of the leader.
+///
+/// # Errors
+/// The entries do not follow `previous` and each other without a gap.
+pub(crate) fn describe(previous: EntryId, frames: &[Frame], committed: Index) -> Result<Append, Malformed> {
+    let (mut entries, mut members, mut last) = (Vec::<Span>::new(), Vec::new(), previous);
+    for frame in frames {
+        require(frame.index == last.index.next() && frame.term >= last.term, "entries do not follow each other")?;
+        last = entry_before(frame.header().end());
+        entries.pop_if(|span| span.term == last.term);
+        entries.push(Span { term: last.term, last: last.index });
+        if let segment::Body::Control { payload, .. } = &frame.body
+            && let ControlEntry::Members(membership) = ControlEntry::decode(payload)?
+        {
+            members.push((frame.index, membership.ids()));
+        }
+    }
+    Ok(Append { previous, entries, members, committed, attempt: u32::MAX, round: 0 })
+}

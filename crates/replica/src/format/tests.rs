@@ -1,0 +1,132 @@
+//! Tests that all formats are read as they were written, and that damaged bytes do no harm.
+
+use ailurus_model::{Index, NodeId, Offset, ReplicaId, Term, Voter};
+use ailurus_raft::{Appended, Body, EntryId, Position};
+use ailurus_record::BatchBuilder;
+use ailurus_rpc::{Content, Received};
+use ailurus_storage::segment::{self, Frame};
+use ailurus_storage::{CopiedState, Piece};
+
+use super::control::ControlEntry;
+use super::fields::{Reader, Writer};
+use super::pieces::{PieceRequest, PieceResponse};
+use super::rows::{Row, RowBody, describe};
+use crate::membership::Membership;
+
+const LAST: EntryId = EntryId { term: Term(2), index: Index(4) };
+
+fn frames() -> Vec<Frame> {
+    let members = Membership::of_voters(&[Voter { node: NodeId(1), replica: ReplicaId(7) }]);
+    let control = segment::Body::Control { offset: Offset(0), payload: ControlEntry::Members(members).encode() };
+    let mut batch = BatchBuilder::new();
+    batch.push(1, None, Some(b"value"), &[]);
+    let batch = segment::Body::Batch(batch.build());
+    vec![Frame { term: Term(3), index: Index(5), body: control }, Frame { term: Term(3), index: Index(6), body: batch }]
+}
+
+fn row(body: RowBody) -> Row {
+    Row { to: ReplicaId(1), from: ReplicaId(2), term: Term(3), body }
+}
+
+fn append(frames: Vec<Frame>) -> Row {
+    row(RowBody::Core(Body::Append(describe(LAST, &frames, Index(4)).unwrap()), frames))
+}
+
+fn encode(row: &Row) -> Content {
+    let mut out = Writer::default();
+    row.write(&mut out);
+    out.finish()
+}
+
+fn arrived(content: &Content) -> Received {
+    Received { head: content.head.clone(), payload: content.payload.concat().into() }
+}
+
+fn piece() -> Content {
+    let (end, below) = (segment::Position::START, Offset(3));
+    let piece = Piece {
+        frames: frames(),
+        end,
+        ends_segment: true,
+        tombstones_removed_below: below,
+        compacted_below: below.next(),
+    };
+    let controls = vec![(Index(1), ControlEntry::LogStart(below).encode())];
+    PieceResponse::Piece { piece, is_last: false, state: Some(CopiedState { controls, producers: Some("p".into()) }) }
+        .encode()
+}
+
+#[test]
+fn rows_and_pieces_are_read_as_they_were_written() {
+    let answer = |position| Body::Appended(Appended { position, attempt: 8, round: 9 });
+    let bodies = [
+        Body::Heartbeat,
+        Body::Alive { complete: true },
+        answer(Position::Agrees { appended: Index(3), flushed: Index(-1) }),
+        answer(Position::Differs { candidate: LAST }),
+        Body::AskPreVote { last: LAST },
+        Body::PreVote { granted: true },
+        Body::AskVote { last: LAST, transfer: true },
+        Body::Vote { granted: false },
+        Body::Outdated,
+        Body::TakeOver,
+    ];
+    let rows = bodies.into_iter().map(|body| row(RowBody::Core(body, Vec::new())));
+    for row in rows.chain([row(RowBody::Busy), row(RowBody::Behind), append(frames())]) {
+        assert_eq!(Row::read(&mut Reader::new(&arrived(&encode(&row)))), Ok(row));
+    }
+    assert_eq!(PieceResponse::decode(&arrived(&piece())).unwrap().encode(), piece());
+}
+
+#[test]
+fn a_heartbeat_has_the_documented_bytes() {
+    let bytes = encode(&row(RowBody::Core(Body::Heartbeat, Vec::new()))).head;
+    assert_eq!(bytes[..], [1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 1]);
+}
+
+#[test]
+fn batches_are_neither_copied_when_sent_nor_when_received() {
+    let address = |row: &Row| match &row.body {
+        RowBody::Core(_, frames) if let segment::Body::Batch(batch) = &frames[1].body => batch.as_ptr(),
+        other => panic!("{other:?}"),
+    };
+    let sent = append(frames());
+    assert_eq!(encode(&sent).payload[0].as_ptr(), address(&sent));
+    let received = arrived(&encode(&sent));
+    assert_eq!(address(&Row::read(&mut Reader::new(&received)).unwrap()), received.payload.as_ptr());
+}
+
+#[test]
+fn each_flipped_bit_of_a_batch_is_detected() {
+    let Received { head, payload } = arrived(&encode(&append(frames())));
+    for bit in 0..8 * payload.len() {
+        let mut damaged = payload.to_vec();
+        damaged[bit / 8] ^= 1 << (bit % 8);
+        assert!(
+            Row::read(&mut Reader::new(&Received { head: head.clone(), payload: damaged.into() })).is_err(),
+            "{bit}"
+        );
+    }
+}
+
+#[test]
+fn damaged_heads_cause_no_panic_and_short_ones_are_refused() {
+    for Received { head, payload } in [arrived(&encode(&append(frames()))), arrived(&piece())] {
+        for at in 0..head.len() {
+            let short = Received { head: head.slice(..at), payload: payload.clone() };
+            assert!(Row::read(&mut Reader::new(&short)).is_err() || PieceResponse::decode(&short).is_err());
+            for byte in [0, 1, 0x7f, 0xff] {
+                let damaged = [&head[..at], &[byte], &head[at + 1..]].concat();
+                let damaged = Received { head: damaged.into(), payload: payload.clone() };
+                let _ = Row::read(&mut Reader::new(&damaged));
+                let _ = (PieceRequest::decode(&damaged), PieceResponse::decode(&damaged));
+            }
+        }
+    }
+}
+
+#[test]
+fn entries_with_a_gap_or_a_falling_term_are_refused() {
+    assert!(describe(EntryId { index: Index(3), ..LAST }, &frames(), Index(0)).is_err());
+    assert!(describe(EntryId { term: Term(4), ..LAST }, &frames(), Index(0)).is_err());
+}

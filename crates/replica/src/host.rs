@@ -1,0 +1,259 @@
+//! The host of all replicas of one shard: delivers their rows, runs their timers, and starts their
+//! copies.
+//!
+//! Invariants:
+//! - A row reaches only the replica that it names. Replica ids are never reused, so a row for a
+//!   former replica of the same partition reaches none (S17).
+//! - One timer serves all replicas. It does not run while no replica knows of another one.
+//! - A replica runs one copy at a time.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::{Rc, Weak};
+use std::time::Duration;
+
+use ailurus_base::HashMap;
+use ailurus_model::{NodeId, ReplicaId, Voter};
+use ailurus_rpc::{Content, Received};
+use ailurus_rt::{self as rt, TaskClass};
+use ailurus_storage::{Log, Storage};
+
+use crate::config::{Config, now_ms};
+use crate::copy::catch_up::catch_up;
+use crate::copy::copier::{CopyError, Throttle};
+use crate::copy::repair::repair;
+use crate::copy::source;
+use crate::format::fields::Reader;
+use crate::format::pieces::{PieceRequest, PieceResponse};
+use crate::format::rows::{Row, RowBody};
+use crate::links::Links;
+use crate::membership::Membership;
+use crate::network::{Endpoint, Isolated, Network};
+use crate::replica::{Replica, Role};
+
+/// The pause after a copy has failed, and between two attempts to repair the same damage.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Number of replicas whose timers are checked before other tasks may run.
+const TIMERS_PER_STEP: usize = 256;
+
+/// Number of warnings of one kind that are logged in a minute.
+const WARNINGS_MAX: u64 = 5;
+
+/// The replicas of one shard.
+pub struct Host {
+    links: Rc<Links>,
+    replicas: Rc<Replicas>,
+    copies: Rc<Copies>,
+    timer: RefCell<Option<rt::Task<()>>>,
+}
+
+/// The open replicas, and some that were closed since the last [`Replicas::sweep`].
+#[derive(Default)]
+struct Replicas {
+    by_id: RefCell<HashMap<ReplicaId, Weak<Replica>>>,
+    /// In the order in which they were opened, which is about their order in memory.
+    in_order: RefCell<Vec<Weak<Replica>>>,
+}
+
+/// The copies that are in progress on one shard.
+struct Copies {
+    throttle: Throttle,
+    running: RefCell<BTreeSet<ReplicaId>>,
+    warnings: rt::LogLimit<&'static str>,
+}
+
+impl Host {
+    /// Creates the host of this shard of the broker `node`.
+    pub fn new(node: NodeId, config: Config, network: Rc<dyn Network>) -> Host {
+        let replicas = Rc::new(Replicas::default());
+        let known = replicas.clone();
+        let on_space = move |replica, endpoint| {
+            if let Some(replica) = known.get(replica) {
+                replica.consensus().on_space(endpoint);
+                replica.refresh();
+            }
+        };
+        let warnings = rt::LogLimit::new(WARNINGS_MAX, |about, count| {
+            tracing::warn!(about, count, "further warnings of replication were not logged");
+        });
+        let copies = Copies { throttle: Throttle::new(&config), running: RefCell::default(), warnings };
+        let links = Links::new(node, config, network, Rc::new(on_space));
+        let timer = rt::spawn(TaskClass::Raft, run_timers(replicas.clone(), links.clone()));
+        Host { links, replicas, copies: Rc::new(copies), timer: RefCell::new(Some(timer)) }
+    }
+
+    /// Creates a host that reaches no other broker.
+    pub fn isolated(node: NodeId) -> Host {
+        Host::new(node, Config::default(), Rc::new(Isolated))
+    }
+
+    /// Opens the replica of `log` as a follower. All entries of the log must be durable.
+    ///
+    /// `founders` are the voters with which the replicated log was created. All founders must name
+    /// the same ones, each time that they are opened. The first founder tries to lead a new log at
+    /// once. A replica that was added later may name none; it learns the members from the leader.
+    pub fn open(&self, log: Rc<Log>, founders: &[Voter]) -> Rc<Replica> {
+        let replica = Replica::open(log, Membership::of_voters(founders), self.links.clone());
+        self.replicas.add(&replica);
+        if founders.len() > 1 {
+            replica.on_time(now_ms());
+        }
+        replica
+    }
+
+    /// Returns the number of bytes that the replicas have copied from the segments of others.
+    pub fn copied_bytes(&self) -> u64 {
+        self.copies.throttle.copied_bytes()
+    }
+
+    /// Delivers the rows of a message. Returns false if some are for replicas that are not open on
+    /// this shard.
+    pub fn receive(&self, from: Endpoint, message: &Received) -> bool {
+        let (mut reader, now, mut is_delivered) = (Reader::new(message), now_ms(), true);
+        while !reader.is_empty() {
+            match Row::read(&mut reader) {
+                Ok(row) => is_delivered &= self.deliver(now, from, row),
+                Err(error) => {
+                    if self.copies.warnings.admits("messages") {
+                        tracing::warn!(broker = %from.node, %error, "a message of another broker is not valid");
+                    }
+                    break;
+                }
+            }
+        }
+        is_delivered
+    }
+
+    fn deliver(&self, now: u64, from: Endpoint, row: Row) -> bool {
+        let Some(replica) = self.replicas.get(row.to) else { return false };
+        let (sender, term) = (row.from, row.term);
+        if matches!(row.body, RowBody::Behind) && replica.follows(sender, term) {
+            self.copies.start(replica, async move |replica, throttle| catch_up(replica, sender, term, throttle).await);
+        } else if replica.consensus().on_row(now, from, row) {
+            replica.refresh();
+        }
+        true
+    }
+
+    /// Answers a request for a piece of a log. Returns `None` if the replica that is asked is not
+    /// open on this shard.
+    pub async fn serve(&self, request: &Received) -> Option<Content> {
+        let response = match PieceRequest::decode(request) {
+            Ok(request) => source::answer(&*self.replicas.get(request.source)?, request).await,
+            Err(error) => PieceResponse::Unavailable(error.to_string()),
+        };
+        Some(response.encode())
+    }
+
+    /// Replaces the damaged records that are found in `storage` by those of other replicas. Runs
+    /// until the future is dropped.
+    pub async fn repair_damage(&self, storage: &Storage) {
+        self.links.is_used.until(|is_used| is_used).await;
+        loop {
+            storage.damage_noted().until(|| (!storage.damages().is_empty()).then_some(())).await;
+            let damaged = self.replicas.all().into_iter().filter(|replica| !replica.log().known_damage().is_empty());
+            damaged.for_each(|replica| self.copies.start(replica, repair));
+            rt::sleep_coarse(RETRY_AFTER).await;
+        }
+    }
+
+    /// Closes all replicas, and stops the timer and the links.
+    pub fn close(&self) {
+        self.replicas.all().iter().for_each(|replica| replica.close());
+        self.timer.take();
+        self.links.close();
+    }
+}
+
+impl Replicas {
+    fn get(&self, id: ReplicaId) -> Option<Rc<Replica>> {
+        self.by_id.borrow().get(&id).and_then(if_open)
+    }
+
+    fn all(&self) -> Vec<Rc<Replica>> {
+        self.in_order.borrow().iter().filter_map(if_open).collect()
+    }
+
+    fn add(&self, replica: &Rc<Replica>) {
+        let id = replica.log().id().replica;
+        assert!(self.get(id).is_none(), "replica {id} is already open");
+        if self.in_order.borrow().len() == self.in_order.borrow().capacity() {
+            self.sweep();
+        }
+        self.by_id.borrow_mut().insert(id, Rc::downgrade(replica));
+        self.in_order.borrow_mut().push(Rc::downgrade(replica));
+    }
+
+    /// Forgets the replicas that are closed.
+    fn sweep(&self) {
+        self.by_id.borrow_mut().retain(|_, replica| if_open(replica).is_some());
+        self.in_order.borrow_mut().retain(|replica| if_open(replica).is_some());
+    }
+
+    /// Passes the time to all replicas. Returns those that need it again before `next_round`,
+    /// ordered by this time.
+    async fn begin_round(&self, next_round: u64) -> Vec<(u64, Rc<Replica>)> {
+        let (mut early, mut first) = (Vec::new(), 0);
+        while first < self.in_order.borrow().len() {
+            let now = now_ms();
+            for replica in self.in_order.borrow()[first..].iter().take(TIMERS_PER_STEP).filter_map(if_open) {
+                let due = replica.on_time(now);
+                early.extend((due < next_round).then_some((due, replica)));
+            }
+            first += TIMERS_PER_STEP;
+            rt::yield_if_needed().await;
+        }
+        early.sort_by_key(|(due, _)| *due);
+        early
+    }
+}
+
+fn if_open(replica: &Weak<Replica>) -> Option<Rc<Replica>> {
+    replica.upgrade().filter(|replica| replica.role() != Role::Offline)
+}
+
+/// Wakes the replicas at each round. Elections begin at their own times between the rounds, because
+/// candidates that begin together split the votes.
+async fn run_timers(replicas: Rc<Replicas>, links: Rc<Links>) {
+    links.is_used.until(|is_used| is_used).await;
+    let interval = links.config.options().round_interval;
+    let sleep_until = |ms: u64| rt::sleep(rt::Instant::from_nanos(ms * 1_000_000) - rt::now());
+    loop {
+        let next_round = (now_ms() / interval + 1) * interval;
+        for (due, replica) in replicas.begin_round(next_round).await {
+            sleep_until(due).await;
+            replica.on_time(now_ms());
+            rt::yield_if_needed().await;
+        }
+        sleep_until(next_round).await;
+    }
+}
+
+impl Copies {
+    /// Runs `copy` in the background, unless the replica already copies. A copy ends by itself when
+    /// its replica is closed.
+    fn start(
+        self: &Rc<Self>,
+        replica: Rc<Replica>,
+        copy: impl AsyncFnOnce(&Replica, &Throttle) -> Result<(), CopyError> + 'static,
+    ) {
+        let (id, this) = (replica.log().id(), self.clone());
+        if !self.running.borrow_mut().insert(id.replica) {
+            return;
+        }
+        let run = async move {
+            match copy(&replica, &this.throttle).await {
+                Err(error) if !matches!(error, CopyError::Outdated) && replica.role() != Role::Offline => {
+                    if this.warnings.admits("copies") {
+                        tracing::warn!(partition = %id.topic, %error, "records cannot be copied from another broker yet");
+                    }
+                    rt::sleep_coarse(RETRY_AFTER).await;
+                }
+                _ => {}
+            }
+            this.running.borrow_mut().remove(&id.replica);
+        };
+        rt::spawn(TaskClass::Recovery, run).detach();
+    }
+}

@@ -1,0 +1,132 @@
+//! Links collect the rows of all replicas of a shard for one shard of another broker, so that the
+//! rows of one turn leave as one message.
+//!
+//! Invariant: the memory of a link is limited. A leader adds entries only while the link has space.
+//! Otherwise the entries stay in its log, and the leaders that wait get their turns in order.
+
+use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
+use std::rc::Rc;
+
+use ailurus_base::HashMap;
+use ailurus_base::sync::{Notify, Watch};
+use ailurus_model::{NodeId, ReplicaId};
+use ailurus_rt as rt;
+
+use crate::config::Config;
+use crate::format::fields::Writer;
+use crate::format::rows::Row;
+use crate::network::{Endpoint, Network};
+
+/// A message takes no further rows once it has this many bytes.
+const MESSAGE_BYTES: usize = 192 << 10;
+
+/// Bytes beyond [`Config::link_bytes_max`] at which a link drops all rows, also those without
+/// entries. This is sufficient for the heartbeats of 100,000 logs. Raft repeats what is lost.
+const OVERFLOW_BYTES: usize = 4 << 20;
+
+/// A function that tells a replica that its link to an endpoint has space again.
+type OnSpace = Rc<dyn Fn(ReplicaId, Endpoint)>;
+
+/// The links of one shard, and what else its replicas share.
+pub(crate) struct Links {
+    pub(crate) node: NodeId,
+    pub(crate) config: Config,
+    pub(crate) network: Rc<dyn Network>,
+    /// Whether there is a link. Until then no replica knows of another one, and none needs a timer.
+    pub(crate) is_used: Watch<bool>,
+    links: RefCell<HashMap<Endpoint, Rc<Link>>>,
+    senders: RefCell<Vec<rt::Task<()>>>,
+    on_space: OnSpace,
+}
+
+/// The rows that wait to be sent to one shard of another broker.
+pub(crate) struct Link {
+    pub(crate) to: Endpoint,
+    messages: RefCell<VecDeque<Writer>>,
+    /// Bytes of `messages`.
+    bytes: Cell<usize>,
+    bytes_max: usize,
+    filled: Notify,
+    /// Leaders that wait for space, in the order of their arrival.
+    blocked: RefCell<VecDeque<ReplicaId>>,
+}
+
+impl Links {
+    pub(crate) fn new(node: NodeId, config: Config, network: Rc<dyn Network>, on_space: OnSpace) -> Rc<Links> {
+        let (is_used, links, senders) = (Watch::new(false), RefCell::default(), RefCell::default());
+        Rc::new(Links { node, config, network, is_used, links, senders, on_space })
+    }
+
+    /// Returns the link to an endpoint.
+    pub(crate) fn link(&self, to: Endpoint) -> Rc<Link> {
+        self.links.borrow_mut().entry(to).or_insert_with(|| self.create(to)).clone()
+    }
+
+    fn create(&self, to: Endpoint) -> Rc<Link> {
+        let link = Rc::new(Link {
+            to,
+            messages: RefCell::default(),
+            bytes: Cell::new(0),
+            bytes_max: self.config.link_bytes_max,
+            filled: Notify::new(),
+            blocked: RefCell::default(),
+        });
+        let sender = link.clone().send(self.network.clone(), self.on_space.clone());
+        self.senders.borrow_mut().push(rt::spawn(rt::TaskClass::Raft, sender));
+        self.is_used.set(true);
+        link
+    }
+
+    /// Stops sending.
+    pub(crate) fn close(&self) {
+        self.senders.take();
+    }
+}
+
+impl Link {
+    /// Returns whether there is space for more entries after `planned` bytes are added.
+    pub(crate) fn has_space(&self, planned: usize) -> bool {
+        self.bytes.get() + planned < self.bytes_max
+    }
+
+    /// Tells `leader` when there is space again.
+    pub(crate) fn wait_for_space(&self, leader: ReplicaId) {
+        self.blocked.borrow_mut().push_back(leader);
+    }
+
+    /// Adds a row to the next message.
+    pub(crate) fn push(&self, row: &Row) {
+        if self.bytes.get() >= self.bytes_max + OVERFLOW_BYTES {
+            return;
+        }
+        let mut messages = self.messages.borrow_mut();
+        if messages.back().is_none_or(|last| last.bytes() >= MESSAGE_BYTES) {
+            messages.push_back(Writer::default());
+            self.filled.notify_all();
+        }
+        let message = messages.back_mut().expect("there is a message with space");
+        let before = message.bytes();
+        row.write(message);
+        self.bytes.set(self.bytes.get() + message.bytes() - before);
+    }
+
+    /// Sends messages until the future is dropped.
+    async fn send(self: Rc<Self>, network: Rc<dyn Network>, on_space: OnSpace) {
+        loop {
+            self.filled.until(|| (self.bytes.get() > 0).then_some(())).await;
+            // The other replicas that are ready to run add their rows to the same message.
+            rt::yield_now().await;
+            let message = self.messages.borrow_mut().pop_front().expect("only this task takes messages");
+            self.bytes.set(self.bytes.get() - message.bytes());
+            network.send(self.to, message.finish()).await;
+            while let Some(leader) = self.next_unblocked() {
+                on_space(leader, self.to);
+            }
+        }
+    }
+
+    fn next_unblocked(&self) -> Option<ReplicaId> {
+        self.blocked.borrow_mut().pop_front_if(|_| self.has_space(0))
+    }
+}

@@ -1,0 +1,117 @@
+//! Connects the hosts of a broker with those of other brokers, over `rpc`.
+//!
+//! A shard answers on the connection on which a message has arrived, so two shards usually share
+//! one connection. A message that arrives on the wrong shard is passed to the other shards.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_base::HashMap;
+use ailurus_model::ShardId;
+use ailurus_rpc::{CallError, Channel, Connection, Content, Received, Rpc};
+use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
+
+use crate::format::pieces::PieceResponse;
+use crate::host::Host;
+use crate::network::{Endpoint, Network};
+
+/// Time limit for a request for one piece. A connection that fails ends the request much earlier.
+const CALL_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// The [`Network`] of one shard of a broker.
+pub struct RpcNetwork {
+    rpc: Rc<Rpc>,
+    /// The connection that is used for each endpoint, until it ends. Rows keep their order so long.
+    connections: RefCell<HashMap<Endpoint, Rc<Connection>>>,
+}
+
+impl RpcNetwork {
+    /// Creates the network of this shard. It receives nothing before [`RpcNetwork::deliver_to`].
+    pub fn new(rpc: Rc<Rpc>) -> Rc<RpcNetwork> {
+        Rc::new(RpcNetwork { rpc, connections: RefCell::default() })
+    }
+
+    /// Gives the messages and requests that arrive on this shard to `hosts`. The connections of all
+    /// shards must be closed before `hosts` is stopped.
+    pub fn deliver_to(self: &Rc<Self>, hosts: Sharded<Host>) {
+        let (this, host) = (self.clone(), hosts.local());
+        self.rpc.on_messages(Channel::Raft, move |connection, message| {
+            let Some(node) = connection.remote().broker.node else { return };
+            let from = Endpoint { node, shard: connection.remote().shard };
+            this.connection_or(from, || Some(connection.clone()));
+            if !host.receive(from, &message) {
+                pass_on(hosts, from, &message);
+            }
+        });
+        self.rpc.on_requests(Channel::CatchUp, move |_, request, _| Box::pin(serve(hosts, request)));
+    }
+
+    /// Returns the connection that is used for `to`. If there is none, `other` takes its place.
+    fn connection_or(&self, to: Endpoint, other: impl FnOnce() -> Option<Rc<Connection>>) -> Option<Rc<Connection>> {
+        let mut connections = self.connections.borrow_mut();
+        if connections.get(&to).is_none_or(|connection| connection.is_ended()) {
+            connections.insert(to, other()?);
+        }
+        connections.get(&to).cloned()
+    }
+
+    /// Returns an open connection to the shard, or else to shard 0 of its broker, which may have
+    /// started again with fewer shards.
+    fn connection(&self, to: Endpoint) -> Option<Rc<Connection>> {
+        let open = |shard| self.connection_or(Endpoint { shard, ..to }, || self.rpc.peer(to.node, shard).connection());
+        open(to.shard).or_else(|| open(ShardId(0)))
+    }
+}
+
+impl Network for RpcNetwork {
+    fn send(&self, to: Endpoint, message: Content) -> LocalBoxFuture<()> {
+        let connection = self.connection(to);
+        Box::pin(async move {
+            if let Some(connection) = connection {
+                // Raft repeats what is lost.
+                let _ = connection.send_or_wait(Channel::Raft, message).await;
+            }
+        })
+    }
+
+    fn call(
+        &self,
+        to: Endpoint,
+        request: Content,
+        response_bytes_max: u32,
+    ) -> LocalBoxFuture<Result<Received, CallError>> {
+        let connection = self.connection(to);
+        Box::pin(async move {
+            let connection = connection.ok_or_else(|| CallError::Unconnected("it is being opened".to_owned()))?;
+            let response = rt::timeout(CALL_TIME_MAX, connection.call(Channel::CatchUp, request, response_bytes_max));
+            response.await.unwrap_or_else(|_| Err(CallError::Unanswered("the time limit has passed".to_owned())))
+        })
+    }
+}
+
+fn other_shards() -> impl Iterator<Item = ShardId> {
+    (0..rt::shard_count()).map(ShardId).filter(|shard| *shard != rt::this_shard())
+}
+
+/// Gives a message to all other shards. A shard that is overloaded loses it.
+fn pass_on(hosts: Sharded<Host>, from: Endpoint, message: &Received) {
+    for shard in other_shards() {
+        let message = message.clone();
+        let _ = hosts.try_on(shard, Lane::Raft, move |host| host.receive(from, &message));
+    }
+}
+
+/// Answers a request on the shard that has its replica.
+async fn serve(hosts: Sharded<Host>, request: Received) -> Content {
+    if let Some(response) = hosts.local().serve(&request).await {
+        return response;
+    }
+    for shard in other_shards() {
+        let request = request.clone();
+        if let Some(response) = hosts.on_async(shard, Lane::Admin, async move |host| host.serve(&request).await).await {
+            return response;
+        }
+    }
+    PieceResponse::Unavailable("the replica is not open".to_owned()).encode()
+}

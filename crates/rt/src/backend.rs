@@ -5,15 +5,18 @@
 //! may provide an io_uring instance that does not work in the way this crate uses it. The reasons
 //! for which better backends were refused are kept for the startup message and for `doctor`.
 
+pub(crate) mod report;
+
 use crate::config::{Backend, Config, Error};
 use crate::driver::Driver;
 use crate::shard::{Machine, Shard};
 use compio::driver::op::OpCodeFlag;
 use compio::driver::{DriverType, Proactor, ProactorBuilder};
-use std::fmt;
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
+
+pub use report::{BackendReport, Rung};
 
 /// The smallest submission queue that is still useful.
 const ENTRIES_MIN: u32 = 16;
@@ -23,64 +26,6 @@ const ENOMEM: i32 = 12;
 const TRIALS: u32 = 4;
 /// How long a wake-up may take to end a wait.
 const WAKE_MAX: Duration = Duration::from_secs(1);
-
-/// An I/O backend, in order of preference.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Rung {
-    /// io_uring with a single issuer, whose task work runs when the shard asks for it (Linux 6.1).
-    UringDeferred,
-    /// io_uring whose task work does not interrupt the shard (Linux 5.19).
-    UringCooperative,
-    /// io_uring with only the features that the driver requires: waiting with a timeout, and a
-    /// wake-up event that stays armed (Linux 5.13).
-    UringPlain,
-    /// epoll, with file operations on the small thread pool.
-    Epoll,
-    /// The simulated machine.
-    Simulated,
-}
-
-impl Rung {
-    const REAL: [Rung; 4] = [Rung::UringDeferred, Rung::UringCooperative, Rung::UringPlain, Rung::Epoll];
-
-    /// Returns true for the backends that use io_uring.
-    pub fn is_uring(self) -> bool {
-        matches!(self, Rung::UringDeferred | Rung::UringCooperative | Rung::UringPlain)
-    }
-}
-
-impl fmt::Display for Rung {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Rung::UringDeferred => "io_uring",
-            Rung::UringCooperative => "io_uring (cooperative task work)",
-            Rung::UringPlain => "io_uring (plain)",
-            Rung::Epoll => "epoll",
-            Rung::Simulated => "simulated",
-        })
-    }
-}
-
-/// The I/O backend of a shard, and why no better one is used.
-#[derive(Clone, Debug)]
-pub struct BackendReport {
-    /// The backend in use.
-    pub rung: Rung,
-    /// Entries in the submission queue. With epoll, events per poll.
-    pub entries: u32,
-    /// The better backends that were refused, each with the kernel's error.
-    pub refused: Vec<String>,
-}
-
-impl fmt::Display for BackendReport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.rung)?;
-        if !self.refused.is_empty() {
-            write!(f, " ({})", self.refused.join("; "))?;
-        }
-        Ok(())
-    }
-}
 
 /// Returns the I/O backend of the current shard.
 ///
@@ -175,7 +120,7 @@ fn wait(proactor: &mut Proactor, most: Duration) -> io::Result<bool> {
 
 fn builder(rung: Rung, entries: u32) -> ProactorBuilder {
     let mut builder = ProactorBuilder::new();
-    // compio's own thread pool is not used. Blocking work runs in `blocking::Pool`, which never
+    // compio's own thread pool is not used. Blocking work runs in `blocking::pool::Pool`, which never
     // makes a shard wait for a free place.
     builder.capacity(entries).thread_pool_limit(1);
     match rung {

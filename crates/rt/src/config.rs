@@ -1,6 +1,6 @@
 //! The configuration of the runtime: the number of shards, the I/O backend and the memory limits.
 
-use crate::backend::Rung;
+use crate::backend::report::Rung;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -24,23 +24,17 @@
 //! - Bodies start in the order of the calls, per (from, to, lane). This includes calls that waited
 //!   for a credit.
 
-use crate::executor::QUOTA_NS;
 use crate::hub::Hub;
+use crate::lane::{Direction, LANES, Lane};
 use crate::ring::{Consumer, Producer, ring};
 use crate::shard::Shard;
-use crate::sharded::Lane;
-use crate::task::spawn_inline;
-use crate::task_class::TaskClass;
+use crate::task_class::QUOTA_NS;
 use ailurus_model::ShardId;
 use std::cell::{Cell, RefCell, UnsafeCell};
 use std::collections::VecDeque;
-use std::future::Future;
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::task::{Poll, Waker};
-
-/// Number of lanes.
-pub(crate) const LANES: usize = 4;
 
 /// Maximum number of calls that are served from one peer before the next peer is served.
 const SERVE_MAX: usize = 128;
@@ -88,7 +82,7 @@ pub(crate) enum Return {
     /// A value that may be dropped only on its home shard.
     Value(Box<dyn Send>),
     /// A buffer that belongs to the slab of its home shard.
-    Buffer(crate::dma::Block),
+    Buffer(crate::dma::slab::Block),
 }
 
 struct CallCell<B, R> {
@@ -193,31 +187,6 @@ impl<R> Drop for Homeward<R> {
     fn drop(&mut self) {
         let parcel = self.parcel.take().expect("sent home once");
         Shard::with(|shard| shard.crossing.send_home(shard, self.origin, Return::Call(parcel)));
-    }
-}
-
-/// A body that answers immediately.
-pub(crate) struct Inline<F>(pub(crate) F);
-
-impl<R: 'static, F: FnOnce(&Rc<Shard>) -> R + Send + 'static> Body<R> for Inline<F> {
-    fn start(self, shard: &Rc<Shard>, homeward: Homeward<R>) {
-        homeward.answer((self.0)(shard));
-    }
-}
-
-/// A body whose future produces the answer. The future is first polled inline, and then runs as a
-/// task of the given class.
-pub(crate) struct Deferred<F>(pub(crate) TaskClass, pub(crate) F);
-
-impl<R, Fut, F> Body<R> for Deferred<F>
-where
-    R: 'static,
-    Fut: Future<Output = R> + 'static,
-    F: FnOnce(&Rc<Shard>) -> Fut + Send + 'static,
-{
-    fn start(self, shard: &Rc<Shard>, homeward: Homeward<R>) {
-        let future = (self.1)(shard);
-        spawn_inline(shard, self.0, async move { homeward.answer(future.await) }).detach();
     }
 }
 
@@ -543,13 +512,6 @@ impl Crossing {
     }
 }
 
-/// One of the two queues from one shard to another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) enum Direction {
-    Request,
-    Return,
-}
-
 impl Return {
     /// Processes a returned message on its home shard.
     pub(crate) fn arrive(self) {
@@ -566,9 +528,7 @@ impl Return {
             Return::Buffer(block) => Shard::with(|shard| shard.slab.put(block)),
         }
     }
-}
 
-impl Return {
     /// Releases a message whose home shard has ended. Buffers are freed. A value that may be
     /// dropped only on its home shard is leaked.
     pub(crate) fn home_is_gone(self) {

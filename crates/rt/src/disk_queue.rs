@@ -4,8 +4,7 @@
 //! by the callers. Background work has at most two operations of 128 KiB (or flushes) in flight, so
 //! that a flush for a producer never waits behind a compaction.
 
-use crate::blocking::Urgency;
-use crate::file::IoClass;
+use crate::blocking::pool::Urgency;
 use ailurus_base::sync::{Semaphore, Units};
 use std::rc::Rc;
 
@@ -36,7 +35,35 @@ impl DiskQueue {
     }
 }
 
+/// The purpose of a disk operation, which determines its priority.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[repr(u8)]
+pub enum IoClass {
+    /// Journal writes and all other operations that a producer waits for.
+    Produce,
+    /// Operations that a consumer waits for.
+    Fetch,
+    /// Replication and metadata.
+    Raft,
+    /// Draining, compaction and recovery. At most two operations of up to 128 KiB are in flight per
+    /// shard.
+    Background,
+}
+
 impl IoClass {
+    /// All classes, in the order of their numbers.
+    pub const ALL: [IoClass; 4] = [IoClass::Produce, IoClass::Fetch, IoClass::Raft, IoClass::Background];
+
+    /// Returns the lower-case name for metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            IoClass::Produce => "produce",
+            IoClass::Fetch => "fetch",
+            IoClass::Raft => "raft",
+            IoClass::Background => "background",
+        }
+    }
+
     /// Returns the maximum size of one operation, in bytes.
     pub(crate) fn piece_bytes(self) -> usize {
         if self == IoClass::Background { BACKGROUND_PIECE_BYTES } else { usize::MAX }

@@ -9,7 +9,8 @@
 //! [`Submit`] requests cancellation, but the operation may still have taken effect. No caller may
 //! assume that it has not.
 
-use crate::backend::BackendReport;
+use crate::backend::report::BackendReport;
+use crate::time::kernel::monotonic_ns;
 use compio::BufResult;
 use compio::driver::{Key, OpCode, Proactor, PushEntry};
 use std::cell::{Cell, RefCell};
@@ -116,9 +117,9 @@ impl Driver {
     /// If operations are still unfinished after [`LANDING_MAX`] (for example because a disk hangs),
     /// the driver is leaked so that their buffers are never freed.
     pub(crate) fn land(self: &Rc<Self>) {
-        let begun = crate::time::now();
+        let begun = monotonic_ns();
         while self.flying.get() > 0 {
-            if begun.elapsed() > LANDING_MAX {
+            if Duration::from_nanos(monotonic_ns() - begun) > LANDING_MAX {
                 tracing::error!(
                     operations = self.flying.get(),
                     "the kernel has not finished these operations; their buffers are never freed"

@@ -20,13 +20,13 @@ use crate::config::{Config, Error, Spin};
 use crate::crossing::{Crossing, connect};
 use crate::driver::Driver;
 use crate::hub::{BARRIERS, Hub, Inbound};
-use crate::outside::start_thread_on;
-use crate::random::{mix, seed_from_kernel};
+use crate::random::generator::{mix, seed_from_kernel};
 use crate::shard::{Machine, Shard};
 use crate::sharded::Lane;
 use crate::space::Space;
 use crate::task::spawn;
-use crate::task_class::TaskClass;
+use crate::task_class::{QUOTA_NS, TaskClass};
+use crate::thread::start_thread_on;
 use crate::watchdog::Watchdog;
 use ailurus_model::ShardId;
 use async_task::Runnable;
@@ -41,9 +41,6 @@ use std::sync::mpsc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// Run time in nanoseconds after which tasks yield to inline calls and the driver, and inline calls
-/// yield to tasks.
-pub(crate) const QUOTA_NS: u64 = 200_000;
 /// Run time in nanoseconds after which a task of a background class yields.
 const BACKGROUND_NS: u64 = 50_000;
 // The time of background tasks counts towards the quota of all tasks.
@@ -492,6 +489,30 @@ impl Shard {
             self.note_stall(class, ran, after);
         }
         after
+    }
+
+    /// Counts and logs a task or call that exceeded the stall limit. It took `ran_ns` and ended at
+    /// `now_ns`.
+    #[cold]
+    fn note_stall(&self, class: TaskClass, ran_ns: u64, now_ns: u64) {
+        // A simulated clock does not follow the CPU time of the thread.
+        let cpu_ns = if self.is_simulated() { ran_ns } else { self.cpu_mark.read(now_ns).min(ran_ns) };
+        let (class, ms, cpu_ms) = (class.name(), ran_ns / 1_000_000, cpu_ns / 1_000_000);
+        if u128::from(cpu_ns) > self.hub.config.stall.as_nanos() {
+            self.stats.stalls.add(1);
+            self.stats.stall_worst_ns.set(self.stats.stall_worst_ns.get().max(cpu_ns));
+            tracing::warn!(shard = self.id.0, class, ms, cpu_ms, "a task kept the shard busy");
+        } else {
+            self.stats.pauses.add(1);
+            self.stats.pause_worst_ns.set(self.stats.pause_worst_ns.get().max(ran_ns - cpu_ns));
+            tracing::debug!(
+                shard = self.id.0,
+                class,
+                ms,
+                cpu_ms,
+                "the system did not run the shard, or a task waited in a system call"
+            );
+        }
     }
 
     /// Drops all unfinished tasks of this shard.

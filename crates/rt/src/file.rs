@@ -9,7 +9,7 @@ use crate::blocking::{run_blocking, run_blocking_as};
 use crate::dma::{DmaBuf, PAGE};
 use crate::driver::Driver;
 use crate::shard::Shard;
-use crate::stats::{Counter, record};
+use crate::stats::counters::{Counter, record};
 use bytes::Bytes;
 use compio::BufResult;
 use compio::buf::{IntoInner, IoBuf, IoBufMut, SetLen};
@@ -23,35 +23,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// The purpose of a disk operation, which determines its priority.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[repr(u8)]
-pub enum IoClass {
-    /// Journal writes and all other operations that a producer waits for.
-    Produce,
-    /// Operations that a consumer waits for.
-    Fetch,
-    /// Replication and metadata.
-    Raft,
-    /// Draining, compaction and recovery. At most two operations of up to 128 KiB are in flight per
-    /// shard.
-    Background,
-}
-
-impl IoClass {
-    /// All classes, in the order of their numbers.
-    pub const ALL: [IoClass; 4] = [IoClass::Produce, IoClass::Fetch, IoClass::Raft, IoClass::Background];
-
-    /// Returns the lower-case name for metrics.
-    pub fn name(self) -> &'static str {
-        match self {
-            IoClass::Produce => "produce",
-            IoClass::Fetch => "fetch",
-            IoClass::Raft => "raft",
-            IoClass::Background => "background",
-        }
-    }
-}
+pub use crate::disk_queue::IoClass;
 
 /// Options for opening a file. Reading is always allowed.
 #[derive(Clone, Copy, Debug, Default)]

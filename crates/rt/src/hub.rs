@@ -4,11 +4,12 @@
 //! All of this state consists of atomics and lock-free queues. No invariant connects two of these
 //! values.
 
-use crate::blocking::Pool;
+use crate::blocking::pool::Pool;
 use crate::config::Config;
-use crate::crossing::{LANES, Return};
-use crate::outside::OutsideJob;
+use crate::crossing::Return;
+use crate::lane::LANES;
 use crate::ring::Padded;
+use crate::shard::Shard;
 use crate::space::Space;
 use crate::task_class::TaskClass;
 use ailurus_model::ShardId;
@@ -16,12 +17,16 @@ use async_task::Runnable;
 use crossbeam_queue::{ArrayQueue, SegQueue};
 use rustix::thread::CpuSet;
 use std::io;
+use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU8, AtomicU32, AtomicUsize, Ordering, fence};
 use std::sync::{Arc, OnceLock};
 use std::task::Waker;
 
 /// Maximum number of jobs from other threads that may wait for one shard.
 const OUTSIDE_QUEUE: usize = 256;
+
+/// A job that another thread sends to a shard.
+type OutsideJob = Box<dyn FnOnce(&Rc<Shard>) + Send>;
 
 /// The state of one runtime, shared by its shards and its other threads.
 pub(crate) struct Hub {

@@ -24,14 +24,14 @@
 //!
 //! Modules, in reading order:
 //! - [`config`]: the configuration of the runtime; [`backend`]: the selection of the I/O backend.
-//! - `hub`, `ring`, `crossing`: state shared between shards, the queues between shards, and calls
-//!   with their credits.
+//! - `hub`, `ring`, `lane`, `crossing`: state shared between shards, the queues between shards, the
+//!   kinds of calls, and calls with their credits.
 //! - `shard`, `task_class`, `task`, `executor`, `stall`, `watchdog`: the state of one shard, its
 //!   scheduler, its tasks, its main loop, the report of tasks that ran for too long, and the
 //!   detection of tasks that are still running for too long.
 //! - [`sharded`]: services with one instance per shard; [`owners`]: one call to each shard that
 //!   owns some items of a request; [`foreign`]: values that are dropped on the shard that created
-//!   them; [`outside`]: threads that are not shards.
+//!   them; [`outside`], `thread`: threads that are not shards.
 //! - [`time`], [`random`], [`gate`], [`memory`], [`signal`], `supervisor`: clocks and timers,
 //!   random numbers, orderly shutdown of tasks, memory permits, shutdown signals, and messages to
 //!   the service manager.
@@ -59,6 +59,7 @@ pub mod foreign;
 pub mod fs;
 pub mod gate;
 mod hub;
+mod lane;
 mod log_limit;
 pub mod memory;
 pub mod net;
@@ -79,6 +80,7 @@ pub mod stats;
 mod supervisor;
 mod task;
 mod task_class;
+mod thread;
 pub mod time;
 mod watchdog;
 

@@ -5,8 +5,8 @@ use crate::hub::Hub;
 use crate::shard::Shard;
 use crate::sharded::{Lane, Sharded};
 use crate::task::spawn_inline;
+use crate::thread::start_thread_on;
 use ailurus_model::ShardId;
-use rustix::thread::CpuSet;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
@@ -18,9 +18,6 @@ use std::thread::JoinHandle;
 
 /// A future that stays on its shard.
 pub type LocalBoxFuture<T> = Pin<Box<dyn Future<Output = T>>>;
-
-/// A job that another thread sends to a shard.
-pub(crate) type OutsideJob = Box<dyn FnOnce(&Rc<Shard>) + Send>;
 
 /// A handle with which any thread can call services on all shards. Each shard has a bounded queue
 /// for these calls and checks it after the queues from other shards.
@@ -95,25 +92,6 @@ pub fn start_thread<T: Send + 'static>(
 ) -> io::Result<JoinHandle<T>> {
     let cpus = Shard::try_with(|shard| shard.hub.cpus).flatten();
     start_thread_on(cpus, name, f)
-}
-
-/// Starts a thread that may run on `cpus`. If `cpus` is `None`, the thread may run on the same CPUs
-/// as the calling thread.
-pub(crate) fn start_thread_on<T: Send + 'static>(
-    cpus: Option<CpuSet>,
-    name: &str,
-    f: impl FnOnce() -> T + Send + 'static,
-) -> io::Result<JoinHandle<T>> {
-    let body = move || {
-        if let Some(cpus) = cpus {
-            // If this fails, the thread shares a CPU with a shard. That is slower, but still
-            // correct.
-            _ = rustix::thread::sched_setaffinity(None, &cpus);
-        }
-        f()
-    };
-    #[allow(clippy::disallowed_methods, reason = "rt implements the effects")]
-    std::thread::Builder::new().name(name.to_owned()).spawn(body)
 }
 
 /// The future of the result of [`Outside::call`].

@@ -2,19 +2,23 @@
 //!
 //! The current shard is a pointer that the executor sets around each poll. It is not a property of
 //! the OS thread, because in simulation all shards take turns on one thread.
+//!
+//! The parts of a shard, such as its timers and counters, do not know the shard. The exceptions are
+//! `crossing` and `hub`, whose queues carry functions that are called with a shard.
 
-use crate::crossing::{Crossing, Direction};
+use crate::crossing::Crossing;
 use crate::disk_queue::DiskQueue;
-use crate::dma::Slab;
+use crate::dma::slab::Slab;
 use crate::driver::Driver;
 use crate::hub::{Hub, Inbox};
-use crate::memory::{DecompressionMemory, Memory};
-use crate::random::Random;
+use crate::lane::Direction;
+use crate::memory::budget::{DecompressionMemory, Memory};
+use crate::random::generator::Random;
 use crate::stall::CpuMark;
-use crate::stats::Counters;
-use crate::task::Registry;
+use crate::stats::counters::Counters;
+use crate::task::registry::Registry;
 use crate::task_class::RunQueues;
-use crate::time::Timers;
+use crate::time::timers::Timers;
 use ailurus_model::ShardId;
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -131,7 +135,7 @@ impl Shard {
     /// Returns the time of the shard's clock in nanoseconds.
     pub(crate) fn now_ns(&self) -> u64 {
         match &self.machine {
-            Machine::Real(_) => crate::time::monotonic_ns(),
+            Machine::Real(_) => crate::time::kernel::monotonic_ns(),
             #[cfg(feature = "sim")]
             Machine::Sim(machine) => machine.shared.now_ns(),
         }

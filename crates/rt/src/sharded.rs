@@ -1,6 +1,6 @@
 //! Services with one instance per shard, and calls between the instances.
 
-use crate::crossing::{Answer, Deferred, Inline};
+use crate::crossing::{Answer, Body, Homeward};
 use crate::shard::Shard;
 use crate::task::{Task, spawn_inline};
 use crate::task_class::TaskClass;
@@ -12,46 +12,7 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
-/// The purpose of a call. Each lane has its own credits between each pair of shards, so that one
-/// kind of traffic cannot block another. While a call on one lane runs, it may itself wait only for
-/// calls on later lanes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[repr(u8)]
-pub enum Lane {
-    /// Client requests.
-    Kafka,
-    /// Replication.
-    Raft,
-    /// Metadata and placement.
-    Cluster,
-    /// Requests of operators, and the start and stop of services.
-    Admin,
-}
-
-impl Lane {
-    /// All lanes, in their order.
-    pub const ALL: [Lane; 4] = [Lane::Kafka, Lane::Raft, Lane::Cluster, Lane::Admin];
-
-    /// Returns the task class in which the futures of [`Sharded::on_async`] run.
-    pub fn class(self) -> TaskClass {
-        match self {
-            Lane::Kafka => TaskClass::Kafka,
-            Lane::Raft => TaskClass::Raft,
-            Lane::Cluster => TaskClass::Cluster,
-            Lane::Admin => TaskClass::Admin,
-        }
-    }
-
-    /// Returns the lower-case name for metrics.
-    pub fn name(self) -> &'static str {
-        match self {
-            Lane::Kafka => "kafka",
-            Lane::Raft => "raft",
-            Lane::Cluster => "cluster",
-            Lane::Admin => "admin",
-        }
-    }
-}
+pub use crate::lane::Lane;
 
 /// A service that has one instance of `S` on each shard. This handle is only a number and can be
 /// sent to any thread. An `S` never leaves its shard.
@@ -229,6 +190,31 @@ pub(crate) fn call_inline<R: Send + 'static>(
         }
         Call(Way::There(shard.crossing.call(shard, to, lane, Inline(f))))
     })
+}
+
+/// A body that answers immediately.
+struct Inline<F>(F);
+
+impl<R: 'static, F: FnOnce(&Rc<Shard>) -> R + Send + 'static> Body<R> for Inline<F> {
+    fn start(self, shard: &Rc<Shard>, homeward: Homeward<R>) {
+        homeward.answer((self.0)(shard));
+    }
+}
+
+/// A body whose future produces the answer. The future is first polled inline, and then runs as a
+/// task of the given class.
+struct Deferred<F>(TaskClass, F);
+
+impl<R, Fut, F> Body<R> for Deferred<F>
+where
+    R: 'static,
+    Fut: Future<Output = R> + 'static,
+    F: FnOnce(&Rc<Shard>) -> Fut + Send + 'static,
+{
+    fn start(self, shard: &Rc<Shard>, homeward: Homeward<R>) {
+        let future = (self.1)(shard);
+        spawn_inline(shard, self.0, async move { homeward.answer(future.await) }).detach();
+    }
 }
 
 /// The future of a call's result. Dropping it does not stop the call, but discards the result.

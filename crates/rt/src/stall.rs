@@ -6,9 +6,7 @@
 //! per [`MARK_PERIOD_NS`], and again when a task has already taken too long. The CPU time of that
 //! task is then known to within one period.
 
-use crate::shard::Shard;
-use crate::task_class::TaskClass;
-use crate::time::thread_cpu_ns;
+use crate::time::kernel::thread_cpu_ns;
 use std::cell::Cell;
 
 /// Maximum age of the last reading of the CPU clock when a turn begins. An error of this size is
@@ -32,35 +30,9 @@ impl CpuMark {
     }
 
     /// Reads the CPU clock. Returns the CPU time since the reading before this one.
-    fn read(&self, now_ns: u64) -> u64 {
+    pub(crate) fn read(&self, now_ns: u64) -> u64 {
         let cpu_ns = thread_cpu_ns();
         self.read_at_ns.set(now_ns);
         cpu_ns - self.cpu_ns.replace(cpu_ns)
-    }
-}
-
-impl Shard {
-    /// Counts and logs a task or call that exceeded the stall limit. It took `ran_ns` and ended at
-    /// `now_ns`.
-    #[cold]
-    pub(crate) fn note_stall(&self, class: TaskClass, ran_ns: u64, now_ns: u64) {
-        // A simulated clock does not follow the CPU time of the thread.
-        let cpu_ns = if self.is_simulated() { ran_ns } else { self.cpu_mark.read(now_ns).min(ran_ns) };
-        let (class, ms, cpu_ms) = (class.name(), ran_ns / 1_000_000, cpu_ns / 1_000_000);
-        if u128::from(cpu_ns) > self.hub.config.stall.as_nanos() {
-            self.stats.stalls.add(1);
-            self.stats.stall_worst_ns.set(self.stats.stall_worst_ns.get().max(cpu_ns));
-            tracing::warn!(shard = self.id.0, class, ms, cpu_ms, "a task kept the shard busy");
-        } else {
-            self.stats.pauses.add(1);
-            self.stats.pause_worst_ns.set(self.stats.pause_worst_ns.get().max(ran_ns - cpu_ns));
-            tracing::debug!(
-                shard = self.id.0,
-                class,
-                ms,
-                cpu_ms,
-                "the system did not run the shard, or a task waited in a system call"
-            );
-        }
     }
 }

@@ -4,17 +4,19 @@
 //! Every unfinished task is in the shard's registry, so that the shard can drop all of them at
 //! shutdown.
 
+pub(crate) mod registry;
+
 use crate::hub::{Inbound, Inbox};
 use crate::shard::Shard;
 use crate::task_class::TaskClass;
 use async_task::Runnable;
-use std::cell::RefCell;
+use registry::Entry;
 use std::future::Future;
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 
 /// A handle to a spawned task, and the future of its result. Dropping the handle cancels the task:
 /// its future is dropped in the next turn.
@@ -85,8 +87,8 @@ fn make<T: 'static>(
     class: TaskClass,
     future: impl Future<Output = T> + 'static,
 ) -> (Runnable, Task<T>) {
-    let place = shard.tasks.reserve();
-    let future = Registered { future, _entry: Entry { place, registry: shard.tasks.clone() } };
+    let (entry, place) = shard.tasks.reserve();
+    let future = Registered { future, _entry: entry };
     let inbox = shard.inbox.clone();
     let schedule = move |runnable| schedule(&inbox, class, runnable);
     // SAFETY: `future` is not `Send`, so it must be polled and dropped on this shard. Its runnable
@@ -111,62 +113,6 @@ fn schedule(inbox: &Arc<Inbox>, class: TaskClass, runnable: Runnable) {
     });
     if let Some(runnable) = runnable {
         inbox.push(Inbound::Wake(class, runnable));
-    }
-}
-
-/// The wakers of all unfinished tasks of a shard.
-#[derive(Default)]
-pub(crate) struct Registry {
-    slots: RefCell<Slots>,
-}
-
-#[derive(Default)]
-struct Slots {
-    wakers: Vec<Option<Waker>>,
-    free: Vec<usize>,
-    live: usize,
-}
-
-impl Registry {
-    fn reserve(&self) -> usize {
-        let mut slots = self.slots.borrow_mut();
-        slots.live += 1;
-        slots.free.pop().unwrap_or_else(|| {
-            slots.wakers.push(None);
-            slots.wakers.len() - 1
-        })
-    }
-
-    fn fill(&self, place: usize, waker: Waker) {
-        self.slots.borrow_mut().wakers[place] = Some(waker);
-    }
-
-    /// Returns the number of unfinished tasks.
-    pub(crate) fn live(&self) -> usize {
-        self.slots.borrow().live
-    }
-
-    /// Returns the wakers of all unfinished tasks.
-    pub(crate) fn wakers(&self) -> Vec<Waker> {
-        self.slots.borrow().wakers.iter().flatten().cloned().collect()
-    }
-}
-
-/// Removes the task from the registry when the task's future is dropped.
-struct Entry {
-    place: usize,
-    registry: Rc<Registry>,
-}
-
-impl Drop for Entry {
-    fn drop(&mut self) {
-        let waker = {
-            let mut slots = self.registry.slots.borrow_mut();
-            slots.live -= 1;
-            slots.free.push(self.place);
-            slots.wakers[self.place].take()
-        };
-        drop(waker);
     }
 }
 

@@ -12,6 +12,10 @@
 use async_task::Runnable;
 use std::collections::VecDeque;
 
+/// Run time in nanoseconds after which tasks yield to inline calls and the driver, and inline calls
+/// yield to tasks.
+pub(crate) const QUOTA_NS: u64 = 200_000;
+
 /// The class of a task, which determines its share of the CPU. The last three classes are
 /// background: after 50 us of background work, the driver is polled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -4,15 +4,18 @@
 //! Invariants: [`now`] never decreases. A sleep never ends early. Timers with the same deadline
 //! fire in the order in which they were set. A dropped [`Sleep`] removes its timer.
 
+pub(crate) mod kernel;
+pub(crate) mod timers;
+
 #[cfg(feature = "sim")]
 use crate::shard::Machine;
 use crate::shard::Shard;
-use std::collections::BTreeMap;
+use kernel::{monotonic_ns, wall_ms};
 use std::future::Future;
 use std::marker::PhantomData;
 use std::ops::{Add, Sub};
 use std::pin::{Pin, pin};
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 /// A point in time of the monotonic clock, in nanoseconds since an unspecified moment before the
@@ -76,50 +79,6 @@ pub fn unix_ms() -> i64 {
     .unwrap_or_else(wall_ms)
 }
 
-/// Returns the nanoseconds of the kernel's monotonic clock.
-pub(crate) fn monotonic_ns() -> u64 {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
-    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
-}
-
-/// Returns the CPU time that this thread has used, in nanoseconds.
-pub(crate) fn thread_cpu_ns() -> u64 {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
-    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
-}
-
-fn wall_ms() -> i64 {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::Realtime);
-    time.tv_sec * 1000 + time.tv_nsec / 1_000_000
-}
-
-/// The pending timers of one shard, ordered by deadline.
-#[derive(Default)]
-pub(crate) struct Timers {
-    waiting: BTreeMap<(u64, u64), Waker>,
-    next_ticket: u64,
-}
-
-impl Timers {
-    /// Returns the earliest deadline.
-    pub(crate) fn next_ns(&self) -> Option<u64> {
-        self.waiting.first_key_value().map(|((deadline, _), _)| *deadline)
-    }
-
-    /// Removes the timers that are due and returns their wakers. The caller wakes them after its
-    /// borrow has ended.
-    pub(crate) fn take_due(&mut self, now_ns: u64) -> Vec<Waker> {
-        let mut due = Vec::new();
-        while let Some(first) = self.waiting.first_entry() {
-            if first.key().0 > now_ns {
-                break;
-            }
-            due.push(first.remove());
-        }
-        due
-    }
-}
-
 /// A future that completes at its deadline, never earlier. Dropping it is cheap.
 #[must_use = "a sleep does nothing until it is awaited"]
 pub struct Sleep {
@@ -144,11 +103,8 @@ impl Future for Sleep {
                 return Poll::Ready(());
             }
             let mut timers = shard.timers.borrow_mut();
-            let ticket = *self.ticket.get_or_insert_with(|| {
-                timers.next_ticket += 1;
-                timers.next_ticket
-            });
-            timers.waiting.insert((self.deadline.0, ticket), context.waker().clone());
+            let ticket = *self.ticket.get_or_insert_with(|| timers.ticket());
+            timers.set(self.deadline.0, ticket, context.waker().clone());
             #[cfg(feature = "sim")]
             if let Machine::Sim(machine) = &shard.machine {
                 machine.arm_timer(shard.id, self.deadline.0);
@@ -161,7 +117,7 @@ impl Future for Sleep {
 impl Drop for Sleep {
     fn drop(&mut self) {
         if let Some(ticket) = self.ticket {
-            let waker = Shard::try_with(|shard| shard.timers.borrow_mut().waiting.remove(&(self.deadline.0, ticket)));
+            let waker = Shard::try_with(|shard| shard.timers.borrow_mut().remove(self.deadline.0, ticket));
             drop(waker);
         }
     }

@@ -5,8 +5,8 @@
 //! that have not ended at all.
 
 use crate::hub::{Hub, Inbox};
-use crate::outside::start_thread_on;
-use crate::time::monotonic_ns;
+use crate::thread::start_thread_on;
+use crate::time::kernel::monotonic_ns;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;

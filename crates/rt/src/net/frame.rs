@@ -1,7 +1,7 @@
 //! The buffers of a connection: frames that are received, the read-ahead buffer, and the parts of a
 //! message that is sent.
 
-use crate::dma::{self, DmaBuf};
+use crate::dma::{DmaBuf, slab};
 use bytes::Bytes;
 use compio::buf::{IoBuf, IoBufMut, IoVectoredBuf, SetLen};
 use std::mem::MaybeUninit;
@@ -104,7 +104,7 @@ impl IoBufMut for Frame {
 /// Returns the bytes of memory that [`ConnRx::read`] uses for `len` bytes. This is up to twice as
 /// many, because there are few buffer sizes. Memory limits must use this number.
 pub fn footprint(len: usize) -> usize {
-    if len <= SMALL_FRAME { len } else { dma::rounded(len) }
+    if len <= SMALL_FRAME { len } else { slab::rounded(len) }
 }
 
 /// The read-ahead buffer while a receive operation fills it from `from` on.

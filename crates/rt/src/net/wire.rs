@@ -8,7 +8,7 @@ use crate::net::kernel;
 use crate::shard::Shard;
 #[cfg(feature = "sim")]
 use crate::sim::SimSocket;
-use crate::stats::Counter;
+use crate::stats::counters::Counter;
 use compio::BufResult;
 use compio::buf::{IntoInner, IoBufMut};
 use compio::driver::op::{self, Interest, PollOnce, RecvFlags, SendFlags};

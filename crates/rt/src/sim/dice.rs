@@ -1,6 +1,6 @@
 //! Random numbers for tests, separate from those of the simulated machine.
 
-use crate::random::{Random, mix};
+use crate::random::generator::{Random, mix};
 use std::time::Duration;
 
 /// A random generator for the decisions of a test, such as the steps of its model or the moment of

@@ -41,12 +41,11 @@ use std::io;
 use std::path::{Component, Path};
 use std::time::Duration;
 
-use dice::Dice;
+use dice::{CrashOdds, Dice};
 use file::FileState;
 use names::{Ino, Names, ROOT};
 
-/// Size of a page in bytes: the unit in which the disk caches, allocates and loses data.
-pub const PAGE_BYTES: usize = 4096;
+pub use file::PAGE_BYTES;
 
 /// The faults and the size of a disk.
 ///
@@ -116,22 +115,6 @@ pub enum DiskOp {
 }
 
 const OPS: usize = 4;
-
-/// The probabilities with which one crash keeps unflushed data. They are drawn once per crash, so
-/// that the extreme cases "all lost" and "all kept" occur as often as each mixture.
-#[derive(Clone, Copy, Debug)]
-struct CrashMood {
-    kept_ppm: u32,
-    reordered_ppm: u32,
-}
-
-impl CrashMood {
-    fn draw(dice: &mut Dice) -> CrashMood {
-        let kept_ppm = [0, 100_000, 500_000, 900_000, 1_000_000][dice.below(5) as usize];
-        let reordered_ppm = [0, 0, 100_000, 500_000][dice.below(4) as usize];
-        CrashMood { kept_ppm, reordered_ppm }
-    }
-}
 
 /// An open file. Valid until the file is closed or the machine crashes. Afterwards, operations with
 /// it fail with EBADF.
@@ -310,13 +293,13 @@ impl SimDisk {
     /// state of all other data. All open files become invalid. The resulting content of the disk is
     /// durable.
     pub fn crash(&mut self) {
-        let mood = CrashMood::draw(&mut self.dice);
-        self.names.crash(&mut self.dice, mood);
+        let odds = CrashOdds::draw(&mut self.dice);
+        self.names.crash(&mut self.dice, odds);
         let known = self.names.known();
         self.nodes.retain(|ino, _| known.contains(ino));
         for node in self.nodes.values_mut() {
             if let Node::File { state, linked, opens } = node {
-                state.crash(&mut self.dice, mood, self.faults.sector_bytes);
+                state.crash(&mut self.dice, odds, self.faults.sector_bytes);
                 (*linked, *opens) = (true, 0);
             }
         }

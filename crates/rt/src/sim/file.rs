@@ -1,8 +1,9 @@
-//! Open files and locks on the disk of a simulated machine.
+//! Open files, locks and operations on the disk of a simulated machine.
 
 use crate::file::OpenOptions;
 use crate::sim::SimMachine;
-use crate::sim::disk::{DiskOp, FileId, OpenMode};
+use crate::sim::disk::{DiskOp, FileId, Flush, OpenMode, SimDisk};
+use crate::time::{Sleep, sleep};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -106,5 +107,45 @@ impl Drop for SimLock {
         if locks.get(&self.path) == Some(&self.process) {
             locks.remove(&self.path);
         }
+    }
+}
+
+/// The disk operations that a task waits for.
+impl SimMachine {
+    /// Performs one operation on a file. The seed decides whether the operation takes effect when
+    /// it is submitted or when it completes. A flush that begins in between may therefore include
+    /// the operation or not. If the future is dropped, the operation may or may not have taken
+    /// effect.
+    async fn file_op<T>(&self, op: DiskOp, run: impl FnOnce(&mut SimDisk) -> io::Result<T>) -> io::Result<T> {
+        if self.draw_early_effect() {
+            let result = run(&mut self.disk.borrow_mut());
+            self.latency(op).await;
+            result
+        } else {
+            self.latency(op).await;
+            run(&mut self.disk.borrow_mut())
+        }
+    }
+
+    /// Performs one operation on names. It takes effect immediately, and its result arrives after
+    /// the latency.
+    pub(crate) async fn name_op<T>(&self, run: impl FnOnce(&mut SimDisk) -> io::Result<T>) -> io::Result<T> {
+        let result = run(&mut self.disk.borrow_mut());
+        self.shared.note(0x4e);
+        self.latency(DiskOp::Name).await;
+        result
+    }
+
+    /// Performs one flush. It covers the operations that took effect before it began, and makes
+    /// them durable when it completes.
+    pub(crate) async fn flush(&self, begin: impl FnOnce(&mut SimDisk) -> io::Result<Flush>) -> io::Result<()> {
+        let flush = begin(&mut self.disk.borrow_mut())?;
+        self.latency(DiskOp::Flush).await;
+        self.shared.note(0xf1);
+        self.disk.borrow_mut().flush_end(flush)
+    }
+
+    fn latency(&self, op: DiskOp) -> Sleep {
+        sleep(self.draw_latency(op))
     }
 }

@@ -1,15 +1,14 @@
 //! The state of one simulated machine: a disk, file locks, a wall clock, and the messages between
 //! its shards.
 
-use crate::crossing::Direction;
-use crate::random::{Random, mix};
-use crate::sim::disk::{DiskFaults, DiskOp, Flush, SimDisk};
+use crate::lane::Direction;
+use crate::random::generator::{Random, mix};
+use crate::sim::disk::{DiskFaults, DiskOp, SimDisk};
+use crate::sim::machine_id::MachineId;
 use crate::sim::shared::{Event, Place, Shared};
-use crate::time::{Instant, sleep_until};
 use ailurus_model::ShardId;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -24,10 +23,6 @@ const CROSSING_NS_SLOW: u64 = 2_000_000;
 const DISK_JITTER_NS: u64 = 30_000;
 /// The initial time of all wall clocks: 2026-01-01, in nanoseconds since 1970.
 const WALL_START_NS: i64 = 1_767_225_600_000_000_000;
-
-/// The number of a simulated machine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct MachineId(pub u16);
 
 /// The configuration of one simulated machine.
 #[derive(Clone, Debug)]
@@ -194,48 +189,15 @@ impl SimMachine {
         self.disk.replace(SimDisk::new(seed, faults));
     }
 
-    async fn latency(&self, op: DiskOp) {
+    /// Draws the duration of a disk operation.
+    pub(crate) fn draw_latency(&self, op: DiskOp) -> Duration {
         let latency = self.disk.borrow_mut().latency(op);
-        let jitter = self.disk_jitter.below(DISK_JITTER_NS);
-        let end = Instant::from_nanos(self.shared.now_ns()) + latency + Duration::from_nanos(jitter);
-        sleep_until(end).await;
+        latency + Duration::from_nanos(self.disk_jitter.below(DISK_JITTER_NS))
     }
 
-    /// Performs one operation on a file. The seed decides whether the operation takes effect when
-    /// it is submitted or when it completes. A flush that begins in between may therefore include
-    /// the operation or not. If the future is dropped, the operation may or may not have taken
-    /// effect.
-    pub(crate) async fn file_op<T>(
-        &self,
-        op: DiskOp,
-        run: impl FnOnce(&mut SimDisk) -> io::Result<T>,
-    ) -> io::Result<T> {
-        if self.disk_jitter.below(2) == 0 {
-            let result = run(&mut self.disk.borrow_mut());
-            self.latency(op).await;
-            result
-        } else {
-            self.latency(op).await;
-            run(&mut self.disk.borrow_mut())
-        }
-    }
-
-    /// Performs one operation on names. It takes effect immediately, and its result arrives after
-    /// the latency.
-    pub(crate) async fn name_op<T>(&self, run: impl FnOnce(&mut SimDisk) -> io::Result<T>) -> io::Result<T> {
-        let result = run(&mut self.disk.borrow_mut());
-        self.shared.note(0x4e);
-        self.latency(DiskOp::Name).await;
-        result
-    }
-
-    /// Performs one flush. It covers the operations that took effect before it began, and makes
-    /// them durable when it completes.
-    pub(crate) async fn flush(&self, begin: impl FnOnce(&mut SimDisk) -> io::Result<Flush>) -> io::Result<()> {
-        let flush = begin(&mut self.disk.borrow_mut())?;
-        self.latency(DiskOp::Flush).await;
-        self.shared.note(0xf1);
-        self.disk.borrow_mut().flush_end(flush)
+    /// Draws whether a disk operation takes effect when it is submitted, and not when it completes.
+    pub(crate) fn draw_early_effect(&self) -> bool {
+        self.disk_jitter.below(2) == 0
     }
 
     /// Returns a number that depends on all random choices of this machine so far.

@@ -24,19 +24,19 @@
 //! Not simulated: bandwidth, routes, IPv6 scopes, and the exchange of acknowledgements. Only the
 //! window updates of TCP are sent back.
 //!
-//! Reading order: [`SimNetwork`] in this file, then `connection` (the operations on a connection),
-//! `packet` (their delivery), `listener`, and `socket` (what the types of [`crate::net`] use).
+//! Reading order: [`SimNetwork`] in this file, `state` (its data), `connection` (the operations on
+//! a connection), `packet` (their delivery), `listener`, and `socket` (what the types of
+//! [`crate::net`] use).
 
 mod connection;
 mod listener;
 mod packet;
 mod socket;
+mod state;
 
-use crate::random::mix;
+use crate::random::generator::mix;
 use crate::sim::{Dice, MachineId};
-use connection::{Connection, SocketId};
-use listener::{ListenerId, Listening};
-use packet::Packet;
+use state::{Connection, ListenerId, Listening, Packet, SocketId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

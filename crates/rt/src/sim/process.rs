@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::crossing::connect;
 use crate::fatal::Fatal;
 use crate::hub::Hub;
-use crate::random::mix;
+use crate::random::generator::mix;
 use crate::shard::{Machine, Shard};
 use crate::sim::machine::{MachineConfig, SimMachine};
 use crate::sim::shared::{Place, ShardWaker};

@@ -1,8 +1,8 @@
 //! The state that all simulated machines share: the clock, the events that are due later, the
 //! trace, and a random stream for each concern.
 
-use crate::crossing::Direction;
-use crate::random::{Random, mix};
+use crate::lane::Direction;
+use crate::random::generator::{Random, mix};
 use crate::sim::{MachineId, NetworkFaults, SimNetwork};
 use ailurus_model::ShardId;
 use crossbeam_queue::SegQueue;

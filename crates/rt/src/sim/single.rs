@@ -1,7 +1,8 @@
 //! A world with a single machine, which runs one process after another on the same disk.
 
 use crate::sim::disk::{DiskFaults, SimDisk};
-use crate::sim::machine::{MachineConfig, MachineId};
+use crate::sim::machine::MachineConfig;
+use crate::sim::machine_id::MachineId;
 use crate::sim::network::NetworkFaults;
 use crate::sim::process::Outcome;
 use crate::sim::world::{World, WorldConfig};

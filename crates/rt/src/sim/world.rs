@@ -9,12 +9,13 @@
 //! Invariant: the cost of a step does not depend on the number of machines and shards. A shard
 //! without ready tasks is visited only for an event or after a notification.
 
-use crate::crossing::Direction;
 use crate::fatal::FatalInSim;
-use crate::random::mix;
+use crate::lane::Direction;
+use crate::random::generator::mix;
 use crate::shard::Shard;
 use crate::sim::disk::SimDisk;
-use crate::sim::machine::{MachineConfig, MachineId, SimMachine};
+use crate::sim::machine::{MachineConfig, SimMachine};
+use crate::sim::machine_id::MachineId;
 use crate::sim::network::{NetworkFaults, SimNetwork};
 use crate::sim::process::{Life, Process, Run, Seat};
 use crate::sim::shared::{Event, Place, Shared};

@@ -1,4 +1,4 @@
-//! The random generator of the simulated disk.
+//! The random generator of the simulated disk, and the probabilities that it draws for a crash.
 
 use std::time::Duration;
 
@@ -36,5 +36,21 @@ impl Dice {
     pub(super) fn around(&mut self, usual: Duration) -> Duration {
         let nanos = usual.as_nanos() as u64;
         if nanos == 0 { Duration::ZERO } else { Duration::from_nanos(nanos / 2 + self.below(nanos)) }
+    }
+}
+
+/// The probabilities with which one crash keeps unflushed data. They are drawn once per crash, so
+/// that the extreme cases "all lost" and "all kept" occur as often as each mixture.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CrashOdds {
+    pub(super) kept_ppm: u32,
+    pub(super) reordered_ppm: u32,
+}
+
+impl CrashOdds {
+    pub(super) fn draw(dice: &mut Dice) -> CrashOdds {
+        let kept_ppm = [0, 100_000, 500_000, 900_000, 1_000_000][dice.below(5) as usize];
+        let reordered_ppm = [0, 0, 100_000, 500_000][dice.below(4) as usize];
+        CrashOdds { kept_ppm, reordered_ppm }
     }
 }

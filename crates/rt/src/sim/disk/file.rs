@@ -12,8 +12,10 @@
 
 use std::collections::BTreeMap;
 
-use super::dice::Dice;
-use super::{CrashMood, PAGE_BYTES};
+use super::dice::{CrashOdds, Dice};
+
+/// Size of a page in bytes: the unit in which the disk caches, allocates and loses data.
+pub const PAGE_BYTES: usize = 4096;
 
 /// The content of a page. `None` reads as zeros.
 type Block = Option<Box<[u8; PAGE_BYTES]>>;
@@ -64,11 +66,11 @@ impl<T> History<T> {
 
     /// Chooses the version that survives a crash: 0 is the durable value, and `n` is the n-th
     /// unflushed version.
-    fn survivor(&self, dice: &mut Dice, mood: CrashMood) -> usize {
+    fn survivor(&self, dice: &mut Dice, odds: CrashOdds) -> usize {
         let newest = self.unflushed.len();
-        if newest == 0 || !dice.chance(mood.kept_ppm) {
+        if newest == 0 || !dice.chance(odds.kept_ppm) {
             0
-        } else if newest > 1 && dice.chance(mood.reordered_ppm) {
+        } else if newest > 1 && dice.chance(odds.reordered_ppm) {
             1 + dice.below(newest as u64 - 1) as usize
         } else {
             newest
@@ -199,11 +201,11 @@ impl FileState {
 
     /// Simulates a power failure. The result is chosen separately for each unflushed page, and
     /// within a page for each unit of `sector` bytes.
-    pub(super) fn crash(&mut self, dice: &mut Dice, mood: CrashMood, sector: usize) {
-        let size = *self.size.version(self.size.survivor(dice, mood));
+    pub(super) fn crash(&mut self, dice: &mut Dice, odds: CrashOdds, sector: usize) {
+        let size = *self.size.version(self.size.survivor(dice, odds));
         self.size = History { durable: size, unflushed: Vec::new() };
         for page in self.pages.values_mut().filter(|page| !page.history.unflushed.is_empty()) {
-            page.history = History { durable: resolve(&page.history, dice, mood, sector), unflushed: Vec::new() };
+            page.history = History { durable: resolve(&page.history, dice, odds, sector), unflushed: Vec::new() };
         }
         self.pages.split_off(&size.div_ceil(PAGE_BYTES as u64));
         self.zero_beyond(size);
@@ -247,10 +249,10 @@ impl FileState {
 
 /// Combines a page's versions into the block that survives a crash, sector by sector. If a sector
 /// is a whole page, a single version is chosen.
-fn resolve(history: &History<Block>, dice: &mut Dice, mood: CrashMood, sector: usize) -> Block {
+fn resolve(history: &History<Block>, dice: &mut Dice, odds: CrashOdds, sector: usize) -> Block {
     let mut result: Block = None;
     for at in (0..PAGE_BYTES).step_by(sector) {
-        let survivor = history.version(history.survivor(dice, mood));
+        let survivor = history.version(history.survivor(dice, odds));
         if let Some(block) = survivor {
             let result = result.get_or_insert_with(|| Box::new([0; PAGE_BYTES]));
             result[at..at + sector].copy_from_slice(&block[at..at + sector]);

@@ -9,8 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 
-use super::CrashMood;
-use super::dice::Dice;
+use super::dice::{CrashOdds, Dice};
 
 /// The id of a file or directory, independent of its names. Ids are never reused.
 pub(super) type Ino = u64;
@@ -116,10 +115,10 @@ impl Names {
     }
 
     /// Simulates a power failure. Each unflushed change is either kept or lost.
-    pub(super) fn crash(&mut self, dice: &mut Dice, mood: CrashMood) {
+    pub(super) fn crash(&mut self, dice: &mut Dice, odds: CrashOdds) {
         let mut lost: BTreeSet<Place> = BTreeSet::new();
         for (_, change) in std::mem::take(&mut self.pending) {
-            if change.places().all(|place| !lost.contains(place)) && dice.chance(mood.kept_ppm) {
+            if change.places().all(|place| !lost.contains(place)) && dice.chance(odds.kept_ppm) {
                 change.apply(&mut self.durable);
             } else {
                 lost.extend(change.places().cloned());

@@ -1,40 +1,12 @@
 //! The listeners of the simulated network.
 
-use super::connection::SocketId;
-use super::packet::Content;
+use super::state::{Content, ListenerId, Listening, SocketId};
 use super::{SimNetwork, with_port};
 use crate::sim::MachineId;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
-use std::task::{Context, Poll, Waker};
-
-/// The largest number of connections that wait to be accepted, as on a real listener.
-const QUEUE_MAX: usize = 1024;
-
-/// The number of a listener, which is never reused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct ListenerId(u64);
-
-pub(super) struct Listening {
-    pub(super) machine: MachineId,
-    addr: SocketAddr,
-    /// False while the address is only reserved.
-    is_listening: bool,
-    /// Connections that wait to be accepted.
-    queue: VecDeque<SocketId>,
-    acceptor: Option<Waker>,
-}
-
-impl Listening {
-    pub(super) fn uses_port(&self, machine: MachineId, port: u16) -> bool {
-        self.machine == machine && self.addr.port() == port
-    }
-
-    pub(super) fn has_space(&self) -> bool {
-        self.queue.len() < QUEUE_MAX
-    }
-}
+use std::task::{Context, Poll};
 
 impl SimNetwork {
     /// Reserves an address of `machine`. Port 0 selects a free port.

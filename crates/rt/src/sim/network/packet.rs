@@ -1,52 +1,14 @@
 //! Packets between the two ends of a connection: their delays, their delivery, and what happens
 //! when they cannot be delivered.
 
-use super::connection::{Reading, Side, SocketId, State};
+use super::state::{Content, Packet, Reading, Side, SocketId, State};
 use super::{Event, RETRANSMIT_MAX, RETRY_PAUSE_MAX, SimNetwork};
-use bytes::Bytes;
 use std::collections::VecDeque;
 use std::io::ErrorKind;
 use std::time::Duration;
 
 /// How long a client waits before it asks a listener with a full queue again.
 const FULL_QUEUE_PAUSE: Duration = Duration::from_secs(1);
-
-/// A message from one end of a connection to the other.
-pub(super) struct Packet {
-    pub(super) from: SocketId,
-    pub(super) content: Content,
-}
-
-pub(super) enum Content {
-    /// The client wants to connect.
-    Connect,
-    /// The server's machine has accepted the connection.
-    Connected,
-    /// There is no listener at the address.
-    Refused,
-    Data(Bytes),
-    /// No more data follows.
-    End,
-    /// The connection does not exist any more.
-    Reset,
-    /// The process has read this many bytes.
-    Window(usize),
-}
-
-impl Content {
-    /// Returns a number for the trace hash.
-    fn fact(&self) -> u64 {
-        match self {
-            Content::Connect => 1,
-            Content::Connected => 2,
-            Content::Refused => 3,
-            Content::End => 4,
-            Content::Reset => 5,
-            Content::Data(bytes) => 0xda7a << 32 | bytes.len() as u64,
-            Content::Window(bytes) => 0x3d0 << 32 | *bytes as u64,
-        }
-    }
-}
 
 impl SimNetwork {
     /// Sends a packet from one end of a connection to the other. Packets arrive in the order in

@@ -4,8 +4,7 @@
 //! of a real one. Each operation finds the network through the current shard.
 
 use super::SimNetwork;
-use super::connection::SocketId;
-use super::listener::ListenerId;
+use super::state::{ListenerId, SocketId};
 use crate::shard::Shard;
 use crate::sim::SimMachine;
 use crate::time::sleep;

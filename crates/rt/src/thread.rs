@@ -1,0 +1,24 @@
+//! Starts threads on chosen CPUs.
+
+use rustix::thread::CpuSet;
+use std::io;
+use std::thread::JoinHandle;
+
+/// Starts a thread that may run on `cpus`. If `cpus` is `None`, the thread may run on the same CPUs
+/// as the calling thread.
+pub(crate) fn start_thread_on<T: Send + 'static>(
+    cpus: Option<CpuSet>,
+    name: &str,
+    f: impl FnOnce() -> T + Send + 'static,
+) -> io::Result<JoinHandle<T>> {
+    let body = move || {
+        if let Some(cpus) = cpus {
+            // If this fails, the thread shares a CPU with a shard. That is slower, but still
+            // correct.
+            _ = rustix::thread::sched_setaffinity(None, &cpus);
+        }
+        f()
+    };
+    #[allow(clippy::disallowed_methods, reason = "rt implements the effects")]
+    std::thread::Builder::new().name(name.to_owned()).spawn(body)
+}

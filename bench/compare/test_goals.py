@@ -61,7 +61,7 @@ class Verdicts(unittest.TestCase):
         idle = [row("ailurus", IDLE, rate=15.0), theirs]
         self.assertIs(ratio(idle, "rate", at_least=2, kind=goals.throughput).reached, False)
 
-    def test_a_ramp_that_ended_at_the_client_may_reach_what_it_had_room_for(self):
+    def test_a_ramp_that_ended_at_the_client_may_reach_what_it_had_capacity_for(self):
         ended = {**IDLE, "failed_load_busy": 0.95}
         rows = [row("ailurus", ended, rate=30.0), row("kafka", IDLE, rate=10.0)]
         self.assertTrue(ratio(rows, "rate", at_least=3, kind=goals.throughput).reached)

@@ -210,7 +210,7 @@ impl Pair {
     /// Ends an event: both replicas must agree, and say the same. `led` is whether this replica was
     /// the leader before.
     fn finish(&mut self, led: bool, actions: Vec<Action>) -> Vec<Packet> {
-        let mut said = self.theirs.settle();
+        let mut said = self.theirs.store_and_send();
         self.compare();
         self.align(led);
         let mut packets = Vec::new();

@@ -122,7 +122,7 @@ impl Reference {
     }
 
     /// Stores new entries, and returns the messages that were sent since the last call.
-    pub fn settle(&mut self) -> Vec<Message> {
+    pub fn store_and_send(&mut self) -> Vec<Message> {
         let new = self.raft.raft_log.unstable_entries().to_vec();
         if let (Some(first), Some(last)) = (new.first(), new.last()) {
             let (first, last, term) = (first.index, last.index, last.term);

@@ -87,7 +87,8 @@ impl Banner {
         let milliseconds = self.started_in.as_millis();
         let mut page =
             format!("Ailurus {} is running{mode}, started in {milliseconds} ms\n\n", env!("CARGO_PKG_VERSION"));
-        let mut line = |name: &str, value: &str| writeln!(page, "  {name:9} {value}").expect("strings take all");
+        let mut line =
+            |name: &str, value: &str| writeln!(page, "  {name:9} {value}").expect("writing to a string cannot fail");
         match self.kafka == self.advertised {
             true => line("kafka", &self.kafka),
             false => line("kafka", &format!("{}, advertised to clients as {}", self.kafka, self.advertised)),

@@ -348,14 +348,14 @@ impl Future for Acquire {
     type Output = Units;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Units> {
-        let ticket = self.ticket.expect("not polled after it was ready");
+        let ticket = self.ticket.expect("a completed future is not polled again");
         let mut state = self.semaphore.state.borrow_mut();
         let place = state.place(ticket);
         if !state.queue[place].granted {
             state.queue[place].waker = Some(context.waker().clone());
             return Poll::Pending;
         }
-        let units = state.queue.remove(place).expect("just found").units;
+        let units = state.queue.remove(place).expect("the waiter was found at this place").units;
         drop(state);
         self.ticket = None;
         Poll::Ready(Units { semaphore: self.semaphore.clone(), units })
@@ -367,7 +367,7 @@ impl Drop for Acquire {
         let Some(ticket) = self.ticket else { return };
         let mut state = self.semaphore.state.borrow_mut();
         let place = state.place(ticket);
-        let waiter = state.queue.remove(place).expect("just found");
+        let waiter = state.queue.remove(place).expect("the waiter was found at this place");
         if waiter.granted {
             state.free += waiter.units;
         }

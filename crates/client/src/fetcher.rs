@@ -205,7 +205,7 @@ impl Fetcher {
             Poll::Pending
         })
         .await;
-        let fetch = self.under_way.remove(&node).expect("it was there a moment ago");
+        let fetch = self.under_way.remove(&node).expect("a fetch from this node is in progress");
         (node, fetch.asked, outcome)
     }
 

@@ -69,9 +69,9 @@ pub(crate) struct Opened {
     pub(crate) storage: Rc<Storage>,
     /// Logs of partitions that storage found.
     pub(crate) logs: Vec<Rc<Log>>,
-    /// See [`Cluster`].
+    /// The controller. Only shard 0 has it.
     pub(crate) controller: Option<Rc<Controller>>,
-    /// See [`Cluster`].
+    /// The lock on the data directory. Only shard 0 has it.
     pub(crate) data_dir: Option<Rc<DataDir>>,
 }
 
@@ -128,7 +128,7 @@ impl Cluster {
 
     /// Returns the handle to this service on all shards.
     pub fn sharded(&self) -> Sharded<Cluster> {
-        *self.handle.get().expect("set when the service started")
+        *self.handle.get().expect("the handle was set when the service started")
     }
 
     /// Returns this shard's memory limits for the state it keeps about clients.

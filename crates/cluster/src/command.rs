@@ -156,7 +156,7 @@ pub fn decide(
                 let sets = more.assignments.as_deref();
                 let created = plan::create_partitions(head, &more.name, more.count, sets, &mut ids, &defaults)?;
                 take(head, created);
-                Ok(head.topic(&more.name).expect("it was just extended").id)
+                Ok(head.topic(&more.name).expect("the topic was just extended").id)
             })
         }
         Command::PlaceReplicas(partitions) => each_topic(partitions, |ReplicaPlacement { partition, brokers }| {

@@ -178,7 +178,7 @@ impl Store {
         let storage = self.opened.borrow().as_ref().expect("the storage was opened").storage.clone();
         match open_controller(&storage, node, is_new, config).await {
             Ok((controller, snapshot)) => {
-                self.opened.borrow_mut().as_mut().expect("nothing took it yet").controller = Some(controller);
+                self.opened.borrow_mut().as_mut().expect("the storage was opened").controller = Some(controller);
                 Ok(snapshot)
             }
             Err(error) => {
@@ -255,7 +255,7 @@ async fn take_up(cluster: &Rc<Cluster>, snapshot: &Delta, placed: &[(TopicIdPart
 /// Starts the controller. From now on, each committed delta is sent to all shards, with the
 /// shards of the replicas that it places on this broker.
 fn start_controller(cluster: &Rc<Cluster>) {
-    let controller = cluster.controller().expect("opened before it is started");
+    let controller = cluster.controller().expect("the controller is opened before it is started");
     let cluster = cluster.clone();
     controller.start(move |delta| {
         let cluster = cluster.clone();

@@ -432,7 +432,7 @@ impl Slice {
             let id: Rc<str> = Rc::from(group_id);
             self.groups.insert(id.clone(), Slot { group: Group::new(id), bytes: 0, armed: None });
         }
-        &mut self.groups.get_mut(group_id).expect("it is there now").group
+        &mut self.groups.get_mut(group_id).expect("a missing group was just added").group
     }
 
     fn with_group<R>(
@@ -478,7 +478,7 @@ impl Slice {
     fn forget_if_empty(&mut self, group_id: &str) {
         if self.groups.get(group_id).is_some_and(|slot| slot.group.is_forgettable()) {
             let slot = self.groups.remove(group_id);
-            let slot = slot.expect("it was there just now");
+            let slot = slot.expect("the group was just found");
             assert!(slot.armed.is_none(), "a group that was removed has no deadline");
             self.held.set(self.held.get() - slot.bytes);
         }

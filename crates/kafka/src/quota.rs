@@ -41,7 +41,7 @@ impl AddressQuota {
 impl Drop for AddressPlace {
     fn drop(&mut self) {
         let mut connections = self.quota.connections.borrow_mut();
-        let count = connections.get_mut(&self.address).expect("it was counted");
+        let count = connections.get_mut(&self.address).expect("the connection was counted");
         *count -= 1;
         if *count == 0 {
             connections.remove(&self.address);

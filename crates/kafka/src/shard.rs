@@ -69,7 +69,7 @@ impl KafkaShard {
 
     /// Returns the handle to the server's parts on all shards.
     pub(crate) fn sharded(&self) -> Sharded<KafkaShard> {
-        *self.handle.get().expect("set before the first connection")
+        *self.handle.get().expect("the handle is set before the first connection")
     }
 
     pub(crate) fn cluster(&self) -> &Rc<Cluster> {

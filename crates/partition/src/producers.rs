@@ -214,7 +214,7 @@ impl Producers {
             self.refused.clear();
         }
         while self.by_last.len() > count + 1 {
-            let (_, producer) = self.by_last.pop_first().expect("there is more than one");
+            let (_, producer) = self.by_last.pop_first().expect("there is more than one producer");
             self.by_id.remove(&producer);
         }
     }

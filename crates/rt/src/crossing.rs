@@ -185,7 +185,7 @@ impl<R> Homeward<R> {
 
 impl<R> Drop for Homeward<R> {
     fn drop(&mut self) {
-        let parcel = self.parcel.take().expect("sent home once");
+        let parcel = self.parcel.take().expect("a call returns to its origin once");
         Shard::with(|shard| shard.crossing.send_home(shard, self.origin, Return::Call(parcel)));
     }
 }
@@ -369,7 +369,7 @@ impl Crossing {
             for lane in Lane::ALL {
                 let mut waiting = peer.waiting[lane as usize].borrow_mut();
                 while !waiting.is_empty() && peer.free_credits(&shard.hub, shard.id, lane, self.credits) > 0 {
-                    let request = waiting.pop_front().expect("just looked");
+                    let request = waiting.pop_front().expect("the queue is not empty");
                     self.waiting_any.set(self.waiting_any.get() - 1);
                     self.send(shard, peer, request);
                 }

@@ -143,7 +143,7 @@ impl DmaBuf {
     }
 
     fn block(&self) -> &Block {
-        self.block.as_ref().expect("there until the drop")
+        self.block.as_ref().expect("a buffer has its block until it is dropped")
     }
 
     /// Converts the buffer to shared bytes. When the last clone is dropped, the block returns to
@@ -196,9 +196,9 @@ pub(crate) fn go_home(home: &Arc<Inbox>, value: Return) {
     let mut value = Some(value);
     Shard::try_with(|shard| {
         if Arc::ptr_eq(&shard.inbox, home) {
-            value.take().expect("not sent yet").arrive();
+            value.take().expect("the value is sent once").arrive();
         } else if shard.hub.inboxes.get(usize::from(home.id.0)).is_some_and(|inbox| Arc::ptr_eq(inbox, home)) {
-            let value = value.take().expect("not sent yet");
+            let value = value.take().expect("the value is sent once");
             shard.crossing.send_home(shard, home.id, value);
         }
     });

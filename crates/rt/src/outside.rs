@@ -122,12 +122,12 @@ impl<R> Future for OutsideCall<R> {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         if let Waiting::Unpolled(receiver) = &mut self.0 {
-            let receiver = receiver.take().expect("there until the first poll");
+            let receiver = receiver.take().expect("only the first poll takes the receiver");
             self.0 = Waiting::Polled(receiver.into_future());
         }
         match &mut self.0 {
             Waiting::Polled(receiver) => Pin::new(receiver).poll(context).map_err(|_| Refused::Stopped),
-            Waiting::Unpolled(_) => unreachable!("just replaced"),
+            Waiting::Unpolled(_) => unreachable!("the call was just marked as polled"),
         }
     }
 }

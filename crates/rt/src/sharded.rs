@@ -235,8 +235,8 @@ impl<R> Future for Call<R> {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<R> {
         match &mut self.0 {
-            Way::Now(answer) => Poll::Ready(answer.take().expect("not polled after it was ready")),
-            Way::Here(task) => Pin::new(task.as_mut().expect("there until the drop")).poll(context),
+            Way::Now(answer) => Poll::Ready(answer.take().expect("a completed call is not polled again")),
+            Way::Here(task) => Pin::new(task.as_mut().expect("only the drop takes the task")).poll(context),
             Way::There(answer) => answer.poll(context.waker()),
         }
     }

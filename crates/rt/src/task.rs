@@ -53,7 +53,7 @@ impl<T> Future for Task<T> {
     type Output = T;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
-        let task = self.inner.as_mut().expect("not detached while it is awaited");
+        let task = self.inner.as_mut().expect("an awaited task is not detached");
         Pin::new(task).poll(context)
     }
 }
@@ -107,7 +107,7 @@ fn schedule(inbox: &Arc<Inbox>, class: TaskClass, runnable: Runnable) {
     let mut runnable = Some(runnable);
     Shard::try_with(|shard| {
         if Arc::ptr_eq(&shard.inbox, inbox) {
-            let runnable = runnable.take().expect("scheduled once");
+            let runnable = runnable.take().expect("the task is added to one queue");
             shard.queues.borrow_mut().push(class, runnable);
         }
     });

@@ -128,7 +128,7 @@ impl RunQueues {
             let ready = &mut self.classes[class as usize].ready;
             if place < ready.len() {
                 self.ready -= 1;
-                return (class, ready.remove(place).expect("just compared with the length"));
+                return (class, ready.remove(place).expect("the place is below the length of the queue"));
             }
             place -= ready.len();
         }

@@ -87,7 +87,7 @@ fn defaults(out: &mut String) {
 }
 
 fn line(out: &mut String, text: std::fmt::Arguments<'_>) {
-    writeln!(out, "{text}").expect("text grows");
+    writeln!(out, "{text}").expect("writing to a string cannot fail");
 }
 
 /// One line of a table in the page.

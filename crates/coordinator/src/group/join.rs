@@ -203,7 +203,7 @@ impl Group {
             self.replace_in_stable(cx, token, old_id, new_id, request);
         } else {
             self.rename_member(cx, old_id, new_id.clone());
-            let member = self.members.get_mut(&new_id).expect("it was renamed just now");
+            let member = self.members.get_mut(&new_id).expect("the member has just received this id");
             member.join = Some(token);
             member.session_ends = None;
             if member.is_new {

@@ -106,7 +106,7 @@ impl Group {
     fn tell_generation(&mut self, cx: &mut Cx<'_>) {
         for id in self.members.ids(|member| member.join.is_some()) {
             let reply: JoinReply = self.joined_reply(&id);
-            let member = self.members.get_mut(&id).expect("its id was listed just now");
+            let member = self.members.get_mut(&id).expect("the id comes from the list of members");
             let token = member.join.take().expect("only those with a parked join were listed");
             member.is_new = false;
             member.owes_sync = true;

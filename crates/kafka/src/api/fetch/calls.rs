@@ -47,7 +47,7 @@ impl<R> OwnerCall<R> {
     }
 
     async fn answer(&mut self) -> R {
-        let answer = self.call.as_mut().expect("answered once").await;
+        let answer = self.call.as_mut().expect("a call is answered once").await;
         self.call = None;
         answer
     }
@@ -87,5 +87,5 @@ pub(crate) async fn first_ends_the_others<R>(mut calls: Vec<OwnerCall<R>>) -> Ve
         }
     })
     .await;
-    answers.into_iter().map(|answer| answer.expect("all have answered")).collect()
+    answers.into_iter().map(|answer| answer.expect("all owners have answered")).collect()
 }

@@ -106,7 +106,7 @@ impl Names {
         let durable = &mut self.durable;
         let mut at = 0..;
         self.pending.retain(|(_, change)| {
-            let flush = flushed[at.next().expect("endless")];
+            let flush = flushed[at.next().expect("the range has no end")];
             if flush {
                 change.apply(durable);
             }

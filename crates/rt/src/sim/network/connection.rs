@@ -73,7 +73,7 @@ impl SimNetwork {
         let most = end.unread.min(into.len());
         if most > 0 {
             let bytes = self.draw_transfer(most);
-            self.end(id).expect("it was found before").read(&mut into[..bytes]);
+            self.end(id).expect("the end was just found").read(&mut into[..bytes]);
             self.note(bytes as u64);
             self.send(id, Content::Window(bytes));
             return Poll::Ready(Ok(bytes));
@@ -125,7 +125,7 @@ impl SimNetwork {
         }
         let most = parts.clone().map(<[u8]>::len).sum::<usize>().min(end.window);
         let bytes = self.draw_transfer(most);
-        self.end(id).expect("it was found before").window -= bytes;
+        self.end(id).expect("the end was just found").window -= bytes;
         self.note(bytes as u64);
         if self.dice.chance(self.faults.reset_ppm) {
             self.reset(id.connection);
@@ -193,7 +193,7 @@ impl SimNetwork {
             if self.dice.below(2) == 0 {
                 self.events.retain(|_, event| !matches!(event, Event::Arrival(packet) if packet.from == id));
             }
-            let end = self.end(id).expect("it was just listed");
+            let end = self.end(id).expect("the end was just listed");
             end.state = State::Lost;
             end.held.clear();
             if self.end(id.other()).is_some_and(|other| other.is_in_use()) {

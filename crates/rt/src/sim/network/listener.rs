@@ -75,7 +75,7 @@ impl SimNetwork {
 
     /// Adds a connection to those that wait to be accepted.
     pub(super) fn enqueue(&mut self, id: ListenerId, server: SocketId) {
-        let listener = self.listeners.get_mut(&id).expect("it was just found");
+        let listener = self.listeners.get_mut(&id).expect("the caller has found the listener");
         listener.queue.push_back(server);
         self.woken.extend(listener.acceptor.take());
     }

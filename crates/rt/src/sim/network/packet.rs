@@ -49,7 +49,7 @@ impl SimNetwork {
             return self.deliver(packet);
         }
         let now_ns = self.now_ns;
-        let sender = self.end(from).expect("it was just found");
+        let sender = self.end(from).expect("the sender was just found");
         sender.held.push_back(packet);
         if !waits {
             sender.held_since_ns = now_ns;

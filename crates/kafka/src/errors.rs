@@ -7,6 +7,7 @@ use ailurus_cluster::plan::TopicRefusal;
 use ailurus_coordinator::GroupError;
 use ailurus_partition::{EpochMismatch, ReadError, Refusal, Refused};
 use ailurus_record::RecordError;
+use ailurus_replica::AckOutcome;
 use ailurus_settings::AlterError;
 use ailurus_wire::ErrorCode;
 
@@ -91,6 +92,17 @@ pub(crate) fn of_append(refusal: &Refusal) -> (ErrorCode, Option<String>) {
         ),
     };
     (code, Some(reason))
+}
+
+/// Returns the code for an appended batch as an error, unless the batch was acknowledged.
+pub(crate) fn of_ack(outcome: AckOutcome) -> Result<(), ErrorCode> {
+    match outcome {
+        AckOutcome::Acked => Ok(()),
+        AckOutcome::Truncated => Err(ErrorCode::NotLeaderOrFollower),
+        // It is unknown whether the batch survives, which is the meaning of this error. An
+        // idempotent producer sends the batch again.
+        AckOutcome::Unknown => Err(ErrorCode::RequestTimedOut),
+    }
 }
 
 /// Returns the code for a refused change of topics, and an explanation if the code alone is not

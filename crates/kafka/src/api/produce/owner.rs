@@ -9,12 +9,12 @@ use ailurus_model::{Acks, TopicIdPartition};
 use ailurus_partition::append::Origin;
 use ailurus_partition::{AppendOutcome, Appended, Partition};
 use ailurus_record::{Limits, RecordStream, VerifiedBatch};
-use ailurus_replica::AckOutcome;
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::ErrorCode;
 
 use super::response::{Failure, ItemResult, Outcome};
 use super::verify::ForProducer;
+use crate::errors;
 
 /// The acknowledgement that an append waits for, and its deadline.
 #[derive(Clone, Copy)]
@@ -105,17 +105,12 @@ fn append(
 }
 
 async fn until_acked(partition: &Partition, appended: Appended, acks: Acks) -> ItemResult {
-    match partition.until_acked(appended.receipt, acks).await {
-        AckOutcome::Acked => Ok(Outcome {
-            base_offset: appended.receipt.base.0,
-            log_append_time: appended.log_append_time.unwrap_or(-1),
-            log_start: partition.log_start().0,
-        }),
-        AckOutcome::Truncated => Err(Failure::of(ErrorCode::NotLeaderOrFollower)),
-        // It is unknown whether the batch survives, which is the meaning of this error. An
-        // idempotent producer sends the batch again.
-        AckOutcome::Unknown => Err(Failure::of(ErrorCode::RequestTimedOut)),
-    }
+    errors::of_ack(partition.until_acked(appended.receipt, acks).await).map_err(Failure::of)?;
+    Ok(Outcome {
+        base_offset: appended.receipt.base.0,
+        log_append_time: appended.log_append_time.unwrap_or(-1),
+        log_start: partition.log_start().0,
+    })
 }
 
 /// Largest number of records without a key that one response names. Without this limit, the list

@@ -24,12 +24,14 @@ pub(crate) struct LeaderReport {
     pub(crate) revision: Revision,
 }
 
-/// The known leader of a partition.
+/// The latest known leader of a partition.
 #[derive(Clone, Copy)]
 struct Leader {
     broker: NodeId,
     replica: ReplicaId,
     term: Term,
+    /// False after a withdrawal. The term is still needed to recognize late reports.
+    leads: bool,
 }
 
 /// The known leaders.
@@ -43,7 +45,7 @@ pub(crate) struct Leaders {
 impl Leaders {
     /// Returns the broker that leads `partition`, and its term.
     pub(crate) fn get(&self, partition: TopicIdPartition) -> Option<(NodeId, Term)> {
-        self.known.get(&partition).map(|leader| (leader.broker, leader.term))
+        self.known.get(&partition).filter(|leader| leader.leads).map(|leader| (leader.broker, leader.term))
     }
 
     /// Processes a report. `state` is the current state of this shard.
@@ -58,9 +60,9 @@ impl Leaders {
         };
         let known = self.known.get(&partition);
         if leads && known.is_none_or(|known| known.term <= term) {
-            self.known.insert(partition, Leader { broker, replica, term });
+            self.known.insert(partition, Leader { broker, replica, term, leads });
         } else if !leads && known.is_some_and(|known| known.replica == replica && known.term <= term) {
-            self.known.remove(&partition);
+            self.known.entry(partition).and_modify(|known| known.leads = false);
         }
     }
 
@@ -142,6 +144,15 @@ mod tests {
         assert_eq!(shard.note(16, 3, true), Some((2, 4)), "a late report");
         assert_eq!(shard.note(16, 3, false), Some((2, 4)), "it withdraws an older term");
         assert_eq!(shard.note(16, 5, true), Some((1, 5)));
+    }
+
+    #[test]
+    fn a_late_report_does_not_replace_a_withdrawn_leader() {
+        let mut shard = Shard::new();
+        shard.create();
+        assert_eq!(shard.note(17, 4, true), Some((2, 4)));
+        assert_eq!(shard.note(17, 4, false), None);
+        assert_eq!(shard.note(16, 3, true), None);
     }
 
     #[test]

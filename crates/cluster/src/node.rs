@@ -280,6 +280,7 @@ async fn remove_leftovers(cluster: Sharded<Cluster>, data_dir: &DataDir, unknown
     if unknown.is_empty() {
         return;
     }
+    rt::rare!("cluster: a start finds files of a removed replica");
     let local = cluster.local();
     let kept = kept_logs(&local.state(), local.node(), logs);
     let removed = match data_dir.logs_except(kept).await {

@@ -115,12 +115,15 @@ impl Partition {
                 SequenceCheck::Next => {}
                 SequenceCheck::Duplicate { .. } if ailurus_rt::planted!("store a repeated batch again") => {}
                 SequenceCheck::Duplicate { base, last, timestamp } => {
+                    ailurus_rt::rare!("partition: a producer repeats a batch");
+                    assert!(base <= last && last < self.replica().next_offset(), "a remembered batch is in the log");
                     return AppendOutcome::Duplicate(Appended {
                         receipt: self.replica().receipt_of(base, last),
                         log_append_time: stamp_time(&config, timestamp),
                     });
                 }
                 SequenceCheck::MayOvertake => {
+                    ailurus_rt::rare!("partition: a batch would overtake a refused one");
                     self.note_refused(producer, now_ms);
                     return AppendOutcome::Refused(Refusal::MayOvertake);
                 }
@@ -171,6 +174,7 @@ impl Partition {
         let header = batch.stamped(base, replica.term(), time);
         let entry = Entry::Batch { header, bytes: batch.bytes.clone() };
         let receipt = replica.propose(base, last, entry).map_err(refusal)?;
+        assert_eq!(replica.next_offset(), last.plus(1), "the log ends with the appended batch");
         if let Some(mut producer) = producer {
             producer.max_timestamp = log_append_time.unwrap_or(producer.max_timestamp);
             self.producers_mut().replay(&producer, last, replica.committed_end(), now_ms);

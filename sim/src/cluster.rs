@@ -16,6 +16,7 @@ use crate::actor::{Context, admin, member, producer, reader};
 use crate::broker::{self, Control};
 use crate::history::History;
 use crate::scenario::{BrokerPlan, ClusterPlan};
+use crate::timeline;
 
 /// The first Kafka port of a broker. In shard-direct mode, shard `n` has the port `n` above it.
 const PORT: u16 = 9092;
@@ -172,7 +173,10 @@ impl Cluster {
     fn add_machine(&mut self, world: &mut World, name: &str, config: MachineConfig) -> (MachineId, IpAddr) {
         self.machines += 1;
         let address = IpAddr::V4(Ipv4Addr::new(10, 0, self.place, self.machines));
-        (world.add_machine(MachineConfig { name: name.to_owned(), address, ..config }), address)
+        let machine = world.add_machine(MachineConfig { name: name.to_owned(), address, ..config });
+        timeline::set_time(world.now());
+        tracing::info!(machine = machine.0, name, %address, "a new machine");
+        (machine, address)
     }
 
     /// Starts the brokers whose pause is over. Returns a sentence if a process ended for a reason

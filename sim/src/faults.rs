@@ -5,6 +5,9 @@ use std::time::Duration;
 use crate::draw::Draw;
 use crate::scenario::FaultPlan;
 
+/// The most bytes that are free on a disk that becomes full: the size of a few journal files.
+const FREE_BYTES_MAX: u64 = 128 << 10;
+
 /// A kind of fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
@@ -20,10 +23,53 @@ pub enum Kind {
     Reset,
     /// The wall clock of a machine jumps.
     Clock,
+    /// The wall clock of a machine begins to run too fast or too slowly.
+    Skew,
     /// A broker is shut down in an orderly way and starts again.
     Restart,
     /// The disk of a broker becomes full, or has space again.
     Full,
+}
+
+/// One fault with all values that were drawn for it. [`Kind`] describes the faults.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Fault {
+    Power { pause: Duration, shards: u16 },
+    Kill { pause: Duration },
+    Restart { pause: Duration, shards: u16 },
+    Pause(Duration),
+    EndOfCuts,
+    CutToActor,
+    CutFromActor,
+    CutBothWays,
+    Reset,
+    Clock { shift_ms: i64 },
+    Skew { ppm: i32 },
+    Space { free_bytes: Option<u64> },
+}
+
+impl Fault {
+    /// Draws a fault of this kind.
+    pub(crate) fn draw(kind: Kind, draw: &Draw) -> Fault {
+        let pause = Duration::from_millis(draw.below(3000));
+        let shards = || 1 + draw.below(4) as u16;
+        match kind {
+            Kind::Power => Fault::Power { pause, shards: shards() },
+            Kind::Kill => Fault::Kill { pause },
+            Kind::Restart => Fault::Restart { pause, shards: shards() },
+            Kind::Pause => Fault::Pause(pause),
+            Kind::Cut => match draw.below(4) {
+                0 => Fault::EndOfCuts,
+                1 => Fault::CutToActor,
+                2 => Fault::CutFromActor,
+                _ => Fault::CutBothWays,
+            },
+            Kind::Reset => Fault::Reset,
+            Kind::Clock => Fault::Clock { shift_ms: draw.below(20_000) as i64 - 10_000 },
+            Kind::Skew => Fault::Skew { ppm: draw.below(200_000) as i32 - 100_000 },
+            Kind::Full => Fault::Space { free_bytes: draw.chance(2).then(|| draw.below(FREE_BYTES_MAX)) },
+        }
+    }
 }
 
 /// The faults of one kind.
@@ -49,6 +95,7 @@ impl Faults {
             (Kind::Cut, plan.cut),
             (Kind::Reset, plan.reset),
             (Kind::Clock, plan.clock),
+            (Kind::Skew, plan.skew),
             (Kind::Restart, plan.restart),
             (Kind::Full, plan.full),
         ];

@@ -20,6 +20,6 @@ pub mod history;
 pub mod planted;
 pub mod run;
 pub mod scenario;
+pub mod timeline;
 
 pub use run::{Report, run, run_scenario, run_with};
-pub mod timeline;

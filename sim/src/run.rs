@@ -9,9 +9,10 @@ use crate::actor::auditor;
 use crate::check::{self, Subject};
 use crate::cluster::Cluster;
 use crate::draw::Draw;
-use crate::faults::{Faults, Kind};
+use crate::faults::{Fault, Faults, Kind};
 use crate::history::Answer;
 use crate::scenario::Scenario;
+use crate::timeline;
 
 /// The longest virtual time for a step without faults: a start, a stop, or the audit.
 const STEP_MAX: Duration = Duration::from_secs(120);
@@ -20,8 +21,6 @@ const STEP_MAX: Duration = Duration::from_secs(120);
 const RECOVERY_MAX: Duration = Duration::from_secs(120);
 /// Interval at which the run checks the brokers, and restarts those that have ended.
 const LOOK: Duration = Duration::from_millis(10);
-/// The most bytes that are free on a disk that becomes full: the size of a few journal files.
-const FREE_BYTES_MAX: u64 = 128 << 10;
 /// Number of successes that each actor must have after the faults have ended.
 const PROGRESS_MIN: u64 = 3;
 
@@ -194,39 +193,42 @@ impl Stage {
         let cluster = &mut self.clusters[cluster];
         let broker = draw.below(cluster.brokers.len() as u64) as usize;
         let broker = &mut cluster.brokers[broker];
-        let actor = cluster.actors[draw.below(cluster.actors.len() as u64) as usize].machine;
-        let pause = Duration::from_millis(draw.below(3000));
-        tracing::info!(?kind, broker = broker.name, "a fault");
-        match kind {
-            Kind::Power => {
+        let actor = &cluster.actors[draw.below(cluster.actors.len() as u64) as usize];
+        let fault = Fault::draw(kind, draw);
+        timeline::set_time(world.now());
+        tracing::info!(?fault, broker = broker.name, actor = actor.name, "a fault");
+        match fault {
+            Fault::Power { pause, shards } => {
                 broker.crash(world, pause);
-                world.set_shards(broker.machine, 1 + draw.below(4) as u16);
+                world.set_shards(broker.machine, shards);
             }
-            Kind::Kill => broker.kill(world, pause),
-            Kind::Restart => {
+            Fault::Kill { pause } => broker.kill(world, pause),
+            Fault::Restart { pause, shards } => {
                 broker.restart(pause, world.now());
-                world.set_shards(broker.machine, 1 + draw.below(4) as u16);
+                world.set_shards(broker.machine, shards);
             }
-            Kind::Pause => world.pause(broker.machine, pause),
-            Kind::Cut => match draw.below(4) {
-                0 => world.network().heal(),
-                1 => world.network().cut_one_way(broker.machine, actor),
-                2 => world.network().cut_one_way(actor, broker.machine),
-                _ => world.network().cut(broker.machine, actor),
-            },
-            Kind::Reset => world.network().reset_connections(broker.machine, actor),
-            Kind::Clock => world.shift_clock(broker.machine, draw.below(20_000) as i64 - 10_000),
-            Kind::Full => broker.limit_space(world, draw.chance(2).then(|| draw.below(FREE_BYTES_MAX))),
+            Fault::Pause(pause) => world.pause(broker.machine, pause),
+            Fault::EndOfCuts => world.network().heal(),
+            Fault::CutToActor => world.network().cut_one_way(broker.machine, actor.machine),
+            Fault::CutFromActor => world.network().cut_one_way(actor.machine, broker.machine),
+            Fault::CutBothWays => world.network().cut(broker.machine, actor.machine),
+            Fault::Reset => world.network().reset_connections(broker.machine, actor.machine),
+            Fault::Clock { shift_ms } => world.shift_clock(broker.machine, shift_ms),
+            Fault::Skew { ppm } => world.set_clock_rate(broker.machine, ppm),
+            Fault::Space { free_bytes } => broker.limit_space(world, free_bytes),
         }
     }
 
     /// Ends all faults and waits until every actor succeeds again.
     fn heal(&mut self) -> Result<(), String> {
+        timeline::set_time(self.world.now());
+        tracing::info!("the faults end");
         self.world.network().heal();
         self.world.network().set_faults(NetworkFaults::default());
         for cluster in &mut self.clusters {
             for (broker, plan) in cluster.brokers.iter_mut().zip(&cluster.plan.brokers) {
                 self.world.disk(broker.machine).set_faults(DiskFaults::default());
+                self.world.set_clock_rate(broker.machine, 0);
                 if plan.has_disk_errors() {
                     // A log whose disk has failed stays offline until the broker is restarted.
                     broker.kill(&mut self.world, Duration::ZERO);

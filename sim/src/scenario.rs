@@ -93,7 +93,7 @@ impl ClusterPlan {
 }
 
 /// The mean time between two faults of each kind. `None` means that this kind does not occur.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct FaultPlan {
     /// A broker's machine loses power, with an arbitrary part of the unflushed data.
     pub power: Option<Duration>,
@@ -107,6 +107,8 @@ pub struct FaultPlan {
     pub reset: Option<Duration>,
     /// The wall clock of a machine jumps.
     pub clock: Option<Duration>,
+    /// The wall clock of a machine changes its rate.
+    pub skew: Option<Duration>,
     /// A broker is shut down in an orderly way and started again.
     pub restart: Option<Duration>,
     /// The disk of a broker becomes full, or has space again.
@@ -141,7 +143,7 @@ impl Scenario {
             seed,
             clusters: (0..clusters).map(|_| cluster(&topology, &disks, &workload)).collect(),
             network: network_faults(&network),
-            faults: fault_plan(&faults, &Draw::new(seed, "full disks")),
+            faults: fault_plan(seed, &faults),
             duration: Duration::from_secs(5 + faults.below(25)),
         }
     }
@@ -199,7 +201,9 @@ fn network_faults(draw: &Draw) -> NetworkFaults {
     }
 }
 
-fn fault_plan(draw: &Draw, full: &Draw) -> FaultPlan {
+/// Draws the rates of the faults. A new kind gets a stream of its own, because another number from
+/// `draw` would change the scenarios of existing seeds.
+fn fault_plan(seed: u64, draw: &Draw) -> FaultPlan {
     FaultPlan {
         power: every(10, draw),
         kill: every(10, draw),
@@ -208,7 +212,8 @@ fn fault_plan(draw: &Draw, full: &Draw) -> FaultPlan {
         reset: every(5, draw),
         clock: every(5, draw),
         restart: every(10, draw),
-        full: every(5, full),
+        full: every(5, &Draw::new(seed, "full disks")),
+        skew: every(10, &Draw::new(seed, "clock skew")),
     }
 }
 
@@ -238,7 +243,7 @@ impl fmt::Display for Scenario {
                  members, {admins} admins"
             )?;
         }
-        let FaultPlan { power, kill, pause, cut, reset, clock, restart, full } = &self.faults;
+        let FaultPlan { power, kill, pause, cut, reset, clock, skew, restart, full } = &self.faults;
         let faults = [
             ("power loss", power),
             ("kill", kill),
@@ -246,6 +251,7 @@ impl fmt::Display for Scenario {
             ("cut network", cut),
             ("reset connections", reset),
             ("clock jump", clock),
+            ("clock skew", skew),
             ("restart", restart),
             ("full disk", full),
         ];

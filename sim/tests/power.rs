@@ -18,16 +18,7 @@ fn power_failures(seed: u64) -> Scenario {
     scenario.clusters[0].brokers[0].disk = DiskFaults { latency: Duration::from_micros(300), ..DiskFaults::default() };
     scenario.network = NetworkFaults::default();
     scenario.duration = Duration::from_secs(20);
-    scenario.faults = FaultPlan {
-        power: Some(BETWEEN_FAILURES),
-        kill: None,
-        pause: None,
-        cut: None,
-        reset: None,
-        clock: None,
-        restart: None,
-        full: None,
-    };
+    scenario.faults = FaultPlan { power: Some(BETWEEN_FAILURES), ..FaultPlan::default() };
     scenario
 }
 

@@ -16,5 +16,6 @@ fn every_planted_bug_is_found() {
         let clean = (0..seeds_max).take_while(is_clean).count() as u64;
         println!("{bug}: found after {clean} seeds");
         assert!(clean < seeds_max, "{bug}: not found within {seeds_max} seeds");
+        assert!(run_with(clean, None).violations.is_empty(), "{bug}: seed {clean} also fails without the bug");
     }
 }

@@ -60,12 +60,10 @@ fn quoted_paths_exist() {
     no_complaints("a path in back quotes exists, seen from the root or from the page", &complaints);
 }
 
-/// Returns the numbers of safety rules that a comment refers to, as in "(S4)".
+/// Returns the numbers of safety rules that a text refers to, as in "(S4, S5)".
 fn safety_rules(text: &str) -> impl Iterator<Item = &str> {
-    text.split("(S").skip(1).filter_map(|rest| {
-        let number = rest.split(')').next().unwrap_or_default();
-        (!number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())).then_some(number)
-    })
+    let numbers = text.split(|letter: char| !letter.is_alphanumeric()).filter_map(|word| word.strip_prefix('S'));
+    numbers.filter(|number| !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 #[test]

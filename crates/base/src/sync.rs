@@ -32,6 +32,9 @@ impl Notify {
 
     /// Wakes all tasks that are waiting now.
     pub fn notify_all(&self) {
+        if self.is_idle() {
+            return;
+        }
         let woken = std::mem::take(&mut self.waiters.borrow_mut().queue);
         for waker in woken.into_iter().filter_map(|(_, waker)| waker) {
             waker.wake();
@@ -54,14 +57,13 @@ impl Notify {
     }
 
     /// Waits until `condition` returns a value. The condition is checked immediately and after
-    /// every `notify_all`.
+    /// every `notify_all` that happens outside the condition itself.
     pub async fn until<T>(&self, mut condition: impl FnMut() -> Option<T>) -> T {
         loop {
-            let notified = self.notified();
             if let Some(answer) = condition() {
                 return answer;
             }
-            notified.await;
+            self.notified().await;
         }
     }
 }

@@ -131,7 +131,7 @@ impl Reconciler {
             let opening = |local: &Local| matches!(local, Local::Opening);
             (!self.local.borrow().values().any(opening)).then_some(())
         };
-        let _tried_on = rt::timeout(limit, self.view.changed().until(opened)).await;
+        _ = rt::timeout(limit, self.view.changed().until(opened)).await;
     }
 
     /// Starts the next step for each of `partitions`.
@@ -140,15 +140,15 @@ impl Reconciler {
             return;
         }
         for partition in partitions {
-            let wished = self.wished(partition);
+            let desired = self.desired(partition);
             let mut local = self.local.borrow_mut();
-            match (wished, local.get(&partition)) {
+            match (desired, local.get(&partition)) {
                 (Some(replica), None) => {
                     local.insert(partition, Local::Opening);
                     drop(local);
                     self.spawn_step(self.clone().open(partition, replica));
                 }
-                (wished, Some(Local::Open(open))) if wished != Some(open.id) => {
+                (desired, Some(Local::Open(open))) if desired != Some(open.id) => {
                     let open = open.clone();
                     local.insert(partition, Local::Removing);
                     drop(local);
@@ -163,7 +163,7 @@ impl Reconciler {
     }
 
     /// Returns the replica of `partition` that this shard should have.
-    fn wished(&self, partition: TopicIdPartition) -> Option<ReplicaId> {
+    fn desired(&self, partition: TopicIdPartition) -> Option<ReplicaId> {
         self.view.replica_here(partition).filter(|_| self.view.shard_of(partition) == Some(self.shard))
     }
 
@@ -257,8 +257,8 @@ impl Reconciler {
                     }
                 }
             }
-            let unwished = || (!self.is_wished(partition, replica)).then_some(());
-            let _in_vain = rt::timeout(retry_after, self.view.changed().until(unwished)).await;
+            let undesired = || (!self.is_desired(partition, replica)).then_some(());
+            _ = rt::timeout(retry_after, self.view.changed().until(undesired)).await;
             retry_after = (retry_after * 2).min(RETRY_AFTER_MAX);
         }
         if !self.closing.get() {
@@ -267,14 +267,14 @@ impl Reconciler {
         self.end_step(partition);
     }
 
-    fn is_wished(&self, partition: TopicIdPartition, replica: ReplicaId) -> bool {
-        !self.closing.get() && self.wished(partition) == Some(replica)
+    fn is_desired(&self, partition: TopicIdPartition, replica: ReplicaId) -> bool {
+        !self.closing.get() && self.desired(partition) == Some(replica)
     }
 
     /// Returns what opening `replica` requires, or `None` if it is no longer desired or the broker
     /// is stopping.
     fn wish(&self, partition: TopicIdPartition, replica: ReplicaId) -> Option<Wish> {
-        if !self.is_wished(partition, replica) {
+        if !self.is_desired(partition, replica) {
             return None;
         }
         let (config, log_config) = self.configs(partition.topic)?;
@@ -338,7 +338,7 @@ impl Reconciler {
         let report = LeaderReport { partition, replica: open.id, term: last, leads, revision };
         for shard in 0..rt::shard_count() {
             let note = move |view: &Rc<View>| view.note_leader(report);
-            let _answered_to_nobody = self.views.on(ShardId(shard), Lane::Cluster, note);
+            drop(self.views.on(ShardId(shard), Lane::Cluster, note));
         }
     }
 

@@ -279,24 +279,24 @@ async fn until_reconciled(cluster: Sharded<Cluster>) -> Vec<Look> {
     for _ in 0..1_000 {
         let looks = cluster.map(Lane::Kafka, |local: &Rc<Cluster>| look(local)).await;
         let led = looks.iter().all(|look| look.places.values().all(|(shard, led)| *led == shard.is_some()));
-        let wished = looks[0].places.values().filter(|(shard, _)| shard.is_some()).count();
+        let desired = looks[0].places.values().filter(|(shard, _)| shard.is_some()).count();
         let open: usize = looks.iter().map(|look| look.open.len()).sum();
         let logs: usize = looks.iter().map(|look| look.logs.len()).sum();
-        if led && open == wished && logs == wished + 1 {
+        if led && open == desired && logs == desired + 1 {
             return looks;
         }
         rt::sleep(Duration::from_millis(10)).await;
     }
-    panic!("ten seconds after the last command not every partition is where it is wished, and known to be led");
+    panic!("ten seconds after the last command not every partition is where it is desired, and known to be led");
 }
 
 async fn check(cluster: Sharded<Cluster>, world: &Shared) {
     let looks = until_reconciled(cluster).await;
     compare_state(&looks, &mut world.borrow_mut());
     compare_partitions(&looks, &world.borrow());
-    let wished = wished_dirs(&looks[0].snapshot);
+    let desired = desired_dirs(&looks[0].snapshot);
     let left = log_dirs().await;
-    assert!(left.is_subset(&wished), "{left:?} is more than {wished:?}");
+    assert!(left.is_subset(&desired), "{left:?} is more than {desired:?}");
 }
 
 /// Compares the state with the model. Acknowledged changes must be present. A change in progress
@@ -340,7 +340,7 @@ fn compare_partitions(looks: &[Look], world: &World) {
 }
 
 /// Returns the directories of the logs of all replicas on this broker and of the controller.
-fn wished_dirs(snapshot: &Snapshot) -> BTreeSet<String> {
+fn desired_dirs(snapshot: &Snapshot) -> BTreeSet<String> {
     let of_topic = |topic: &TopicSnapshot| {
         let replicas = topic.partitions.iter().enumerate().flat_map(|(number, partition)| {
             let here = partition.replicas.iter().filter(|replica| replica.broker == 1);

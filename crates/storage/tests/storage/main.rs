@@ -625,7 +625,7 @@ fn a_directory_of_another_version_is_refused() {
         rt::fs::write_durably("/data/ailurus.version".as_ref(), b"4\n").await.expect("it is written");
         DataDir::open(&tiny(), 1).await.map(|_| ())
     });
-    assert!(matches!(refused.finished(), Err(StorageError::Version { found, expected: 2, .. }) if found == "3"));
+    assert!(matches!(refused.finished(), Err(StorageError::Version { found, expected: 3, .. }) if found == "4"));
 }
 
 #[test]

@@ -12,7 +12,7 @@ use ailurus_base::HashMap;
 use ailurus_base::sync::{Semaphore, Units, oneshot};
 use ailurus_rt as rt;
 
-use crate::frame::Received;
+use crate::frame::{FrameError, Received};
 
 /// Memory that a request takes beside its content, as an upper estimate. It limits the number of
 /// requests.
@@ -63,6 +63,7 @@ pub(crate) struct Calls {
 struct Open {
     /// `None` if the caller no longer waits.
     caller: Option<oneshot::Sender<(Outcome, Received)>>,
+    response_bytes_max: u32,
     _space: Units,
 }
 
@@ -79,14 +80,14 @@ impl Calls {
     }
 
     /// Registers a request. Returns its id, and the future of its response.
-    pub(crate) fn begin(&self, space: Units) -> (u32, oneshot::Receiver<(Outcome, Received)>) {
+    pub(crate) fn begin(&self, space: Units, response_bytes_max: u32) -> (u32, oneshot::Receiver<(Outcome, Received)>) {
         let mut open = self.open.borrow_mut();
         while open.contains_key(&self.next_id.get()) {
             self.next_id.set(self.next_id.get().wrapping_add(1));
         }
         let id = self.next_id.replace(self.next_id.get().wrapping_add(1));
         let (caller, response) = oneshot::channel();
-        open.insert(id, Open { caller: Some(caller), _space: space });
+        open.insert(id, Open { caller: Some(caller), response_bytes_max, _space: space });
         (id, response)
     }
 
@@ -95,14 +96,18 @@ impl Calls {
         self.open.borrow_mut().get_mut(&id).and_then(|open| open.caller.take()).is_some()
     }
 
-    /// Passes a response to its caller. Returns false if there is no such request.
-    pub(crate) fn finish(&self, id: u32, outcome: Outcome, response: Received) -> bool {
-        let Some(open) = self.open.borrow_mut().remove(&id) else { return false };
+    /// Passes a response to its caller. Fails if no request allows this response.
+    pub(crate) fn finish(&self, id: u32, outcome: Outcome, response: Received) -> Result<(), FrameError> {
+        let open = self.open.borrow_mut().remove(&id);
+        let open = open.ok_or(FrameError::Malformed("a response belongs to no request"))?;
+        if response.bytes() as u64 > u64::from(open.response_bytes_max) {
+            return Err(FrameError::Malformed("a response is larger than its request allows"));
+        }
         if let Some(caller) = open.caller {
             // The caller may have been dropped in this moment.
             _ = caller.send((outcome, response));
         }
-        true
+        Ok(())
     }
 
     /// Fails all requests.

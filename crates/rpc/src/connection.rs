@@ -170,7 +170,7 @@ impl Connection {
     /// Messages of one connection arrive in the order in which they were sent, each at most once.
     ///
     /// # Errors
-    /// [`Unsent`]. The message is dropped and counted.
+    /// [`Unsent`]. The message is dropped.
     pub fn send(&self, channel: Channel, message: Content) -> Result<(), Unsent> {
         self.check(&message)?;
         let Some(space) = self.outbox.try_reserve(&message) else {
@@ -228,7 +228,7 @@ impl Connection {
         if let Some(end) = self.end_reason() {
             return Err(CallError::Unconnected(end.to_string()));
         }
-        let (id, response) = self.calls.begin(space);
+        let (id, response) = self.calls.begin(space, response_bytes_max);
         self.outbox.push_call(Kind::Request { channel: channel.code(), id, response_bytes_max }, request, None);
         let _cancellation = Cancellation { connection: self, id };
         match response.await {

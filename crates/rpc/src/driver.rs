@@ -96,11 +96,12 @@ async fn read(connection: &Rc<Connection>, handlers: &Handlers, mut rx: ConnRx) 
         };
         connection.stats.frames_received.add(1);
         for item in head.items(body)? {
-            take(connection, handlers, item?)?;
-            rt::yield_if_needed().await;
+            // A read may have completed just before the connection ended.
             if let Some(end) = connection.end_reason() {
                 return Err(end);
             }
+            take(connection, handlers, item?)?;
+            rt::yield_if_needed().await;
         }
     }
 }
@@ -118,9 +119,7 @@ fn take(connection: &Rc<Connection>, handlers: &Handlers, item: Item) -> Result<
         Kind::Response { id, outcome } => {
             let outcome =
                 Outcome::from_code(outcome).ok_or(FrameError::Malformed("a response has no known outcome"))?;
-            if !connection.calls.finish(id, outcome, item.content) {
-                return Err(FrameError::Malformed("a response belongs to no request"));
-            }
+            connection.calls.finish(id, outcome, item.content)?;
         }
         Kind::Cancel { id } => {
             // A request that has just ended already has its response.
@@ -151,6 +150,10 @@ fn begin(
     // The gate closes when all connections end, so nothing waits for a response any more.
     let Ok(pass) = handlers.tasks.enter() else { return Ok(()) };
     let (response, this) = (handle(connection, request, response_bytes_max), connection.clone());
+    // The function may have ended the connection. Nothing would cancel the task then.
+    if connection.is_ended() {
+        return Ok(());
+    }
     let task = rt::spawn(channel.class(), async move {
         let _pass = pass;
         let response = response.await;

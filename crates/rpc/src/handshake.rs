@@ -36,6 +36,8 @@ pub(crate) enum OpenError {
     Silent(Duration),
     #[error("broker {0} is not known to this shard")]
     Unknown(NodeId),
+    #[error("the identity of one of the brokers changed during the handshake")]
+    Outdated,
 }
 
 impl From<io::Error> for OpenError {

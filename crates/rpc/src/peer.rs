@@ -187,6 +187,8 @@ impl State {
             let hello = self.hello();
             let opening = handshake::connect(address, &hello);
             match rt::timeout(self.core.config.opening_max, opening).await {
+                // Such a change ends the open connections, but this one was not among them yet.
+                Ok(Ok(_)) if self.hello() != hello || self.address().is_err() => return Err(OpenError::Outdated),
                 Ok(Ok((halves, welcome))) => {
                     let remote = Remote { broker: welcome.from, shard: self.shard };
                     let (limits, closer) = ((hello.limits, welcome.limits), halves.0.closer());

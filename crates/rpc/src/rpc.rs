@@ -62,8 +62,10 @@ impl Rpc {
     /// Forgets a broker that has left the cluster, and closes the connections to it.
     pub fn remove_broker(&self, node: NodeId) {
         self.core.brokers.borrow_mut().remove(&node);
-        let dropped: Vec<Rc<Peer>> =
-            self.peers.borrow_mut().extract_if(|(of, _), _| *of == node).map(|(_, peer)| peer).collect();
+        // A peer that is still in use stays. If the broker is added again, two peers for the same
+        // shard would replace each other's connection all the time.
+        let is_unused = |(of, _): &(NodeId, ShardId), peer: &mut Rc<Peer>| *of == node && Rc::strong_count(peer) == 1;
+        let dropped: Vec<Rc<Peer>> = self.peers.borrow_mut().extract_if(is_unused).map(|(_, peer)| peer).collect();
         drop(dropped);
         self.core.end_where(End::Here, |connection| {
             connection.remote().broker.node == Some(node) && connection.opened() == Opened::Here

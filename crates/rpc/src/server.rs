@@ -95,12 +95,7 @@ async fn greet(shards: Sharded<Rpc>, core: &Core, conn: Conn) {
         Ok(Err(error)) => return core.note_refusal(host, &error.to_string()),
         Err(_) => return core.note_refusal(host, "the other end has sent no handshake in time"),
     };
-    let facts = Facts {
-        own: &core.identity.borrow().clone(),
-        shards: rt::shard_count(),
-        known: core.registration(hello.from.node),
-    };
-    match judge(&hello, &facts) {
+    match judge_here(core, &hello) {
         Ok(_) if rx.ahead() > 0 => core.note_refusal(host, "the other end has sent data before it was accepted"),
         Ok(version) => {
             let shard = hello.wanted.shard;
@@ -109,6 +104,13 @@ async fn greet(shards: Sharded<Rpc>, core: &Core, conn: Conn) {
         }
         Err(reason) => refuse(core, host, tx, &reason).await,
     }
+}
+
+/// Decides on a hello with the current knowledge of this shard.
+fn judge_here(core: &Core, hello: &Hello) -> Result<u16, String> {
+    let facts =
+        Facts { own: &core.identity.borrow(), shards: rt::shard_count(), known: core.registration(hello.from.node) };
+    judge(hello, &facts)
 }
 
 /// Sends the reason why a connection is not accepted to its other end.
@@ -123,6 +125,10 @@ async fn refuse(core: &Core, host: IpAddr, mut tx: ConnTx, reason: &str) {
 async fn accept(core: Rc<Core>, conn: Conn, hello: Hello, version: u16) {
     let host = conn.peer().ip();
     let (rx, mut tx) = conn.split();
+    // This shard may know of a change that has not reached the listener's shard yet.
+    if let Err(reason) = judge_here(&core, &hello) {
+        return refuse(&core, host, tx, &reason).await;
+    }
     if !core.has_place() {
         return refuse(&core, host, tx, "the shard has too many connections of other brokers").await;
     }
@@ -130,6 +136,9 @@ async fn accept(core: Rc<Core>, conn: Conn, hello: Hello, version: u16) {
     let is_sent = rt::timeout(core.config.opening_max, tx.write(vec![welcome.encode()])).await;
     if !matches!(is_sent, Ok(Ok(()))) {
         return tracing::debug!(%host, "a connection ended during its handshake");
+    }
+    if *core.identity.borrow() != welcome.from || judge_here(&core, &hello).is_err() {
+        return core.note_refusal(host, &OpenError::Outdated.to_string());
     }
     let remote = Remote { broker: hello.from, shard: hello.from_shard };
     let (limits, stats) = ((welcome.limits, hello.limits), core.stats.clone());

@@ -225,3 +225,29 @@ fn a_peer_that_stops_reading_costs_limited_memory_and_time() {
         run.outcome().expect("it has ended").finished();
     }
 }
+
+#[test]
+fn a_response_beyond_the_limit_of_its_request_ends_the_connection() {
+    let (mut world, machines) = world(1, 2, NetworkFaults::default());
+    world.start(machines[1], || async {
+        let listener = rt::Listener::bind(SocketAddr::from(([0, 0, 0, 0], PORT))).await.expect("the port is free");
+        let verbose = |conn: Conn| async {
+            let (_rx, mut tx) = conn.split();
+            let welcome = ailurus_rpc::hello::Welcome { version: 1, from: identity(2), limits: LIMITS };
+            tx.write(vec![welcome.encode()]).await.expect("it reads");
+            rt::sleep(SECOND / 2).await;
+            tx.write(vec![frame(&[(Kind::Response { id: 0, outcome: 0 }, 100)]).into()]).await.expect("it reads");
+            std::future::pending::<()>().await;
+        };
+        listener.serve_here(rt::Lane::Raft, rt::Abort::new(), verbose).await;
+    });
+    let run = world.start(machines[0], || async {
+        let running = start(1, 2, small_limits(), |_| {}).await;
+        let peer = running.shards.local().peer(NodeId(2), ShardId(0));
+        let error = peer.call(Channel::Controller, Content::default(), 100, 5 * SECOND).await.expect_err("too long");
+        assert!(error.to_string().contains("larger than its request allows"), "{error}");
+        running.stop().await;
+    });
+    world.run_for(10 * SECOND);
+    run.outcome().expect("it has ended").finished();
+}

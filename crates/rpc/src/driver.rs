@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::Units;
-use ailurus_rt::{self as rt, ConnRx, ConnTx, TaskClass};
+use ailurus_rt::{self as rt, TaskClass};
 use bytes::Bytes;
 
 use crate::calls::{self, Outcome};
@@ -15,6 +15,7 @@ use crate::core::Core;
 use crate::frame::{Content, FrameError, HEAD_BYTES, Head, Item, Kind, Received};
 use crate::handlers::Handlers;
 use crate::outbox::frame_bytes_max;
+use crate::transport::{Reader, Stream, Writer};
 
 /// Number of checks within the time after which a silent connection is closed.
 const CHECKS: u32 = 4;
@@ -36,7 +37,7 @@ impl Drop for Running {
 }
 
 /// Runs a connection until it ends. If the future is dropped, the connection is closed.
-pub(crate) async fn run(core: Rc<Core>, connection: Rc<Connection>, (rx, tx): (ConnRx, ConnTx)) {
+pub(crate) async fn run(core: Rc<Core>, connection: Rc<Connection>, Stream { rx, tx }: Stream) {
     core.add(&connection);
     let _running = Running { core: core.clone(), connection: connection.clone() };
     let Ok(_pass) = core.handlers.tasks.enter() else { return };
@@ -47,7 +48,7 @@ pub(crate) async fn run(core: Rc<Core>, connection: Rc<Connection>, (rx, tx): (C
 }
 
 /// Sends frames until the connection ends.
-async fn write(connection: Rc<Connection>, mut tx: ConnTx) {
+async fn write(connection: Rc<Connection>, mut tx: Writer) {
     while connection.outbox.until_filled().await {
         // The other tasks of this turn add to the same frame.
         rt::yield_now().await;
@@ -83,7 +84,7 @@ async fn check(connection: Rc<Connection>, silence_max: Duration) {
 }
 
 /// Takes frames until the connection ends.
-async fn read(connection: &Rc<Connection>, handlers: &Handlers, mut rx: ConnRx) -> Result<Infallible, End> {
+async fn read(connection: &Rc<Connection>, handlers: &Handlers, mut rx: Reader) -> Result<Infallible, End> {
     let frame_bytes_max = frame_bytes_max(connection.own_limits().message_bytes_max);
     loop {
         let head = rx.read(HEAD_BYTES).await?.ok_or(End::Closed)?;

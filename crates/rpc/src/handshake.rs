@@ -1,19 +1,16 @@
 //! The opening of a connection, on both ends.
-//!
-//! A layer for encryption belongs into this module. It would begin before the first byte of the
-//! handshake and wrap the two halves that the functions return. The first bytes of a TLS connection
-//! differ from [`MAGIC`], so an accepting end can distinguish both kinds on the same port.
 
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use ailurus_model::NodeId;
-use ailurus_rt::{self as rt, Conn, ConnRx, ConnTx};
+use ailurus_rt::{self as rt, Conn};
 use bytes::Bytes;
 
 use crate::admission::stranger;
 use crate::hello::{ENVELOPE_BYTES, Envelope, Hello, HelloError, MAGIC, Welcome};
+use crate::transport::{Reader, Stream};
 
 /// The reason why a connection was not opened.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -50,22 +47,24 @@ impl From<io::Error> for OpenError {
 }
 
 /// Connects to `addr` and introduces this end.
-pub(crate) async fn connect(addr: SocketAddr, hello: &Hello) -> Result<((ConnRx, ConnTx), Welcome), OpenError> {
-    let (mut rx, mut tx) = Conn::connect(addr).await?.split();
-    tx.write(vec![hello.encode()]).await?;
-    let response = read_envelope(&mut rx).await?;
+pub(crate) async fn connect(addr: SocketAddr, hello: &Hello) -> Result<(Stream, Welcome), OpenError> {
+    let mut stream = Stream::connect(addr).await?;
+    stream.tx.write(vec![hello.encode()]).await?;
+    let response = read_envelope(&mut stream.rx).await?;
     match Welcome::decode(response)? {
-        Ok(welcome) => Ok(((rx, tx), welcome)),
+        Ok(welcome) => Ok((stream, welcome)),
         Err(reason) => Err(OpenError::Refused(reason)),
     }
 }
 
 /// Reads the introduction of the end that connects.
-pub(crate) async fn read_hello(rx: &mut ConnRx) -> Result<Hello, OpenError> {
-    Ok(Hello::decode(read_envelope(rx).await?)?)
+pub(crate) async fn read_hello(conn: Conn) -> Result<(Stream, Hello), OpenError> {
+    let mut stream = Stream::accept(conn);
+    let hello = Hello::decode(read_envelope(&mut stream.rx).await?)?;
+    Ok((stream, hello))
 }
 
-async fn read_envelope(rx: &mut ConnRx) -> Result<Envelope, OpenError> {
+async fn read_envelope(rx: &mut Reader) -> Result<Envelope, OpenError> {
     // Another protocol may begin with fewer bytes than an envelope has, so the magic is read first.
     let magic = read(rx, MAGIC.len()).await?;
     if let Some(reason) = stranger(&magic) {
@@ -76,7 +75,7 @@ async fn read_envelope(rx: &mut ConnRx) -> Result<Envelope, OpenError> {
     Ok(Envelope::decode(&start, rest)?)
 }
 
-async fn read(rx: &mut ConnRx, bytes: usize) -> Result<Bytes, OpenError> {
+async fn read(rx: &mut Reader, bytes: usize) -> Result<Bytes, OpenError> {
     rx.read(bytes).await?.ok_or(OpenError::Closed)
 }
 

@@ -20,6 +20,7 @@
 //! - [`config`]: the limits; [`stats`]: the metrics.
 //! - [`frame`], [`hello`], `admission`: the formats of frames and of the handshake, and the
 //!   decision whether a connection is accepted. These modules are pure.
+//! - `transport`: the stream of bytes, and the seam for TLS.
 //! - `channel`, `handlers`: which layer receives what.
 //! - `outbox`, [`calls`], `connection`, `driver`: what waits to be sent, requests without a
 //!   response, one end of a connection, and its tasks.
@@ -42,6 +43,7 @@ mod peer;
 mod rpc;
 mod server;
 pub mod stats;
+mod transport;
 
 pub use self::core::{Address, Broker};
 pub use channel::Channel;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ailurus_base::sync::Notify;
 use ailurus_model::{NodeId, ShardId};
-use ailurus_rt::{self as rt, ConnRx, ConnTx, TaskClass};
+use ailurus_rt::{self as rt, TaskClass};
 
 use crate::admission;
 use crate::channel::Channel;
@@ -16,6 +16,7 @@ use crate::driver::run;
 use crate::frame::{Content, Received};
 use crate::handshake::{self, OpenError};
 use crate::hello::{Hello, VERSIONS, Wanted};
+use crate::transport::Stream;
 
 /// The first pause between two attempts to connect. It doubles with each attempt.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -177,7 +178,7 @@ impl State {
     }
 
     /// Tries the addresses of the broker one after the other.
-    async fn open(&self) -> Result<(Rc<Connection>, (ConnRx, ConnTx)), OpenError> {
+    async fn open(&self) -> Result<(Rc<Connection>, Stream), OpenError> {
         let Address { host, port } = self.address()?;
         // There is no time limit for the resolver: a second request would wait for the same server,
         // and occupy one more thread of the small pool.
@@ -189,12 +190,12 @@ impl State {
             match rt::timeout(self.core.config.opening_max, opening).await {
                 // Such a change ends the open connections, but this one was not among them yet.
                 Ok(Ok(_)) if self.hello() != hello || self.address().is_err() => return Err(OpenError::Outdated),
-                Ok(Ok((halves, welcome))) => {
+                Ok(Ok((stream, welcome))) => {
                     let remote = Remote { broker: welcome.from, shard: self.shard };
-                    let (limits, closer) = ((hello.limits, welcome.limits), halves.0.closer());
+                    let (limits, closer) = ((hello.limits, welcome.limits), stream.closer());
                     let (queue_bytes_max, stats) = (self.core.config.queue_bytes_max, self.core.stats.clone());
                     let connection = Connection::new(remote, Opened::Here, limits, queue_bytes_max, closer, stats);
-                    return Ok((connection, halves));
+                    return Ok((connection, stream));
                 }
                 Ok(Err(error)) => last = error,
                 Err(_) => last = OpenError::Silent(self.core.config.opening_max),
@@ -215,13 +216,13 @@ async fn stay_connected(state: Rc<State>) {
         }
         let begun = rt::now();
         match state.open().await {
-            Ok((connection, halves)) => {
+            Ok((connection, stream)) => {
                 let broker = admission::name(&connection.remote().broker);
-                tracing::debug!(broker, shard = state.shard.0, peer = %halves.0.peer(), "connected to a broker");
+                tracing::debug!(broker, shard = state.shard.0, peer = %stream.peer(), "connected to a broker");
                 state.core.stats.opened.add(1);
                 state.connection.replace(Some(connection.clone()));
                 state.attempted.notify_all();
-                run(state.core.clone(), connection.clone(), halves).await;
+                run(state.core.clone(), connection.clone(), stream).await;
                 state.connection.take();
                 let end = connection.end_reason().expect("a connection runs until it ends");
                 state.note(end.to_string());

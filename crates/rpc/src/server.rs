@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::task::Poll;
 
 use ailurus_base::sync::Semaphore;
-use ailurus_rt::{self as rt, Abort, Conn, ConnTx, Lane, Listener, Sharded, TaskClass};
+use ailurus_rt::{self as rt, Abort, Conn, Lane, Listener, Sharded, TaskClass};
 
 use crate::admission::{Facts, judge, name};
 use crate::connection::{Connection, End, Opened, Remote};
@@ -17,6 +17,7 @@ use crate::driver::run;
 use crate::handshake::{self, OpenError};
 use crate::hello::{Hello, Welcome};
 use crate::rpc::Rpc;
+use crate::transport::{Stream, Writer};
 
 /// Connections whose handshake may be in progress at the same time. Each of them takes a few KiB
 /// for at most [`crate::Config::opening_max`].
@@ -84,10 +85,9 @@ async fn unless(stop: &Abort, future: impl Future<Output = ()>) {
 /// Reads the handshake of a connection. Moves the connection to its shard, or refuses it.
 async fn greet(shards: Sharded<Rpc>, core: &Core, conn: Conn) {
     let host = conn.peer().ip();
-    let (mut rx, tx) = conn.split();
     let opening_max = core.config.opening_max;
-    let hello = match rt::timeout(opening_max, handshake::read_hello(&mut rx)).await {
-        Ok(Ok(hello)) => hello,
+    let (stream, hello) = match rt::timeout(opening_max, handshake::read_hello(conn)).await {
+        Ok(Ok(opened)) => opened,
         // A port scanner or a health check connects and sends nothing.
         Ok(Err(error @ (OpenError::Closed | OpenError::Lost(_)))) => {
             return tracing::debug!(%host, %error, "a connection ended during its handshake");
@@ -96,13 +96,12 @@ async fn greet(shards: Sharded<Rpc>, core: &Core, conn: Conn) {
         Err(_) => return core.note_refusal(host, "the other end has sent no handshake in time"),
     };
     match judge_here(core, &hello) {
-        Ok(_) if rx.ahead() > 0 => core.note_refusal(host, "the other end has sent data before it was accepted"),
+        Ok(_) if stream.has_unread() => core.note_refusal(host, "the other end has sent data before it was accepted"),
         Ok(version) => {
             let shard = hello.wanted.shard;
-            let accept = move |conn| accept(shards.local().core.clone(), conn, hello, version);
-            Conn::join(rx, tx).move_to(shard, Lane::Raft, accept);
+            stream.move_to(shard, move |stream| accept(shards.local().core.clone(), stream, hello, version));
         }
-        Err(reason) => refuse(core, host, tx, &reason).await,
+        Err(reason) => refuse(core, host, stream.tx, &reason).await,
     }
 }
 
@@ -114,7 +113,7 @@ fn judge_here(core: &Core, hello: &Hello) -> Result<u16, String> {
 }
 
 /// Sends the reason why a connection is not accepted to its other end.
-async fn refuse(core: &Core, host: IpAddr, mut tx: ConnTx, reason: &str) {
+async fn refuse(core: &Core, host: IpAddr, mut tx: Writer, reason: &str) {
     core.note_refusal(host, reason);
     let refusal = tx.write(vec![Welcome::refuse(reason)]);
     // The connection is closed in any case.
@@ -122,18 +121,17 @@ async fn refuse(core: &Core, host: IpAddr, mut tx: ConnTx, reason: &str) {
 }
 
 /// Accepts a connection on the shard that it is for, and runs it until it ends.
-async fn accept(core: Rc<Core>, conn: Conn, hello: Hello, version: u16) {
-    let host = conn.peer().ip();
-    let (rx, mut tx) = conn.split();
+async fn accept(core: Rc<Core>, mut stream: Stream, hello: Hello, version: u16) {
+    let host = stream.peer().ip();
     // This shard may know of a change that has not reached the listener's shard yet.
     if let Err(reason) = judge_here(&core, &hello) {
-        return refuse(&core, host, tx, &reason).await;
+        return refuse(&core, host, stream.tx, &reason).await;
     }
     if !core.has_place() {
-        return refuse(&core, host, tx, "the shard has too many connections of other brokers").await;
+        return refuse(&core, host, stream.tx, "the shard has too many connections of other brokers").await;
     }
     let welcome = Welcome { version, from: core.identity.borrow().clone(), limits: core.limits() };
-    let is_sent = rt::timeout(core.config.opening_max, tx.write(vec![welcome.encode()])).await;
+    let is_sent = rt::timeout(core.config.opening_max, stream.tx.write(vec![welcome.encode()])).await;
     if !matches!(is_sent, Ok(Ok(()))) {
         return tracing::debug!(%host, "a connection ended during its handshake");
     }
@@ -143,9 +141,9 @@ async fn accept(core: Rc<Core>, conn: Conn, hello: Hello, version: u16) {
     let remote = Remote { broker: hello.from, shard: hello.from_shard };
     let (limits, stats) = ((welcome.limits, hello.limits), core.stats.clone());
     let opened = Opened::There { by_id: hello.wanted.node.is_some() };
-    let connection = Connection::new(remote, opened, limits, core.config.queue_bytes_max, rx.closer(), stats);
+    let connection = Connection::new(remote, opened, limits, core.config.queue_bytes_max, stream.closer(), stats);
     core.stats.accepted.add(1);
-    run(core.clone(), connection.clone(), (rx, tx)).await;
+    run(core.clone(), connection.clone(), stream).await;
     match connection.end_reason().expect("a connection runs until it ends") {
         End::Closed | End::Replaced | End::Here => {}
         end => core.note_problem(&name(&connection.remote().broker), &end.to_string()),

@@ -205,6 +205,14 @@ impl World {
         self.node(machine).process.is_some()
     }
 
+    /// Calls `f` on a shard of the process on `machine`, as if a task had called it. Returns `None`
+    /// if no process runs there, or if the machine is paused.
+    pub fn enter<T>(&mut self, machine: MachineId, shard: ShardId, f: impl FnOnce() -> T) -> Option<T> {
+        let (process, mut result) = (self.node(machine).process.as_ref()?.number, None);
+        self.visit(Place { machine, process, shard }, |_| result = Some(f()));
+        result
+    }
+
     /// Simulates a power failure. The process ends, and the seed decides which unflushed data
     /// survives on the disk.
     pub fn crash(&mut self, machine: MachineId) {

@@ -54,6 +54,7 @@ pub async fn run(addr: SocketAddr, direct: bool, control: Rc<Control>) -> Result
         settings: settings(),
         storage: StorageConfig::tiny(DATA_DIR),
         limits: ClientLimits::default(),
+        peering: None,
         endpoints: (0..).zip(&endpoints).map(registered).collect(),
     };
     let cluster = node::start(options).await?;

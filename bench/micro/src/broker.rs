@@ -78,7 +78,7 @@ impl Broker {
         let options = ClusterOptions {
             settings: Arc::new(BrokerSettings::default()),
             storage: storage(),
-            limits: Default::default(),
+            limits: Default::default(), peering: None,
             endpoints: Vec::new(),
         };
         let cluster = node::start(options).await.expect("the directory is empty");

@@ -223,6 +223,7 @@ pub(crate) async fn up(plan: &Plan) -> Result<Broker, Broken> {
         settings: Arc::new(settings),
         storage: storage(plan, &data_dir),
         limits: limits(&plan.memory),
+        peering: None,
         endpoints: registered(config, &advertised),
     };
     let cluster = node::start(options).await?;

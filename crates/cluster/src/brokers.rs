@@ -1,20 +1,104 @@
 //! The brokers of the cluster, as they registered with the controller.
 
-use ailurus_model::{DirectoryId, NodeId};
+use std::fmt;
+use std::str::FromStr;
+
+use ailurus_model::{DirectoryId, NodeId, ReplicaId};
 use serde::{Deserialize, Serialize};
 
 /// The properties that a broker reports to the controller at each start.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct BrokerRegistration {
     /// The broker's id.
     pub broker: NodeId,
     /// The broker's data directory. `None` if the broker has not started since versions that had no
     /// directory ids.
     pub directory: Option<DirectoryId>,
-    /// The addresses at which the broker can be reached.
+    /// The addresses at which clients reach the broker. Empty until its first start is complete.
     pub endpoints: Vec<Endpoint>,
     /// The broker's rack (`broker.rack`).
     pub rack: Option<String>,
+    /// The address to which other brokers connect, if the broker listens for them.
+    pub address: Option<Address>,
+}
+
+impl BrokerRegistration {
+    /// Returns the properties of a broker that is admitted and has not registered yet.
+    pub(crate) fn admitted(broker: NodeId, directory: DirectoryId, address: Address) -> Self {
+        BrokerRegistration {
+            broker,
+            directory: Some(directory),
+            endpoints: Vec::new(),
+            rack: None,
+            address: Some(address),
+        }
+    }
+}
+
+/// The address on which a broker accepts other brokers. It is written `HOST:PORT`.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct Address {
+    /// A host name, which is resolved at each attempt to connect, or an IP address.
+    pub host: String,
+    /// The port.
+    pub port: u16,
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Address { host, port } = self;
+        if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
+    }
+}
+
+impl FromStr for Address {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Address, String> {
+        let parse = || {
+            let (host, port) = text.rsplit_once(':')?;
+            let in_brackets = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+            let is_legal =
+                |c: char| c.is_ascii_alphanumeric() || ".-_%".contains(c) || c == ':' && in_brackets.is_some();
+            let host =
+                Some(in_brackets.unwrap_or(host)).filter(|host| !host.is_empty() && host.chars().all(is_legal))?;
+            Some(Address { host: host.to_owned(), port: port.parse().ok()? })
+        };
+        parse().ok_or_else(|| format!("`{text}` is not an address: write HOST:PORT"))
+    }
+}
+
+/// A broker with an empty data directory that wants to be part of a cluster.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Candidate {
+    /// The broker id in its settings.
+    pub wanted: Option<NodeId>,
+    /// The id of its data directory.
+    pub directory: DirectoryId,
+    /// Its address for other brokers.
+    pub address: Address,
+}
+
+/// One of the brokers that found a cluster together. Its place among them is the id of its replica
+/// of the controller's log.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Founder {
+    /// The broker's id.
+    pub broker: NodeId,
+    /// The id of its data directory.
+    pub directory: DirectoryId,
+    /// Its address for other brokers at that time.
+    pub address: Address,
+}
+
+/// What is needed to connect to another broker.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct KnownBroker {
+    pub(crate) broker: NodeId,
+    pub(crate) directory: DirectoryId,
+    /// The broker's replica of the controller's log.
+    pub(crate) replica: ReplicaId,
+    pub(crate) address: Address,
 }
 
 /// A network address of a broker. Its encoding is part of the format of the controller's log.

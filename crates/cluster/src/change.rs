@@ -6,7 +6,7 @@
 //! it.
 //!
 //! A delta is stored as the value of the only record of a v2 batch, in the log
-//! [`CONTROLLER_REPLICA`]. The value is a format version followed by the delta in postcard's
+//! [`CONTROLLER`]. The value is a format version followed by the delta in postcard's
 //! encoding (`docs/formats/controller.md`). New variants are only added at the end. Any other
 //! change needs a new version. Records of earlier versions are converted when they are read.
 
@@ -57,7 +57,7 @@ pub enum DecodeError {
     Malformed,
 }
 
-/// Replica id of the controller's log.
+/// The id of the first replica of the controller's log.
 pub const CONTROLLER_REPLICA: ReplicaId = ReplicaId(0);
 
 /// The partition under which the controller's log is stored. No topic of users has this topic id.
@@ -70,7 +70,14 @@ mod tests {
 
     fn broker() -> RegisteredBroker {
         let endpoints = vec![Endpoint { listener: Listener::Shard(2), host: "h".into(), port: 9092 }];
-        RegisteredBroker { broker: 3, directory: Some(5), endpoints, rack: Some("r".into()) }
+        RegisteredBroker {
+            broker: 3,
+            directory: Some(5),
+            endpoints,
+            rack: Some("r".into()),
+            address: "c:7".parse().ok(),
+            replica: 4,
+        }
     }
 
     #[test]
@@ -92,7 +99,12 @@ mod tests {
     }
 
     fn snapshot(brokers: Vec<RegisteredBroker>, replication_factor: Option<u16>) -> Delta {
-        let partitions = vec![PartitionSnapshot { replicas: vec![StoredReplica { broker: 1, id: 16 }], revision: 2 }];
+        let partitions = vec![PartitionSnapshot {
+            replicas: vec![StoredReplica { broker: 1, id: 16 }],
+            revision: 2,
+            founders: vec![],
+            refoundings: 0,
+        }];
         let configs = vec![("a".into(), "b".into())];
         let snapshot = Snapshot {
             revision: 3,
@@ -111,8 +123,8 @@ mod tests {
     #[test]
     fn a_snapshot_has_the_documented_format() {
         let delta = snapshot(vec![broker()], Some(3));
-        let broker = [6, 1, 5, 1, 1, 2, 1, b'h', 0x84, 0x47, 1, 1, b'r'];
-        let topic = [&[9, 1, b't', 1, 3, 1, 1, b'a', 1, b'b'][..], &[1, 1, 2, 16, 2]].concat();
+        let broker = [6, 1, 5, 1, 1, 2, 1, b'h', 0x84, 0x47, 1, 1, b'r', 1, 1, b'c', 7, 4];
+        let topic = [&[9, 1, b't', 1, 3, 1, 1, b'a', 1, b'b'][..], &[1, 1, 2, 16, 2, 0, 0]].concat();
         let bytes = [&[2, 1, 7, 3, 1][..], &broker, &[1], &topic, &CONFIGS, &[16, 0xd0, 0x0f]].concat();
         assert_eq!(delta.encode(), bytes);
         assert_eq!(Delta::decode(&bytes), Ok(delta));
@@ -123,7 +135,8 @@ mod tests {
     fn a_snapshot_of_version_1_is_converted() {
         let topic = [&[9, 1, b't', 1, 1, b'a', 1, b'b'][..], &[1, 16, 1, 2, 2]].concat();
         let bytes = [&[1, 1, 7, 3, 1, 2, 1][..], &topic, &CONFIGS, &[17, 0xd0, 0x0f]].concat();
-        let broker = RegisteredBroker { broker: 1, directory: None, endpoints: vec![], rack: None };
+        let broker =
+            RegisteredBroker { broker: 1, directory: None, endpoints: vec![], rack: None, address: None, replica: 0 };
         assert_eq!(Delta::decode(&bytes), Ok(snapshot(vec![broker], None)));
     }
 

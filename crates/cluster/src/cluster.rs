@@ -2,47 +2,42 @@
 //! on the shard, and the way to the controller.
 //!
 //! Reads use the shard's own view and need no other shard. Changes go through [`Cluster::submit`],
-//! which sends a command to the controller on shard 0 and returns when this shard's view contains
-//! the result.
+//! which sends a command through shard 0 to the controller, on whichever broker it is, and returns
+//! when this shard's view contains the result.
 
 use std::cell::{OnceCell, Ref, RefCell};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, Semaphore};
 use ailurus_model::{NodeId, ShardId, Term, TopicId, TopicIdPartition};
 use ailurus_partition::Partition;
+use ailurus_replica::{Host, Replica, Role};
+use ailurus_rpc::Rpc;
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerConfig, BrokerSettings, TopicConfig};
-use ailurus_storage::{DataDir, Log, Storage, StorageConfig};
+use ailurus_storage::{DataDir, Storage};
 
-use crate::brokers::{BrokerRegistration, Endpoint};
-use crate::change::Delta;
+use crate::change::{CONTROLLER, Delta};
 use crate::command::{Command, ConfigChange, ConfigRefusal, MorePartitions, Reply, alter_configs};
 use crate::controller::{Controller, QuorumView, Unavailable};
 use crate::identity::Identity;
 use crate::limits::ClientLimits;
+use crate::options::ClusterOptions;
+use crate::peers::gateway::Gateway;
+use crate::peers::messages::{ITEMS_MAX, ReplicaPosition, Request, call};
 use crate::plan::{self, Defaults, NewTopic, TopicRefusal};
 use crate::reconciler::Reconciler;
 use crate::replica_ids::ReplicaIds;
 use crate::state::{ClusterState, Topic};
+use crate::status::{BrokerStatus, PartitionStatus, Presence};
+use crate::transport::Transport;
 use crate::view::View;
 
-/// Options for starting the cluster service of a broker.
-#[derive(Clone)]
-pub struct ClusterOptions {
-    /// The broker's settings as of the start, without those altered at run time.
-    pub settings: Arc<BrokerSettings>,
-    /// Configuration of the storage, including the data directory.
-    pub storage: StorageConfig,
-    /// Memory limits of each shard for the state it keeps about clients.
-    pub limits: ClientLimits,
-    /// The addresses at which the broker can be reached.
-    pub endpoints: Vec<Endpoint>,
-}
+/// Time within which other brokers must tell the positions of their replicas.
+const POSITIONS_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// One shard's part of the cluster service.
 pub struct Cluster {
@@ -56,32 +51,29 @@ pub struct Cluster {
     reconciler: Rc<Reconciler>,
     /// Held by the append that waits for memory, so that appends keep their order.
     append_turn: Rc<Semaphore>,
-    /// The controller. Only shard 0 has it, until the service stops.
-    controller: RefCell<Option<Rc<Controller>>>,
-    /// The lock on the data directory. Only shard 0 has it.
-    _data_dir: Option<Rc<DataDir>>,
+    host: Rc<Host>,
+    rpc: Rc<Rpc>,
+    /// The way to the controller and the lock on the data directory. Only shard 0 has them.
+    attached: OnceCell<(Transport, Rc<DataDir>)>,
     /// Background tasks, which run until the partitions are closed.
     background: RefCell<Vec<rt::Task<()>>>,
 }
 
-/// The parts of the service that were opened on one shard before the service starts.
-pub(crate) struct Opened {
-    pub(crate) storage: Rc<Storage>,
-    /// Logs of partitions that storage found.
-    pub(crate) logs: Vec<Rc<Log>>,
-    /// The controller. Only shard 0 has it.
-    pub(crate) controller: Option<Rc<Controller>>,
-    /// The lock on the data directory. Only shard 0 has it.
-    pub(crate) data_dir: Option<Rc<DataDir>>,
+/// The services on which the cluster service builds.
+#[derive(Clone, Copy)]
+pub(crate) struct Parts {
+    pub(crate) views: Sharded<View>,
+    pub(crate) hosts: Sharded<Host>,
+    pub(crate) rpcs: Sharded<Rpc>,
 }
 
 impl Cluster {
     /// Creates this shard's part of the service.
-    pub(crate) fn new(identity: Identity, options: ClusterOptions, views: Sharded<View>, opened: Opened) -> Self {
-        let Opened { storage, logs, controller, data_dir } = opened;
-        let producer_bytes = options.limits.producer_bytes;
+    pub(crate) fn new(identity: Identity, options: ClusterOptions, parts: Parts, storage: Rc<Storage>) -> Self {
+        let Parts { views, hosts, rpcs } = parts;
+        let found = storage.logs().into_iter().filter(|log| log.id().replica != identity.controller_replica).collect();
         Cluster {
-            reconciler: Reconciler::new(identity.node, views, storage.clone(), logs, producer_bytes),
+            reconciler: Reconciler::new(views, hosts.local(), storage.clone(), found, options.limits.producer_bytes),
             identity,
             options,
             handle: OnceCell::new(),
@@ -89,10 +81,16 @@ impl Cluster {
             view: views.local(),
             storage,
             append_turn: Semaphore::new(1),
-            controller: RefCell::new(controller),
-            _data_dir: data_dir,
+            host: hosts.local(),
+            rpc: rpcs.local(),
+            attached: OnceCell::new(),
             background: RefCell::default(),
         }
+    }
+
+    /// Gives shard 0 the parts that only it has. Must be called once, before the service is used.
+    pub(crate) fn attach(&self, transport: Transport, data_dir: Rc<DataDir>) {
+        assert!(self.attached.set((transport, data_dir)).is_ok(), "a service starts once");
     }
 
     /// Sets the handle to this service on all shards. Must be called once, before the service is
@@ -104,16 +102,6 @@ impl Cluster {
     /// Returns the id of this broker.
     pub fn node(&self) -> NodeId {
         self.identity.node
-    }
-
-    /// Returns the properties that this broker reports to the controller.
-    pub(crate) fn registration(&self) -> BrokerRegistration {
-        BrokerRegistration {
-            broker: self.identity.node,
-            directory: Some(self.identity.directory),
-            endpoints: self.options.endpoints.clone(),
-            rack: self.settings().broker_rack.clone(),
-        }
     }
 
     /// Returns the cluster's id.
@@ -174,6 +162,70 @@ impl Cluster {
         self.view.leader(partition)
     }
 
+    /// Borrows the actual state of `partition`, unless none of its replicas was reported yet. The
+    /// borrow must not be held across an await.
+    pub fn status(&self, partition: TopicIdPartition) -> Option<Ref<'_, PartitionStatus>> {
+        Ref::filter_map(self.view.statuses(), |statuses| statuses.partition(partition)).ok()
+    }
+
+    /// Returns what a broker is doing, or `None` if this is not known yet.
+    pub fn broker_status(&self, broker: NodeId) -> Option<BrokerStatus> {
+        self.view.statuses().broker(broker)
+    }
+
+    /// Returns the broker that is the controller, or `None` if this broker hears of none.
+    pub fn controller_id(&self) -> Option<NodeId> {
+        self.view.controller()
+    }
+
+    /// Returns the positions of the open replicas of `partitions` on all brokers that answer. The
+    /// partition [`CONTROLLER`] stands for the controller's log.
+    pub async fn positions(&self, partitions: Vec<TopicIdPartition>) -> Vec<ReplicaPosition> {
+        let ask_all = async move |cluster: Rc<Cluster>| {
+            let mut positions = Cluster::own_positions(cluster.sharded(), partitions.clone()).await;
+            let is_asked = |broker: &NodeId| *broker != cluster.node() && !cluster.view.unreachable().contains(broker);
+            let brokers: Vec<NodeId> =
+                cluster.state().known_brokers().map(|known| known.broker).filter(is_asked).collect();
+            let gateway = cluster.gateway().expect("this is shard 0");
+            for peer in brokers.iter().map(|broker| gateway.addresses.peer(*broker)).collect::<Vec<_>>() {
+                for part in partitions.chunks(ITEMS_MAX) {
+                    let Ok(told) = call(&peer, &Request::Positions(part.to_vec()), POSITIONS_TIME_MAX).await else {
+                        break;
+                    };
+                    positions.extend::<Vec<ReplicaPosition>>(told);
+                }
+            }
+            positions
+        };
+        self.sharded().on_async(ShardId(0), Lane::Cluster, ask_all).await
+    }
+
+    /// Returns the positions of this broker's open replicas of `partitions`.
+    pub(crate) async fn own_positions(
+        cluster: Sharded<Cluster>,
+        partitions: Vec<TopicIdPartition>,
+    ) -> Vec<ReplicaPosition> {
+        let of_shard = move |local: &Rc<Cluster>| {
+            let replica = |partition: &TopicIdPartition| match *partition {
+                CONTROLLER => Some(local.controller()?.replica().clone()),
+                partition => Some(local.partition(partition)?.replica().clone()),
+            };
+            let open = partitions.iter().filter_map(replica).filter(|replica| replica.role() != Role::Offline);
+            open.map(|replica| position(&replica)).collect::<Vec<_>>()
+        };
+        cluster.map(Lane::Cluster, of_shard).await.concat()
+    }
+
+    /// Returns the host of this shard's replicas.
+    pub fn host(&self) -> &Host {
+        &self.host
+    }
+
+    /// Returns this shard's connections with other brokers.
+    pub fn rpc(&self) -> &Rpc {
+        &self.rpc
+    }
+
     /// Returns the partition if this shard owns it and it is open.
     pub fn partition(&self, partition: TopicIdPartition) -> Option<Rc<Partition>> {
         self.reconciler.partition(partition)
@@ -207,10 +259,7 @@ impl Cluster {
     /// # Errors
     /// [`Unavailable`].
     pub async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
-        let decide = |cluster: Rc<Cluster>| async move {
-            let controller = cluster.controller().ok_or(Unavailable)?;
-            controller.submit(command, &cluster.layers()).await
-        };
+        let decide = async move |cluster: Rc<Cluster>| cluster.gateway().ok_or(Unavailable)?.submit(command).await;
         self.sharded().on_async(ShardId(0), Lane::Cluster, decide).await
     }
 
@@ -289,8 +338,7 @@ impl Cluster {
     /// Applies one committed delta to this shard. `placed` has the shards of the partitions that
     /// the delta creates.
     pub(crate) fn apply(&self, delta: &Delta, placed: &[(TopicIdPartition, ShardId)]) {
-        let gone = self.view.apply(delta, placed);
-        self.reconciler.reconcile(placed.iter().map(|(partition, _)| *partition).chain(gone));
+        self.reconciler.reconcile(self.view.apply(delta, placed));
         self.reconciler.reconfigure(delta);
     }
 
@@ -309,9 +357,29 @@ impl Cluster {
         &self.reconciler
     }
 
-    /// Returns the controller if it runs on this shard.
+    /// Returns this broker's part of the controller if this is shard 0.
     pub(crate) fn controller(&self) -> Option<Rc<Controller>> {
-        self.controller.borrow().clone()
+        Some(self.gateway()?.services()?.controller.clone())
+    }
+
+    /// Returns the gateway if this is shard 0.
+    pub(crate) fn gateway(&self) -> Option<&Gateway> {
+        self.attached.get().map(|(transport, _)| &*transport.gateway)
+    }
+
+    /// Tells all shards which broker is the controller, if this has changed.
+    pub(crate) fn share_controller_status(&self, controller: &Controller) {
+        let leader = controller.leader();
+        if self.view.controller() != leader {
+            for shard in 0..rt::shard_count() {
+                drop(self.views.on(ShardId(shard), Lane::Cluster, move |view| view.note_controller(leader)));
+            }
+        }
+    }
+
+    /// Tells all shards, and through shard 0 all other brokers, what this broker is doing.
+    pub(crate) async fn set_presence(&self, presence: Presence) {
+        self.views.map(Lane::Cluster, move |view| view.note_broker(view.node(), presence, false, &[])).await;
     }
 
     /// Adds background tasks, which run until the partitions are closed.
@@ -325,10 +393,23 @@ impl Cluster {
         self.reconciler.close().await;
     }
 
-    /// Closes the controller, if it runs on this shard.
-    pub(crate) fn close_controller(&self) {
-        if let Some(controller) = self.controller.take() {
-            controller.close();
+    /// Closes the controller and the connections with other brokers, if this is shard 0.
+    pub(crate) async fn close_transport(&self) {
+        if let Some((transport, _)) = self.attached.get() {
+            transport.stop().await;
         }
+    }
+}
+
+fn position(replica: &Replica) -> ReplicaPosition {
+    let log = replica.log();
+    ReplicaPosition {
+        partition: log.id().topic,
+        broker: replica.node(),
+        last_term: log.last_term(),
+        start: replica.log_start(),
+        committed: replica.committed_end(),
+        end: log.end_offset(),
+        bytes: log.size_bytes(),
     }
 }

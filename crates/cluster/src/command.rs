@@ -1,17 +1,19 @@
 //! Commands to the controller, and its replies.
 
-use ailurus_model::{Index, NodeId, TopicId, TopicIdPartition};
+use ailurus_model::{Index, NodeId, ReplicaId, TopicId, TopicIdPartition};
 use ailurus_settings::{AlterError, Alteration, BrokerSettings, Brokers, Texts};
+use serde::{Deserialize, Serialize};
 
-use crate::brokers::BrokerRegistration;
+use crate::admission;
+use crate::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::change::Change;
 use crate::plan::{self, Defaults, NewTopic, TopicRefusal};
 use crate::replica_ids::ReplicaIds;
 use crate::state::{ClusterState, Topic};
 
-/// A request to the controller. Plain data, because it may come from another shard and, later, from
-/// another broker.
-#[derive(Clone, Debug)]
+/// A request to the controller. Plain data, because it may come from another shard or broker.
+/// New variants are only added at the end.
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
     /// Register a broker that has started.
     RegisterBroker(BrokerRegistration),
@@ -22,16 +24,35 @@ pub enum Command {
     /// Add partitions to topics. Each topic succeeds or fails on its own.
     CreatePartitions(Vec<MorePartitions>),
     /// Place the replicas of partitions on other brokers. Each partition succeeds or fails on its
-    /// own. New replicas start empty: without another replica, the records are lost.
+    /// own. The order of the replicas may change freely, and replicas may be added. A replica that
+    /// is left out is deleted at once, so a majority of the present ones must stay.
     PlaceReplicas(Vec<ReplicaPlacement>),
     /// Alter settings. Each resource succeeds or fails on its own, with all of its settings.
     AlterConfigs(Vec<ConfigChange>),
     /// Reserve this number of producer ids.
     ReserveProducerIds(i64),
+    /// Make the founders the brokers of a cluster that has none yet.
+    Found(Vec<Founder>),
+    /// Admit a broker with an empty data directory.
+    Admit(Candidate),
+    /// Replace replicas that are offline by empty ones on the same brokers.
+    RenewReplicas(Vec<(TopicIdPartition, ReplicaId)>),
+    /// Let each partition continue with its replica on the given broker, after it has lost its
+    /// majority. Records that only other replicas have are lost.
+    RecoverPartitions(Vec<(TopicIdPartition, NodeId)>),
+    /// Let the cluster continue with the data of this broker alone.
+    KeepOnly(NodeId),
+}
+
+impl Command {
+    /// Returns whether a broker needs this command to start.
+    pub(crate) fn is_of_start(&self) -> bool {
+        matches!(self, Command::RegisterBroker(_) | Command::Admit(_))
+    }
 }
 
 /// A reference to a topic, by name or by id.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TopicRef {
     /// The topic's name.
     Name(String),
@@ -40,7 +61,7 @@ pub enum TopicRef {
 }
 
 /// A request to add partitions to a topic.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MorePartitions {
     /// The topic's name.
     pub name: String,
@@ -51,7 +72,7 @@ pub struct MorePartitions {
 }
 
 /// A request to place the replicas of one partition.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ReplicaPlacement {
     /// The partition.
     pub partition: TopicIdPartition,
@@ -60,7 +81,7 @@ pub struct ReplicaPlacement {
 }
 
 /// A request to alter the settings of one resource.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ConfigChange {
     /// The resource that has the settings.
     pub resource: ConfigResource,
@@ -69,7 +90,7 @@ pub struct ConfigChange {
 }
 
 /// The two kinds of requests with which clients alter settings.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum HowToAlter {
     /// IncrementalAlterConfigs: settings that are not named keep their values.
     Incremental(Vec<Alteration>),
@@ -78,7 +99,7 @@ pub enum HowToAlter {
 }
 
 /// A resource that has settings.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConfigResource {
     /// A topic.
     Topic(String),
@@ -87,9 +108,9 @@ pub enum ConfigResource {
 }
 
 /// The reply to a [`Command`]. Lists have the order of the command's items.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
-    /// Reply to `RegisterBroker`.
+    /// Reply to the commands that have no result.
     Done,
     /// Reply to the commands about topics and partitions: the topic's id, or the reason for the
     /// refusal.
@@ -98,10 +119,19 @@ pub enum Reply {
     Configs(Vec<Result<(), ConfigRefusal>>),
     /// Reply to `ReserveProducerIds`: the first reserved id.
     ProducerIds(i64),
+    /// Reply to `Admit`.
+    Admitted {
+        /// The id of the broker.
+        broker: NodeId,
+        /// The id of its replica of the controller's log.
+        replica: ReplicaId,
+    },
+    /// Reply to `Admit` and `RegisterBroker`: the broker must not start, for this reason.
+    Refused(String),
 }
 
 /// The reason why settings were not altered.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum ConfigRefusal {
     /// The topic does not exist (Kafka: UNKNOWN_TOPIC_OR_PARTITION).
     UnknownTopic,
@@ -112,7 +142,7 @@ pub enum ConfigRefusal {
 }
 
 /// Decides `command` against `head` and applies the resulting changes to it. The changes are
-/// written to the controller's log at `index`.
+/// written to the controller's log at `index`. New replicas avoid the `unreachable` brokers.
 ///
 /// Returns the reply and the changes. If the changes cannot be written to the log, the caller must
 /// discard `head`.
@@ -120,68 +150,101 @@ pub fn decide(
     head: &mut ClusterState,
     command: Command,
     settings: &BrokerSettings,
+    unreachable: &[NodeId],
     index: Index,
     new_id: &mut dyn FnMut() -> TopicId,
 ) -> (Reply, Vec<Change>) {
-    let mut ids = ReplicaIds::at(index);
-    let mut changes = Vec::new();
-    let mut take = |head: &mut ClusterState, new: Vec<Change>| {
-        head.stage(&new);
-        changes.extend(new);
-    };
-    let reply = match command {
-        Command::RegisterBroker(broker) => {
-            let registered = plan::register_broker(head, broker, &mut ids);
-            take(head, registered);
-            Reply::Done
-        }
-        Command::CreateTopics(topics) => {
-            let defaults = Defaults::new(settings);
-            each_topic(topics, |topic| {
-                let id = new_id();
-                let created = plan::create_topic(head, &topic, id, &mut ids, &defaults)?;
-                take(head, created);
-                Ok(id)
-            })
-        }
-        Command::DeleteTopics(topics) => each_topic(topics, |topic| {
-            let topic = find(head, &topic)?;
-            let (id, deleted) = (topic.id, plan::delete_topic(topic));
-            take(head, deleted);
-            Ok(id)
-        }),
-        Command::CreatePartitions(topics) => {
-            let defaults = Defaults::new(settings);
-            each_topic(topics, |more| {
-                let sets = more.assignments.as_deref();
-                let created = plan::create_partitions(head, &more.name, more.count, sets, &mut ids, &defaults)?;
-                take(head, created);
-                Ok(head.topic(&more.name).expect("the topic was just extended").id)
-            })
-        }
-        Command::PlaceReplicas(partitions) => each_topic(partitions, |ReplicaPlacement { partition, brokers }| {
-            let placed = plan::place_replicas(head, partition, &brokers, &mut ids)?;
-            take(head, placed);
-            Ok(partition.topic)
-        }),
-        Command::AlterConfigs(resources) => {
-            let mut alter = |change| {
-                let altered = alter_configs(head, settings, change)?;
-                take(head, altered);
-                Ok(())
-            };
-            Reply::Configs(resources.into_iter().map(&mut alter).collect())
-        }
-        Command::ReserveProducerIds(count) => {
-            let (first, reserved) = plan::reserve_producer_ids(head, count);
-            take(head, reserved);
-            Reply::ProducerIds(first)
-        }
-    };
-    if !changes.is_empty() {
-        head.seal();
+    let mut decision = Decision { head, ids: ReplicaIds::at(index), changes: Vec::new() };
+    let reply = decision.decide(command, settings, &Defaults::new(settings).avoiding(unreachable), new_id);
+    if !decision.changes.is_empty() {
+        decision.head.seal();
     }
-    (reply, changes)
+    (reply, decision.changes)
+}
+
+/// The changes of one command so far. `head` includes them.
+struct Decision<'a> {
+    head: &'a mut ClusterState,
+    ids: ReplicaIds,
+    changes: Vec<Change>,
+}
+
+impl Decision<'_> {
+    fn decide(
+        &mut self,
+        command: Command,
+        settings: &BrokerSettings,
+        defaults: &Defaults<'_>,
+        new_id: &mut dyn FnMut() -> TopicId,
+    ) -> Reply {
+        match command {
+            Command::RegisterBroker(broker) => match self.attempt(|head, ids| admission::register(head, broker, ids)) {
+                Ok(()) => self.take(admission::grow_internal_topics),
+                Err(reason) => Reply::Refused(reason),
+            },
+            Command::CreateTopics(topics) => each_topic(topics, |topic| {
+                let id = new_id();
+                self.attempt(|head, ids| plan::create_topic(head, &topic, id, ids, defaults)).map(|()| id)
+            }),
+            Command::DeleteTopics(topics) => each_topic(topics, |topic| {
+                let id = find(self.head, &topic)?.id;
+                self.attempt(|head, _| find(head, &topic).map(plan::delete_topic)).map(|()| id)
+            }),
+            Command::CreatePartitions(topics) => each_topic(topics, |more| {
+                let sets = more.assignments.as_deref();
+                self.attempt(|head, ids| plan::create_partitions(head, &more.name, more.count, sets, ids, defaults))?;
+                Ok(self.head.topic(&more.name).expect("it was just extended").id)
+            }),
+            Command::PlaceReplicas(partitions) => each_topic(partitions, |ReplicaPlacement { partition, brokers }| {
+                self.attempt(|head, ids| plan::place_replicas(head, partition, &brokers, ids)).map(|()| partition.topic)
+            }),
+            Command::AlterConfigs(resources) => {
+                let alter = |change| self.attempt(|head, _| alter_configs(head, settings, change));
+                Reply::Configs(resources.into_iter().map(alter).collect())
+            }
+            Command::ReserveProducerIds(count) => {
+                let (first, reserved) = plan::reserve_producer_ids(self.head, count);
+                self.stage(reserved);
+                Reply::ProducerIds(first)
+            }
+            Command::Found(founders) => self.take(|head, _| admission::found(head, founders)),
+            Command::Admit(candidate) => {
+                let broker = admission::id_for(self.head, &candidate);
+                self.take(|head, ids| admission::admit(head, broker, candidate, ids));
+                Reply::Admitted { broker, replica: self.head.controller_replica(broker).expect("it was just admitted") }
+            }
+            Command::RenewReplicas(lost) => {
+                for (partition, replica) in lost {
+                    self.take(|head, ids| admission::renew(head, partition, replica, ids));
+                }
+                Reply::Done
+            }
+            Command::RecoverPartitions(partitions) => each_topic(partitions, |(partition, survivor)| {
+                self.attempt(|head, ids| admission::recover(head, partition, survivor, ids)).map(|()| partition.topic)
+            }),
+            Command::KeepOnly(survivor) => self.take(|head, ids| admission::keep_only(head, survivor, ids)),
+        }
+    }
+
+    /// Adds the changes of a plan that cannot be refused.
+    fn take(&mut self, plan: impl FnOnce(&ClusterState, &mut ReplicaIds) -> Vec<Change>) -> Reply {
+        let changes = plan(self.head, &mut self.ids);
+        self.stage(changes);
+        Reply::Done
+    }
+
+    /// Adds the changes of a plan, or returns its refusal.
+    fn attempt<E>(
+        &mut self,
+        plan: impl FnOnce(&ClusterState, &mut ReplicaIds) -> Result<Vec<Change>, E>,
+    ) -> Result<(), E> {
+        plan(self.head, &mut self.ids).map(|changes| self.stage(changes))
+    }
+
+    fn stage(&mut self, changes: Vec<Change>) {
+        self.head.stage(&changes);
+        self.changes.extend(changes);
+    }
 }
 
 fn each_topic<T>(items: Vec<T>, decide: impl FnMut(T) -> Result<TopicId, TopicRefusal>) -> Reply {
@@ -252,7 +315,7 @@ mod tests {
             TopicId(next)
         };
         let index = Index(head.revision().0 as i64 + 1);
-        let (reply, changes) = decide(head, command, &BrokerSettings::default(), index, &mut new_id);
+        let (reply, changes) = decide(head, command, &BrokerSettings::default(), &[], index, &mut new_id);
         (reply, changes.len())
     }
 
@@ -264,7 +327,13 @@ mod tests {
 
     fn register() -> Command {
         let broker = NodeId(1);
-        Command::RegisterBroker(BrokerRegistration { broker, directory: None, endpoints: vec![], rack: None })
+        Command::RegisterBroker(BrokerRegistration {
+            broker,
+            directory: None,
+            endpoints: vec![],
+            rack: None,
+            address: None,
+        })
     }
 
     fn topic(name: &str) -> NewTopic {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use ailurus_base::HashMap;
 use ailurus_model::{NodeId, TopicId};
-use ailurus_settings::{BrokerConfig, BrokerSettings, TopicConfig};
+use ailurus_settings::{BrokerConfig, BrokerSettings, Layer, TopicConfig};
 
 use crate::change::{Change, Delta};
 use crate::state::{ClusterState, Topic};
@@ -62,7 +62,9 @@ impl Configs {
                 self.own.remove(&TopicId(*id));
             }
         }
-        if delta.changes.iter().any(|change| matches!(change, Change::BrokerConfigSet { .. } | Change::Snapshot(_))) {
+        if delta.changes.iter().any(|change| {
+            matches!(change, Change::BrokerConfigSet { .. } | Change::BrokerRegistered(_) | Change::Snapshot(_))
+        }) {
             self.refresh(state);
         }
     }
@@ -70,6 +72,10 @@ impl Configs {
     /// Recomputes the broker's settings from those of the start and those altered at run time.
     fn refresh(&mut self, state: &ClusterState) {
         let mut layers = (*self.start).clone();
+        if state.nodes().len() >= 3 {
+            // This layer is the lowest, so it applies only if the operator has chosen no value.
+            layers.set(Layer::Profile, "default.replication.factor", "3").expect("three is a legal value");
+        }
         let refused = layers.set_dynamic(&state.broker_configs(None), &state.broker_configs(Some(self.node)));
         if !refused.is_empty() {
             tracing::warn!(?refused, "stored broker settings are invalid and ignored");

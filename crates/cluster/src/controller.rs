@@ -1,6 +1,7 @@
 //! The controller: decides all changes of the cluster's state and writes them to its log.
 //!
-//! The controller runs on shard 0. Two parts share the log:
+//! Each broker has a replica of the log on shard 0, and the broker whose replica leads is the
+//! controller. Two parts share the log:
 //!
 //! - While this replica leads, commands are decided against the *head*, the state that includes all
 //!   enqueued deltas, committed or not. Deciding and enqueueing is one atomic step, so commands can
@@ -23,21 +24,22 @@
 //! - Only committed deltas are published, and none that a crash of this broker could undo here.
 //! - No reply depends on a delta that is not committed.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, Ref, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_base::sync::Notify;
-use ailurus_model::{Acks, Offset, Term, TopicId};
+use ailurus_model::{Acks, NodeId, Offset, Revision, Term, TopicId};
 use ailurus_partition::append::Origin;
 use ailurus_partition::{AppendOutcome, Appended, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
-use ailurus_replica::{AckOutcome, Receipt};
+use ailurus_replica::{AckOutcome, Receipt, Replica, Role};
 use ailurus_rt as rt;
 use ailurus_settings::BrokerSettings;
+use ailurus_storage::Log;
 
-use crate::change::{Change, DecodeError, Delta};
+use crate::change::{DecodeError, Delta};
 use crate::command::{Command, Reply, decide};
 use crate::state::ClusterState;
 
@@ -71,9 +73,15 @@ pub enum ReplayError {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Unavailable;
 
-/// The state of the controller's log on its leader.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+/// The state of the controller's log, as this broker's replica knows it.
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QuorumView {
+    /// The controller, if there is one.
+    pub leader: Option<NodeId>,
+    /// The brokers that vote.
+    pub voters: Vec<NodeId>,
+    /// The brokers that only receive the log.
+    pub learners: Vec<NodeId>,
     /// The epoch of the log's leader.
     pub leader_epoch: Term,
     /// The high watermark: the end of the committed part of the log.
@@ -105,6 +113,8 @@ struct History {
     snapshot_bytes: u64,
     /// Bytes of the deltas since the last snapshot.
     delta_bytes: u64,
+    /// Whether records were deleted before they were added. Only a snapshot can follow then.
+    has_gap: bool,
 }
 
 /// The whole log of a leader, including entries that are not committed.
@@ -118,20 +128,28 @@ struct Head {
 }
 
 impl History {
+    /// Skips the records before the log start, and returns the offset of the next record.
+    fn skip_to(&mut self, log_start: Offset) -> Offset {
+        self.has_gap |= log_start > self.end;
+        self.end = self.end.max(log_start);
+        self.end
+    }
+
     /// Adds a record.
     fn push(&mut self, record: &Record) {
-        // A snapshot contains the state to which the records before it lead, so it changes the
-        // state only if those records were deleted.
-        if !self.contains(&record.delta) {
+        if self.is_changed_by(&record.delta) {
             self.state.apply(&record.delta);
         }
-        self.count(record.bytes, record.delta.snapshot().is_some());
+        let is_snapshot = record.delta.snapshot().is_some();
+        self.has_gap &= !is_snapshot;
+        self.count(record.bytes, is_snapshot);
         self.end = record.offset.next();
     }
 
-    /// Returns whether `delta` is a snapshot of the current state.
-    fn contains(&self, delta: &Delta) -> bool {
-        delta.snapshot().is_some_and(|snapshot| snapshot.revision == self.state.revision().0)
+    /// Returns whether `delta` must be applied. A snapshot contains the state to which the records
+    /// before it lead, so it changes the state only if those records were deleted.
+    fn is_changed_by(&self, delta: &Delta) -> bool {
+        delta.snapshot().map_or(!self.has_gap, |snapshot| snapshot.revision != self.state.revision().0)
     }
 
     fn count(&mut self, bytes: u64, is_snapshot: bool) {
@@ -143,24 +161,47 @@ impl History {
 }
 
 impl Controller {
-    /// Opens the controller and replays its log from the last snapshot on. Also returns the state
-    /// that the log describes, as a snapshot for all shards. The controller writes no snapshot
-    /// before the deltas since the last one have `delta_bytes_min` bytes.
-    ///
-    /// # Errors
-    /// [`ReplayError`].
-    pub async fn open(log: Rc<Partition>, delta_bytes_min: u64) -> Result<(Rc<Controller>, Arc<Delta>), ReplayError> {
-        let applied = replay(&log).await?;
-        let snapshot = Arc::new(snapshot(&applied.state));
-        let controller = Rc::new(Controller {
-            log,
-            applied: RefCell::new(applied),
-            head: RefCell::new(None),
-            progress: Notify::new(),
-            publisher: Cell::new(None),
-            delta_bytes_min,
-        });
-        Ok((controller, snapshot))
+    /// Creates the controller. It has applied nothing before [`Controller::start`]. It writes no
+    /// snapshot before the deltas since the last one have `delta_bytes_min` bytes.
+    pub fn new(log: Rc<Partition>, delta_bytes_min: u64) -> Rc<Controller> {
+        let (applied, head, progress, publisher) = Default::default();
+        Rc::new(Controller { log, applied, head, progress, publisher, delta_bytes_min })
+    }
+
+    /// Returns this broker's replica of the log.
+    pub(crate) fn replica(&self) -> &Rc<Replica> {
+        self.log.replica()
+    }
+
+    /// Returns the broker that is the controller, if this broker knows it.
+    pub(crate) fn leader(&self) -> Option<NodeId> {
+        self.replica().leader().map(|leader| leader.node)
+    }
+
+    /// Returns whether this broker decides commands now.
+    pub(crate) fn accepts(&self) -> bool {
+        self.replica().accepts()
+    }
+
+    /// Returns whether this broker's replica of the log has failed or was closed.
+    pub(crate) fn is_offline(&self) -> bool {
+        self.replica().role() == Role::Offline
+    }
+
+    /// Borrows the state to which the published deltas lead.
+    pub(crate) fn state(&self) -> Ref<'_, ClusterState> {
+        Ref::map(self.applied.borrow(), |applied| &applied.state)
+    }
+
+    /// Waits until the published deltas have led to `revision`.
+    pub(crate) async fn until_revision(&self, revision: Revision) {
+        self.progress.until(|| (self.state().revision() >= revision).then_some(())).await;
+    }
+
+    /// Stops publishing until the next [`Controller::start`], and returns the state so far.
+    pub(crate) fn pause(&self) -> ClusterState {
+        self.publisher.set(None);
+        self.state().clone()
     }
 
     /// Starts publishing: calls `publish` with each committed delta, in order, and awaits it before
@@ -172,10 +213,11 @@ impl Controller {
 
     async fn publish_all<F: Future<Output = ()>>(self: Rc<Self>, publish: impl Fn(Arc<Delta>) -> F) {
         loop {
-            let next = self.applied.borrow().end;
-            let end = self.until_applicable(next).await;
-            let records = match read(&self.log, next, end).await {
+            let (next, end) = self.until_applicable().await;
+            let records = match read(self.replica().log(), next, end).await {
                 Ok(records) => records,
+                // A snapshot has replaced the records meanwhile.
+                Err(_) if self.log.log_start() > next => continue,
                 Err(error) => {
                     tracing::error!(%error, "changes of the cluster cannot be applied and will be tried again");
                     self.progress.notify_all();
@@ -184,11 +226,11 @@ impl Controller {
                 }
             };
             for record in records {
-                if !self.applied.borrow().contains(&record.delta) {
+                if self.applied.borrow().is_changed_by(&record.delta) {
                     publish(record.delta.clone()).await;
                 }
                 self.applied.borrow_mut().push(&record);
-                if record.delta.snapshot().is_some() {
+                if record.delta.snapshot().is_some() && self.accepts() && record.offset > self.log.log_start() {
                     self.begin_with(record.offset);
                 }
                 self.progress.notify_all();
@@ -196,15 +238,14 @@ impl Controller {
         }
     }
 
-    /// Waits until the record at `next` is committed, and durable on this disk. Returns the end of
-    /// the records for which this holds.
-    async fn until_applicable(&self, next: Offset) -> Offset {
-        let (replica, log) = (self.log.replica(), self.log.replica().log());
-        let committed = || Some(replica.committed_end()).filter(|end| *end > next);
-        let committed = replica.moved().until(committed).await;
-        // The majority that committed the record need not include this broker.
-        let durable = || Some(log.offset_after(log.frontiers().durable)).filter(|end| *end > next);
-        committed.min(log.progress().until(durable).await)
+    /// Waits until the next record is committed, which for a replica includes that it is durable on
+    /// this disk. Returns its offset and the end of the committed records.
+    async fn until_applicable(&self) -> (Offset, Offset) {
+        let applicable = || {
+            let next = self.applied.borrow_mut().skip_to(self.log.log_start());
+            Some((next, self.replica().committed_end())).filter(|(next, end)| end > next)
+        };
+        self.replica().moved().until(applicable).await
     }
 
     /// Decides `command` and returns the reply once every shard has applied the resulting changes,
@@ -212,12 +253,20 @@ impl Controller {
     ///
     /// # Errors
     /// [`Unavailable`]. The command may or may not have been carried out.
-    pub async fn submit(&self, command: Command, settings: &BrokerSettings) -> Result<Reply, Unavailable> {
+    pub async fn submit(
+        &self,
+        command: Command,
+        settings: &BrokerSettings,
+        unreachable: &[NodeId],
+    ) -> Result<Reply, Unavailable> {
         self.until_head().await?;
-        let (reply, last) = self.enqueue(command, settings)?;
+        let (reply, last) = self.enqueue(command, settings, unreachable)?;
         if let Some(last) = last {
             self.until_applied(last).await?;
         }
+        // A reply that has changed nothing is valid only if no other broker has become the
+        // controller. The round of the barrier also tells all brokers at once what is committed.
+        self.replica().read_barrier().await.map_err(|_| Unavailable)?;
         Ok(reply)
     }
 
@@ -254,7 +303,11 @@ impl Controller {
 
     /// Returns the state of the controller's log.
     pub fn quorum(&self) -> QuorumView {
+        let members = self.replica().members();
         QuorumView {
+            leader: self.leader(),
+            voters: members.voters.iter().map(|voter| voter.node).collect(),
+            learners: members.learners.iter().map(|learner| learner.node).collect(),
             leader_epoch: self.log.leader_epoch(),
             high_watermark: self.log.replica().committed_end(),
             log_end: self.log.replica().next_offset(),
@@ -263,11 +316,17 @@ impl Controller {
 
     /// Decides a command, appends its delta to the log and updates the head, all without an await.
     /// Also returns the last entry on which the reply depends, unless all are applied.
-    fn enqueue(&self, command: Command, settings: &BrokerSettings) -> Result<(Reply, Option<Receipt>), Unavailable> {
+    fn enqueue(
+        &self,
+        command: Command,
+        settings: &BrokerSettings,
+        unreachable: &[NodeId],
+    ) -> Result<(Reply, Option<Receipt>), Unavailable> {
         let mut slot = self.head.borrow_mut();
         let mut head = slot.take().ok_or(Unavailable)?;
         let index = self.log.replica().log().frontiers().appended.next();
-        let (reply, changes) = decide(&mut head.history.state, command, settings, index, &mut new_topic_id);
+        let (reply, changes) =
+            decide(&mut head.history.state, command, settings, unreachable, index, &mut new_topic_id);
         if !changes.is_empty() {
             let bytes = Delta { changes }.encode();
             // If the log refuses the delta, the head contains a decision that was never written. It
@@ -288,7 +347,7 @@ impl Controller {
         if history.delta_bytes < self.delta_bytes_min.max(SNAPSHOT_FACTOR * history.snapshot_bytes) {
             return;
         }
-        let snapshot = snapshot(&history.state).encode();
+        let snapshot = history.state.as_delta().encode();
         if append(&self.log, &snapshot).is_some() {
             history.count(snapshot.len() as u64, true);
         }
@@ -309,10 +368,6 @@ impl Controller {
         self.log.close();
         self.progress.notify_all();
     }
-}
-
-fn snapshot(state: &ClusterState) -> Delta {
-    Delta { changes: vec![Change::Snapshot(Box::new(state.snapshot()))] }
 }
 
 /// Appends a record. Returns `None` if the log refuses it.
@@ -350,8 +405,8 @@ struct Record {
 }
 
 /// Reads some records at `from`, at least one, and none from `below` on.
-async fn read(log: &Partition, from: Offset, below: Offset) -> Result<Vec<Record>, ReplayError> {
-    let read = log.replica().log().read(from, below, READ_BYTES, true).await;
+async fn read(log: &Rc<Log>, from: Offset, below: Offset) -> Result<Vec<Record>, ReplayError> {
+    let read = log.read(from, below, READ_BYTES, true).await;
     let mut found = Vec::new();
     for batch in read.map_err(|_| ReplayError::Unreadable(from))?.batches {
         for record in records(&batch, &Limits::STORED)? {
@@ -364,14 +419,14 @@ async fn read(log: &Partition, from: Offset, below: Offset) -> Result<Vec<Record
     Ok(found)
 }
 
-/// Replays the committed part of the log: its last snapshot, if there is one, and the deltas since.
-/// Only the state is kept in memory, because the deltas may be several times as large.
-async fn replay(log: &Partition) -> Result<History, ReplayError> {
-    let mut history = History { end: log.log_start(), ..History::default() };
-    while history.end < log.replica().committed_end() {
-        read(log, history.end, log.replica().committed_end()).await?.iter().for_each(|record| history.push(record));
+/// Returns the state to which all records of the log lead, whether they are committed or not. Only
+/// the state is kept in memory, because the deltas may be several times as large.
+pub(crate) async fn latest_state(log: &Rc<Log>) -> Result<ClusterState, ReplayError> {
+    let mut history = History::default();
+    while history.skip_to(log.log_start().offset) < log.end_offset() {
+        read(log, history.end, log.end_offset()).await?.iter().for_each(|record| history.push(record));
     }
-    Ok(history)
+    Ok(history.state)
 }
 
 #[cfg(test)]
@@ -382,7 +437,7 @@ mod tests {
     use std::pin::pin;
     use std::task::Poll;
 
-    use ailurus_model::{NodeId, OwnerEpoch, ShardId};
+    use ailurus_model::{OwnerEpoch, ShardId};
     use ailurus_rt::sim::{Sim, SimConfig};
     use ailurus_settings::TopicOverrides;
     use ailurus_storage::{DataDir, LogConfig, LogId, Storage, StorageConfig};
@@ -409,7 +464,10 @@ mod tests {
         let settings = Rc::new(TopicOverrides::default().config(&BrokerSettings::default()));
         let partition = Partition::open_alone(log, NodeId(1), settings).await.unwrap();
         partition.lead().await.unwrap();
-        let (controller, history) = Controller::open(partition, history_bytes_min).await.unwrap();
+        let controller = Controller::new(partition, history_bytes_min);
+        controller.start(|_| async {});
+        controller.until_head().await.unwrap();
+        let history = Arc::new(controller.pause().as_delta());
         Bench { _dir: dir, storage, controller, history }
     }
 
@@ -426,11 +484,17 @@ mod tests {
 
     fn register(broker: i32) -> Command {
         let broker = NodeId(broker);
-        Command::RegisterBroker(BrokerRegistration { broker, directory: None, endpoints: vec![], rack: None })
+        Command::RegisterBroker(BrokerRegistration {
+            broker,
+            directory: None,
+            endpoints: vec![],
+            rack: None,
+            address: None,
+        })
     }
 
     async fn submitted(controller: &Controller, command: Command) -> Result<Reply, Unavailable> {
-        controller.submit(command, &BrokerSettings::default()).await
+        controller.submit(command, &BrokerSettings::default(), &[]).await
     }
 
     #[test]
@@ -461,13 +525,13 @@ mod tests {
         simulated(|Bench { controller, storage, .. }| async move {
             let settings = BrokerSettings::default();
             controller.until_head().await.unwrap();
-            let (reply, _under_way) = controller.enqueue(register(1), &settings).unwrap();
+            let (reply, _under_way) = controller.enqueue(register(1), &settings, &[]).unwrap();
             assert_eq!(reply, Reply::Done);
             let mut removal = pin!(storage.remove_log(CONTROLLER_REPLICA));
             // The first poll removes the log from storage. The replica is not yet informed.
             let begun = poll_fn(|context| Poll::Ready(removal.as_mut().poll(context))).await;
             assert!(begun.is_pending() && controller.log.is_leader());
-            assert!(matches!(controller.enqueue(register(2), &settings), Err(Unavailable)));
+            assert!(matches!(controller.enqueue(register(2), &settings, &[]), Err(Unavailable)));
             assert!(controller.head.borrow().is_none(), "no command is decided against it any more");
             removal.await.unwrap();
         });

@@ -9,6 +9,7 @@ use ailurus_base::HashMap;
 use ailurus_model::{NodeId, TopicId};
 use ailurus_settings::{BrokerSettings, ConfigEntry, TopicOverrides, describe_broker, describe_topic};
 
+use crate::brokers::KnownBroker;
 use crate::change::{Change, Delta};
 use crate::state::ClusterState;
 
@@ -20,11 +21,28 @@ pub(crate) enum Event {
     PartitionsAdded { topic: String, before: usize, now: usize },
     TopicSetting { topic: String, setting: String, old: String, new: String },
     BrokerSetting { broker: String, setting: String, old: String, new: String },
+    BrokerJoined { broker: NodeId },
+    DirectoryReplaced { broker: NodeId },
+    PartitionsRefounded { partitions: usize, emptied: usize },
 }
 
 impl Event {
     pub(crate) fn log(&self) {
         match self {
+            Event::BrokerJoined { broker } => tracing::info!(%broker, "broker has joined the cluster"),
+            Event::DirectoryReplaced { broker } => {
+                tracing::warn!(%broker, "broker has lost its data directory; its replicas are replaced by new ones");
+            }
+            Event::PartitionsRefounded { partitions, emptied: 0 } => {
+                tracing::warn!(partitions, "partitions have lost their majority and continue with one replica");
+            }
+            Event::PartitionsRefounded { partitions, emptied } => {
+                tracing::error!(
+                    partitions,
+                    emptied,
+                    "partitions have lost their majority; those without any replica begin empty"
+                );
+            }
             Event::TopicCreated { topic, partitions, settings } if settings.is_empty() => {
                 tracing::info!(%topic, partitions, "topic created");
             }
@@ -54,7 +72,7 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             *added.entry(*topic).or_default() += 1;
         }
     }
-    let mut events = Vec::new();
+    let mut events = of_brokers(state, delta);
     for change in &delta.changes {
         match change {
             Change::TopicCreated { id, name, configs, .. } => {
@@ -97,12 +115,30 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
                 events.push(Event::BrokerSetting { broker, setting: name.clone(), old, new });
             }
             Change::BrokerRegistered(_)
+            | Change::PartitionRefounded { .. }
             | Change::ReplicasChanged { .. }
             | Change::ProducerIdsReserved { .. }
             | Change::Snapshot(_) => {}
         }
     }
     events
+}
+
+/// Returns the events in `delta` about brokers that join or lose their data.
+fn of_brokers(state: &ClusterState, delta: &Delta) -> Vec<Event> {
+    let event = |known: KnownBroker| match state.controller_replica(known.broker) {
+        None => Some(Event::BrokerJoined { broker: known.broker }),
+        Some(replica) => (replica != known.replica).then_some(Event::DirectoryReplaced { broker: known.broker }),
+    };
+    let (mut partitions, mut emptied) = (0, 0);
+    for change in &delta.changes {
+        if let Change::PartitionRefounded { founder, .. } = change {
+            partitions += 1;
+            emptied += usize::from(founder.id > state.last_replica().0);
+        }
+    }
+    let refounded = (partitions > 0).then_some(Event::PartitionsRefounded { partitions, emptied });
+    delta.known_brokers().filter_map(event).chain(refounded).collect()
 }
 
 fn settings(configs: &[(String, String)]) -> String {

@@ -1,5 +1,6 @@
 //! Background tasks of one shard: they log partitions that go offline and damaged records, forget
-//! inactive producers, and report leaders. Each task runs until it is dropped.
+//! inactive producers, exchange the status of replicas, and perform the duties of leaders. Each
+//! task runs until it is dropped.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -7,19 +8,35 @@ use std::time::Duration;
 use ailurus_rt as rt;
 use ailurus_storage::{OfflineLog, Storage};
 
-use crate::change::CONTROLLER_REPLICA;
+use crate::change::CONTROLLER;
 use crate::cluster::Cluster;
-use crate::damage;
+use crate::peers::gossip;
 use crate::state::ClusterState;
+use crate::{damage, leading};
 
 /// Starts the tasks of this shard.
-pub(crate) fn start(cluster: &Rc<Cluster>) -> [rt::Task<()>; 4] {
+pub(crate) fn start(cluster: &Rc<Cluster>) -> [rt::Task<()>; 8] {
     [
         rt::spawn(rt::TaskClass::Admin, forget_producers(cluster.clone())),
         rt::spawn(rt::TaskClass::Admin, report_offline(cluster.clone())),
         rt::spawn(rt::TaskClass::Admin, damage::report(cluster.clone())),
         rt::spawn(rt::TaskClass::Cluster, cluster.reconciler().clone().report_leaders()),
+        rt::spawn(rt::TaskClass::Cluster, collect_status(cluster.clone())),
+        rt::spawn(rt::TaskClass::Cluster, leading::run(cluster.clone())),
+        rt::spawn(rt::TaskClass::Admin, leading::renew_offline(cluster.clone())),
+        rt::spawn(rt::TaskClass::Recovery, repair_damage(cluster.clone())),
     ]
+}
+
+/// Collects the status of the other brokers, if this is shard 0.
+async fn collect_status(cluster: Rc<Cluster>) {
+    if let Some(gateway) = cluster.gateway() {
+        gossip::collect(cluster.views(), &gateway.addresses).await;
+    }
+}
+
+async fn repair_damage(cluster: Rc<Cluster>) {
+    cluster.host().repair_damage(cluster.storage()).await;
 }
 
 /// Logs partitions as they go offline.
@@ -35,7 +52,7 @@ pub(crate) fn log_offline(storage: &Storage, state: &ClusterState) {
     for OfflineLog { id, reason } in storage.take_offline() {
         let topic = match state.topic_by_id(id.topic.topic) {
             Some(topic) => &*topic.name,
-            None if id.replica == CONTROLLER_REPLICA => "(controller)",
+            None if id.topic == CONTROLLER => "(controller)",
             None => "(deleted)",
         };
         let partition = id.topic.partition;

@@ -1,18 +1,25 @@
 //! The identity of this broker: created at the first start, stored in the data directory, and
 //! checked at every later start.
 //!
-//! The identity file is written at the end of the first start, after the controller's log is
+//! The identity file is written during the first start, after the controller's log is
 //! durable. So if the file exists, the controller's log must exist as well. If it does not exist,
 //! no client was ever served from this directory.
 
 use std::path::Path;
 
-use ailurus_model::{DirectoryId, NodeId};
+use ailurus_model::{DirectoryId, NodeId, ReplicaId, Voter};
 use ailurus_rt as rt;
+
+use crate::brokers::{Founder, KnownBroker};
+use crate::change::CONTROLLER_REPLICA;
 
 /// Name of the identity file in the data directory. It is text with one `name = value` per line
 /// (`docs/formats/identity.md`).
 const FILE: &str = "node.properties";
+
+/// Name of the file that has the directory id while a broker founds or joins a cluster with others.
+/// They may rely on this id before the identity is complete.
+const PENDING_FILE: &str = "directory.id";
 
 /// Version of the file format.
 const VERSION: u32 = 2;
@@ -29,6 +36,10 @@ pub struct Identity {
     pub node: NodeId,
     /// The id of the data directory.
     pub directory: DirectoryId,
+    /// The id of this broker's replica of the controller's log.
+    pub controller_replica: ReplicaId,
+    /// The seeds that founded the cluster, if this broker is one of them.
+    pub founders: Vec<Founder>,
 }
 
 /// An identity that may still lack the directory id.
@@ -38,6 +49,14 @@ pub(crate) struct PartialIdentity {
     pub(crate) node: NodeId,
     /// `None` in a new directory and in a file of version 1.
     pub(crate) directory: Option<DirectoryId>,
+    pub(crate) controller_replica: ReplicaId,
+    founders: Vec<Founder>,
+}
+
+impl From<Identity> for PartialIdentity {
+    fn from(Identity { cluster_id, node, directory, controller_replica, founders }: Identity) -> Self {
+        PartialIdentity { cluster_id, node, directory: Some(directory), controller_replica, founders }
+    }
 }
 
 /// The reason why the identity of a broker could not be loaded or stored.
@@ -86,19 +105,45 @@ impl PartialIdentity {
 
     /// Creates a new identity, with a random cluster id.
     pub(crate) fn invent(wanted: Option<NodeId>) -> Self {
-        let cluster_id = ailurus_model::TopicId(rt::random_u128()).to_string();
-        PartialIdentity { cluster_id, node: wanted.unwrap_or(FIRST_NODE), directory: None }
+        let (cluster_id, node) = (new_cluster_id(), wanted.unwrap_or(FIRST_NODE));
+        PartialIdentity {
+            cluster_id,
+            node,
+            directory: None,
+            controller_replica: CONTROLLER_REPLICA,
+            founders: Vec::new(),
+        }
     }
 
     /// Adds the directory id if it is missing: the one with which this broker is `registered` in
     /// the controller's log of the same directory, or else a new one.
     pub(crate) fn complete(self, registered: Option<DirectoryId>) -> Identity {
         let directory = self.directory.or(registered).unwrap_or_else(|| DirectoryId(rt::random_u128()));
-        Identity { cluster_id: self.cluster_id, node: self.node, directory }
+        let PartialIdentity { cluster_id, node, controller_replica, founders, .. } = self;
+        Identity { cluster_id, node, directory, controller_replica, founders }
     }
 }
 
 impl Identity {
+    /// Iterates over the founders with the addresses that they had at the founding.
+    pub(crate) fn known_founders(&self) -> impl Iterator<Item = KnownBroker> + '_ {
+        let known = |(place, Founder { broker, directory, address })| KnownBroker {
+            broker,
+            directory,
+            replica: ReplicaId(place),
+            address,
+        };
+        (0..).zip(self.founders.iter().cloned()).map(known)
+    }
+
+    /// Returns the voters with which the controller's log began, if this broker is one of them.
+    pub(crate) fn controller_founders(&self) -> Vec<Voter> {
+        if self.founders.is_empty() && self.controller_replica == CONTROLLER_REPLICA {
+            return vec![Voter { node: self.node, replica: CONTROLLER_REPLICA }];
+        }
+        self.known_founders().map(|founder| Voter { node: founder.broker, replica: founder.replica }).collect()
+    }
+
     /// Writes the identity to the data directory and makes it durable.
     ///
     /// # Errors
@@ -108,9 +153,51 @@ impl Identity {
     }
 }
 
+/// Returns a random cluster id.
+pub(crate) fn new_cluster_id() -> String {
+    ailurus_model::TopicId(rt::random_u128()).to_string()
+}
+
+/// Returns the directory id of an earlier start that ended before it had an identity.
+pub(crate) async fn pending_directory(data_dir: &Path) -> Result<Option<DirectoryId>, IdentityError> {
+    let path = data_dir.join(PENDING_FILE);
+    if !rt::fs::exists(&path).await? {
+        return Ok(None);
+    }
+    let id = DirectoryId::parse(String::from_utf8_lossy(&rt::fs::read(&path).await?).trim());
+    id.map(Some).ok_or_else(|| IdentityError::Damaged(format!("it is missing, and {PENDING_FILE} has no id")))
+}
+
+/// Creates a directory id and makes it durable.
+pub(crate) async fn keep_pending_directory(data_dir: &Path) -> Result<DirectoryId, IdentityError> {
+    let id = DirectoryId(rt::random_u128());
+    rt::fs::write_durably(&data_dir.join(PENDING_FILE), format!("{id}\n").as_bytes()).await?;
+    Ok(id)
+}
+
+/// Removes the file of [`keep_pending_directory`], if there is one. The identity must be durable.
+pub(crate) async fn forget_pending_directory(data_dir: &Path) -> Result<(), IdentityError> {
+    let path = data_dir.join(PENDING_FILE);
+    if rt::fs::exists(&path).await? {
+        rt::fs::remove_file(&path).await?;
+    }
+    Ok(())
+}
+
 fn print(identity: &Identity) -> String {
-    let Identity { cluster_id, directory, node } = identity;
-    format!("version = {VERSION}\ncluster.id = {cluster_id}\ndirectory.id = {directory}\nnode.id = {node}\n")
+    let Identity { cluster_id, directory, node, controller_replica, founders } = identity;
+    let founder = |Founder { broker, directory, address }: &Founder| format!(" {broker}/{directory}/{address}");
+    let founders: String = founders.iter().map(founder).collect();
+    format!(
+        "version = {VERSION}\ncluster.id = {cluster_id}\ndirectory.id = {directory}\n\
+         controller.replica = {controller_replica}\nfounders ={founders}\nnode.id = {node}\n"
+    )
+}
+
+fn parse_founder(text: &str) -> Option<Founder> {
+    let mut parts = text.splitn(3, '/');
+    let (broker, directory) = (NodeId(parts.next()?.parse().ok()?), DirectoryId::parse(parts.next()?)?);
+    Some(Founder { broker, directory, address: parts.next()?.parse().ok()? })
 }
 
 fn parse(text: &str) -> Result<PartialIdentity, IdentityError> {
@@ -143,6 +230,11 @@ fn parse(text: &str) -> Result<PartialIdentity, IdentityError> {
             Some(id.ok_or_else(|| damaged(format!("directory.id should be 22 characters of base64, not {text:?}")))?)
         }
     };
+    let (replica, founders) = if version == 1 { ("0", "") } else { (value("controller.replica")?, value("founders")?) };
+    let not_a_number = |_| damaged(format!("controller.replica should be a number, not {replica:?}"));
+    let controller_replica = replica.parse().map(ReplicaId).map_err(not_a_number)?;
+    let founders = founders.split_whitespace().map(parse_founder).collect::<Option<_>>();
+    let founders = founders.ok_or_else(|| damaged("founders should be a list of ID/DIRECTORY/HOST:PORT".into()))?;
     // The last line has node.id. If it is cut off, its remaining digits may still look like a valid
     // number.
     if !text.ends_with('\n') {
@@ -150,7 +242,7 @@ fn parse(text: &str) -> Result<PartialIdentity, IdentityError> {
     }
     let node = number("node.id")?;
     let node = i32::try_from(node).map_err(|_| damaged(format!("node.id {node} is above {}", i32::MAX)))?;
-    Ok(PartialIdentity { cluster_id, node: NodeId(node), directory })
+    Ok(PartialIdentity { cluster_id, node: NodeId(node), directory, controller_replica, founders })
 }
 
 fn is_cluster_id(text: &str) -> bool {
@@ -166,13 +258,27 @@ mod tests {
     const DIRECTORY: DirectoryId = DirectoryId(7);
 
     fn identity(node: i32) -> Identity {
-        Identity { cluster_id: CLUSTER.into(), directory: DIRECTORY, node: NodeId(node) }
+        Identity {
+            cluster_id: CLUSTER.into(),
+            directory: DIRECTORY,
+            node: NodeId(node),
+            controller_replica: CONTROLLER_REPLICA,
+            founders: Vec::new(),
+        }
     }
 
     #[test]
     fn an_identity_is_parsed_unchanged() {
         let stored = parse(&print(&identity(7))).expect("it is whole");
         assert_eq!(stored.complete(None), identity(7));
+        let founder =
+            |address: &str| Founder { broker: NodeId(7), directory: DIRECTORY, address: address.parse().unwrap() };
+        let founded = Identity {
+            controller_replica: ReplicaId(1),
+            founders: vec![founder("a:1"), founder("[::1]:2")],
+            ..identity(7)
+        };
+        assert_eq!(parse(&print(&founded)).unwrap().complete(None), founded);
     }
 
     #[test]

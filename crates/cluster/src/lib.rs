@@ -1,11 +1,11 @@
 //! Metadata of the cluster: its brokers, topics and settings, the placement of replicas on brokers
 //! and shards, and the reconciler that opens and removes replicas accordingly.
 //!
-//! Every change is a command to the controller on shard 0, which writes the resulting delta to its
-//! log. Committed deltas go to every shard in the order of the log. Each shard applies them to its
-//! own view, and then opens and removes replicas until it has the desired state. Today a cluster
-//! has one running broker, which is the controller. The state may contain other brokers, but no
-//! command is forwarded to them yet.
+//! Every change is a command to the controller, which writes the resulting delta to its replicated
+//! log. Each broker has a replica of this log on shard 0, from where committed deltas go to every
+//! shard in the order of the log. Each shard applies them to its own view, and then opens and
+//! removes replicas until it has the desired state. The actual state (which replicas lead, which
+//! are in sync) is not in the log: the brokers report it to each other.
 //!
 //! Invariants:
 //!
@@ -18,12 +18,16 @@
 //! Reading order:
 //!
 //! 1. The state and its changes: [`state`], [`brokers`], [`change`].
-//! 2. Pure decisions: [`plan`], [`command`], `replica_ids`, [`placement`].
+//! 2. Pure decisions: [`plan`] with `spread`, `admission`, [`command`], `replica_ids`, `voters`,
+//!    [`placement`].
 //! 3. The log: [`controller`], `events` (log lines about changes).
-//! 4. One shard: `view` (its read copy of the metadata, with `leaders` and `configs`), `reconciler`
-//!    (brings the shard to the desired state), [`cluster`] (its part of the service).
-//! 5. One broker: [`identity`], [`node`] (start and stop), `housekeeping`, [`damage`].
+//! 4. One shard: `view` (its read copy of the metadata, with [`status`] and `configs`),
+//!    `reconciler` (brings the shard to the desired state), [`cluster`] (its part of the service),
+//!    `leading` (the duties of its leaders).
+//! 5. One broker: `options`, [`identity`], `peers` and `transport` (the other brokers), [`node`]
+//!    (start and stop), `housekeeping`, [`damage`].
 
+mod admission;
 pub mod brokers;
 pub mod change;
 pub mod cluster;
@@ -34,20 +38,29 @@ pub mod damage;
 mod events;
 mod housekeeping;
 pub mod identity;
-mod leaders;
+mod leading;
 mod limits;
 mod log_config;
 pub mod node;
+mod options;
+mod peers;
 pub mod placement;
 pub mod plan;
 mod reconciler;
 mod replica_ids;
+mod spread;
 pub mod state;
+pub mod status;
+mod transport;
 mod view;
+mod voters;
 
-pub use cluster::{Cluster, ClusterOptions};
+pub use ailurus_replica::Config as ReplicationConfig;
+pub use cluster::Cluster;
 pub use identity::Identity;
 pub use limits::ClientLimits;
+pub use options::{ClusterOptions, Peering, Rescue};
+pub use peers::messages::ReplicaPosition;
 
 /// Kafka's topic of group state and committed offsets.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";

@@ -59,6 +59,13 @@ impl Placement {
         shard
     }
 
+    /// Places partitions, each given with the place of this broker among its replicas. Those that
+    /// this broker should lead come first, so that they are spread over the shards, too.
+    pub fn place_all(&mut self, mut ranked: Vec<(TopicIdPartition, usize)>) -> Vec<(TopicIdPartition, ShardId)> {
+        ranked.sort_by_key(|(_, rank)| *rank);
+        ranked.into_iter().map(|(partition, _)| (partition, self.place(partition))).collect()
+    }
+
     /// Returns the number of partitions of each shard.
     pub fn totals(&self) -> &[usize] {
         &self.total

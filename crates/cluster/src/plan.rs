@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 
 use ailurus_model::{NodeId, TopicId, TopicIdPartition};
 use ailurus_settings::{BrokerConfig, BrokerSettings, Invalid, TopicOverrides};
+use serde::{Deserialize, Serialize};
 
-use crate::brokers::BrokerRegistration;
 use crate::change::{Change, StoredReplica};
 use crate::replica_ids::ReplicaIds;
+use crate::spread::Spread;
 use crate::state::{ClusterState, Topic, is_internal};
 
 /// Kafka's limit of partitions that one request may create. Kafka refuses more with
@@ -19,7 +20,7 @@ pub const PARTITIONS_PER_REQUEST_MAX: usize = 10_000;
 pub const TOPIC_NAME_MAX: usize = 249;
 
 /// A request to create a topic.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct NewTopic {
     /// The topic's name.
     pub name: String,
@@ -42,13 +43,20 @@ pub struct Defaults<'a> {
     broker: BrokerConfig,
     /// Whether the settings of a topic without own settings are consistent.
     plain: Result<(), Invalid>,
+    /// Brokers that get new replicas only if there are too few others.
+    unreachable: &'a [NodeId],
 }
 
 impl<'a> Defaults<'a> {
     /// Resolves the defaults from `settings`.
     pub fn new(settings: &'a BrokerSettings) -> Self {
         let plain = TopicOverrides::default().check_with(settings);
-        Defaults { settings, broker: settings.config(), plain }
+        Defaults { settings, broker: settings.config(), plain, unreachable: &[] }
+    }
+
+    /// Places new replicas on the `unreachable` brokers only if there are too few others.
+    pub fn avoiding(self, unreachable: &'a [NodeId]) -> Self {
+        Defaults { unreachable, ..self }
     }
 
     /// Refuses `added` more partitions of the topic `name` if they exceed the limit of this broker.
@@ -94,7 +102,7 @@ impl<'a> Defaults<'a> {
 
 /// The reason why a topic was not created, extended or deleted, one variant for each of Kafka's
 /// error codes. The texts are messages for users.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum TopicRefusal {
     /// TOPIC_ALREADY_EXISTS
     Exists,
@@ -137,31 +145,6 @@ pub fn check_name(name: &str) -> Result<(), String> {
     } else {
         Ok(())
     }
-}
-
-/// Returns the changes that register a broker as it has started now.
-///
-/// A broker with another data directory than before has lost its replicas, and also the votes that
-/// they gave. All its replicas are therefore replaced by new ones.
-pub fn register_broker(state: &ClusterState, broker: BrokerRegistration, ids: &mut ReplicaIds) -> Vec<Change> {
-    let before = state.broker(broker.broker);
-    if before == Some(&broker) {
-        return Vec::new();
-    }
-    let former_directory = before.and_then(|before| before.directory);
-    let has_lost_replicas = former_directory.is_some() && former_directory != broker.directory;
-    let id = broker.broker;
-    let mut changes = vec![Change::BrokerRegistered(broker.into())];
-    if has_lost_replicas {
-        for (partition, placed) in state.topics().flat_map(Topic::iter).filter(|(_, at)| at.replica_on(id).is_some()) {
-            let replicas = placed.replicas.iter().map(|replica| match replica.broker == id {
-                true => StoredReplica { broker: id.0, id: ids.take().0 },
-                false => (*replica).into(),
-            });
-            changes.push(replicas_changed(partition, replicas.collect()));
-        }
-    }
-    changes
 }
 
 /// Returns the changes that place the replicas of a partition on `brokers`. A broker that has a
@@ -214,7 +197,7 @@ pub fn create_topic(
         let partitions = topic.partitions.unwrap_or(defaults.broker.num_partitions);
         let factor = topic.replication_factor.map_or(defaults.broker.default_replication_factor, i32::from);
         let possible = if topic.allows_fewer_replicas { factor.min(state.nodes().len() as i32) } else { factor };
-        (choose_replicas(state, partitions, possible)?, factor as usize)
+        (choose_replicas(state, partitions, possible, defaults)?, factor as usize)
     } else {
         let sets = assigned_replicas(state, topic)?;
         let factor = sets[0].len();
@@ -273,7 +256,7 @@ pub fn create_partitions(
         None => {
             let of_first = || topic.partitions.first().map_or(1, |partition| partition.replicas.len());
             let factor = topic.replication_factor.map_or_else(of_first, usize::from);
-            choose_replicas(state, added as i32, factor as i32)?
+            choose_replicas(state, added as i32, factor as i32, defaults)?
         }
     };
     Ok(partitions_created(topic.id, existing, replicas, ids))
@@ -300,9 +283,13 @@ fn partitions_created(topic: TopicId, first: usize, sets: Vec<Vec<i32>>, ids: &m
     sets.into_iter().enumerate().map(created).collect()
 }
 
-/// Distributes replicas over the brokers. The first replica of each partition is on the broker
-/// after that of the previous partition.
-fn choose_replicas(state: &ClusterState, partitions: i32, factor: i32) -> Result<Vec<Vec<i32>>, TopicRefusal> {
+/// Distributes replicas over the brokers. The turns continue from topic to topic.
+fn choose_replicas(
+    state: &ClusterState,
+    partitions: i32,
+    factor: i32,
+    defaults: &Defaults<'_>,
+) -> Result<Vec<Vec<i32>>, TopicRefusal> {
     if partitions <= 0 {
         let text = format!("the number of partitions must be above 0, not {partitions}");
         return Err(TopicRefusal::InvalidPartitions(text));
@@ -311,14 +298,15 @@ fn choose_replicas(state: &ClusterState, partitions: i32, factor: i32) -> Result
         let text = format!("the replication factor must be above 0, not {factor}");
         return Err(TopicRefusal::InvalidReplicationFactor(text));
     }
-    let (nodes, factor) = (state.nodes().collect::<Vec<_>>(), factor as usize);
+    let (nodes, factor) = (state.nodes(), factor as usize);
     if factor > nodes.len() {
         let text = format!("replication factor {factor} is more than the number of brokers, which is {}", nodes.len());
         return Err(TopicRefusal::InvalidReplicationFactor(text));
     }
     bound_partitions(partitions as usize)?;
-    let copies = |first: usize| (0..factor).map(|copy| nodes[(first + copy) % nodes.len()].0).collect();
-    Ok((0..partitions as usize).map(copies).collect())
+    let spread = Spread::new(state, defaults.unreachable);
+    let brokers = |turn| spread.choose(turn, factor, &[]).iter().map(|broker| broker.0).collect();
+    Ok((state.partitions_count()..).take(partitions as usize).map(brokers).collect())
 }
 
 /// Checks `count` against Kafka's limit of partitions that one request may create.
@@ -387,22 +375,18 @@ pub fn check_replicas(state: &ClusterState, replicas: &[i32]) -> Result<(), Stri
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::change::Delta;
-    use ailurus_model::{DirectoryId, Index, PartitionId, ReplicaId};
+    use crate::change::{Delta, RegisteredBroker};
+    use ailurus_model::{Index, PartitionId, ReplicaId};
     use ailurus_settings::Layer;
 
     fn state() -> ClusterState {
         let mut state = ClusterState::default();
         for broker in [1, 2] {
-            let changes = register_broker(&state, started(broker, 7), &mut ids(&state));
-            state.apply(&Delta { changes });
+            let broker =
+                RegisteredBroker { broker, directory: None, endpoints: vec![], rack: None, address: None, replica: 0 };
+            state.apply(&Delta { changes: vec![Change::BrokerRegistered(broker)] });
         }
         state
-    }
-
-    fn started(broker: i32, directory: u128) -> BrokerRegistration {
-        let directory = Some(DirectoryId(directory));
-        BrokerRegistration { broker: NodeId(broker), directory, endpoints: vec![], rack: None }
     }
 
     /// Returns the ids for the next change, as if each delta had one index.
@@ -475,21 +459,6 @@ mod tests {
         assert!(place(&[1, 2]).0 > second);
         assert!(matches!(place_replicas(&state, at, &[3], &mut ids(&state)), Err(TopicRefusal::InvalidAssignment(_))));
         assert_eq!(place_replicas(&state, at, &[1, 2], &mut ids(&state)), Ok(vec![]), "nothing changes");
-    }
-
-    #[test]
-    fn a_broker_with_another_directory_gets_new_replicas() {
-        let mut state = state();
-        let both = NewTopic { replication_factor: Some(2), partitions: Some(1), ..named("a") };
-        let changes = create(&state, both).expect("legal");
-        state.apply(&Delta { changes });
-        let (first, second) = (replica(&state, 1), replica(&state, 2));
-        assert_eq!(register_broker(&state, started(1, 7), &mut ids(&state)), [], "nothing has changed");
-        let moved = BrokerRegistration { rack: Some("r".into()), ..started(1, 7) };
-        assert_eq!(register_broker(&state, moved, &mut ids(&state)).len(), 1, "the replicas stay");
-        let changes = register_broker(&state, started(1, 8), &mut ids(&state));
-        state.apply(&Delta { changes });
-        assert!(replica(&state, 1) > first && replica(&state, 2) == second);
     }
 
     #[test]

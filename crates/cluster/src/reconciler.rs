@@ -1,6 +1,6 @@
 //! The reconciler brings one shard to the desired state: it opens the replicas that are placed on
-//! this broker and shard, and closes and removes all others. It reports to every shard which of its
-//! replicas lead their partitions.
+//! this broker and shard, and closes and removes all others. It reports the status of its replicas
+//! to every shard.
 //!
 //! [`Reconciler::reconcile`] compares the desired with the actual state and starts the next single
 //! step for each partition. So it may be called at any time, for any partition, any number of
@@ -9,19 +9,21 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_base::HashMap;
 use ailurus_base::sync::{Notify, Semaphore};
-use ailurus_model::{NodeId, OwnerEpoch, ReplicaId, ShardId, Term, TopicId, TopicIdPartition};
+use ailurus_model::{NodeId, OwnerEpoch, ReplicaId, ShardId, TopicId, TopicIdPartition, Voter};
 use ailurus_partition::{Partition, ProducerBudget};
+use ailurus_replica::{Host, Role};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerConfig, TopicConfig};
 use ailurus_storage::{Log, LogConfig, LogId, Storage};
 
 use crate::change::{Change, Delta};
-use crate::leaders::LeaderReport;
 use crate::log_config::log_config;
+use crate::status::{Leadership, Report};
 use crate::view::View;
 
 /// Delay before the first retry after a partition could not be opened. Doubles with each retry.
@@ -37,6 +39,9 @@ const OPENING_MAX: u64 = 500;
 /// Limit for the time that a stop waits for partitions that are being opened or removed.
 const INSIDE_MAX: Duration = Duration::from_secs(10);
 
+/// Time for which changes of roles are collected before they are reported.
+const REPORT_DELAY: Duration = Duration::from_millis(2);
+
 /// The state of a partition on this shard.
 enum Local {
     /// The log of the partition is being created or read.
@@ -51,9 +56,10 @@ enum Local {
 struct OpenReplica {
     id: ReplicaId,
     partition: Rc<Partition>,
-    /// The term in which the replica leads, as last reported to all shards. `None` if it was last
-    /// reported not to lead.
-    reported: Option<Term>,
+    /// The number of the partition's refoundings when the replica was opened.
+    refoundings: u16,
+    /// The last report about the replica.
+    reported: Option<Report>,
 }
 
 /// The reconciler of one shard, and the partitions that are open there.
@@ -64,6 +70,7 @@ pub(crate) struct Reconciler {
     views: Sharded<View>,
     view: Rc<View>,
     storage: Rc<Storage>,
+    host: Rc<Host>,
     local: RefCell<HashMap<TopicIdPartition, Local>>,
     /// Notified when an open replica has begun or ceased to lead.
     roles_changed: Rc<Notify>,
@@ -83,8 +90,8 @@ impl Reconciler {
     /// Creates the reconciler of this shard. `found` are the logs of partitions that storage found.
     /// The producers of all partitions together take `producer_bytes` of memory.
     pub(crate) fn new(
-        node: NodeId,
         views: Sharded<View>,
+        host: Rc<Host>,
         storage: Rc<Storage>,
         found: Vec<Rc<Log>>,
         producer_bytes: u64,
@@ -93,7 +100,8 @@ impl Reconciler {
         let cleaning = Cell::new(cleaning(&view.settings()));
         Rc::new(Reconciler {
             shard: rt::this_shard(),
-            node,
+            node: view.node(),
+            host,
             views,
             view,
             storage,
@@ -155,6 +163,13 @@ impl Reconciler {
                     open.partition.close();
                     self.spawn_step(self.clone().remove(partition, open));
                 }
+                // A refounded replica is opened again, as the only member of its log.
+                (Some(replica), Some(Local::Open(open))) if Some(open.refoundings) != self.refoundings(partition) => {
+                    open.partition.close();
+                    local.insert(partition, Local::Opening);
+                    drop(local);
+                    self.spawn_step(self.clone().open(partition, replica));
+                }
                 // A step is in progress. It reconciles the partition again when it ends.
                 (_, Some(Local::Opening | Local::Removing)) => {}
                 (_, Some(Local::Open(_))) | (None, None) => {}
@@ -165,6 +180,10 @@ impl Reconciler {
     /// Returns the replica of `partition` that this shard should have.
     fn desired(&self, partition: TopicIdPartition) -> Option<ReplicaId> {
         self.view.replica_here(partition).filter(|_| self.view.shard_of(partition) == Some(self.shard))
+    }
+
+    fn refoundings(&self, partition: TopicIdPartition) -> Option<u16> {
+        self.view.state().partition(partition).map(|placed| placed.refoundings)
     }
 
     fn spawn_step(&self, step: impl Future<Output = ()> + 'static) {
@@ -241,7 +260,7 @@ impl Reconciler {
                     if failed {
                         tracing::info!(topic = %wish.topic, partition = %partition.partition, "partition is online again");
                     }
-                    self.opened(replica, open);
+                    self.opened(&wish, open);
                     return;
                 }
                 Err(error) => {
@@ -278,17 +297,28 @@ impl Reconciler {
             return None;
         }
         let (config, log_config) = self.configs(partition.topic)?;
-        let topic = self.view.state().topic_by_id(partition.topic)?.name.clone();
-        Some(Wish { replica, topic, config, log_config })
+        let state = self.view.state();
+        let (topic, placed) = (state.topic_by_id(partition.topic)?.name.clone(), state.partition(partition)?);
+        let founders = placed.founders().iter().map(|founder| founder.voter()).collect();
+        Some(Wish { replica, topic, founders, refoundings: placed.refoundings, config, log_config })
     }
 
     async fn try_open(&self, partition: TopicIdPartition, wish: &Wish) -> Result<Rc<Partition>, String> {
         let log = self.take_log(partition, wish).await?;
-        let opened = open_and_lead(log.clone(), self.node, wish.config.clone()).await;
+        let opened = self.open_replica(&log, wish).await.map_err(|error| error.to_string());
         if opened.is_err() {
             self.found.borrow_mut().insert(wish.replica, log);
         }
         opened
+    }
+
+    async fn open_replica(&self, log: &Rc<Log>, wish: &Wish) -> Result<Rc<Partition>, Box<dyn std::error::Error>> {
+        if wish.founders == [Voter { node: self.node, replica: wish.replica }] {
+            ailurus_replica::refound(log, self.node, wish.refoundings).await?;
+        }
+        let partition = Partition::open(log.clone(), &self.host, &wish.founders, wish.config.clone()).await?;
+        partition.lead_if_alone().await.inspect_err(|_| partition.close())?;
+        Ok(partition)
     }
 
     /// Returns the log that storage found at the start, or creates a new one.
@@ -303,14 +333,15 @@ impl Reconciler {
     }
 
     /// Takes in a replica that was just opened.
-    fn opened(self: &Rc<Self>, id: ReplicaId, partition: Rc<Partition>) {
+    fn opened(self: &Rc<Self>, wish: &Wish, partition: Rc<Partition>) {
         // Settings may have been altered since the desired state was read.
         self.configure(&partition);
         partition.count_producers(&self.producer_budget);
         partition.replica().notify_of_role(self.roles_changed.clone());
         let at = partition.id();
-        let mut open = Local::Open(OpenReplica { id, partition, reported: None });
-        self.report_leader(&mut open);
+        let mut open =
+            Local::Open(OpenReplica { id: wish.replica, partition, refoundings: wish.refoundings, reported: None });
+        self.send_reports(self.news(&mut open).into_iter().collect());
         self.local.borrow_mut().insert(at, open);
         self.view.changed().notify_all();
         self.reconcile([at]);
@@ -321,24 +352,43 @@ impl Reconciler {
     pub(crate) async fn report_leaders(self: Rc<Self>) {
         loop {
             let changed = self.roles_changed.notified();
-            self.local.borrow_mut().values_mut().for_each(|local| self.report_leader(local));
+            self.report_all();
             changed.await;
+            // A thousand replicas may change their roles one after the other.
+            if self.view.has_peers() {
+                rt::sleep(REPORT_DELAY).await;
+            }
         }
     }
 
-    /// Reports to every shard, including this one, whether the replica leads, unless this was the
-    /// last report.
-    fn report_leader(&self, local: &mut Local) {
-        let Local::Open(open) = local else { return };
-        let leads = open.partition.is_leader();
-        let term = leads.then(|| open.partition.leader_epoch());
-        let before = std::mem::replace(&mut open.reported, term);
-        let Some(last) = term.or(before).filter(|_| before != term) else { return };
-        let (partition, revision) = (open.partition.id(), self.view.state().revision());
-        let report = LeaderReport { partition, replica: open.id, term: last, leads, revision };
+    /// Reports each replica whose status has changed since its last report.
+    pub(crate) fn report_all(&self) {
+        let reports = self.local.borrow_mut().values_mut().filter_map(|local| self.news(local)).collect();
+        self.send_reports(reports);
+    }
+
+    /// Returns the status of a replica, unless this was its last report.
+    fn news(&self, local: &mut Local) -> Option<Report> {
+        let Local::Open(open) = local else { return None };
+        let replica = open.partition.replica();
+        let leads = open.partition.is_leader().then(|| {
+            let (in_sync, voters) = (replica.in_sync(), replica.members().voters);
+            let in_sync = in_sync.iter().filter(|member| voters.contains(member)).map(|member| member.node).collect();
+            Leadership { term: replica.term(), in_sync }
+        });
+        let shard = (replica.role() != Role::Offline).then_some(self.shard);
+        let report = Report { partition: open.partition.id(), broker: self.node, replica: open.id, shard, leads };
+        (open.reported.as_ref() != Some(&report)).then(|| open.reported.insert(report).clone())
+    }
+
+    /// Sends reports to every shard, including this one.
+    fn send_reports(&self, reports: Arc<[Report]>) {
+        if reports.is_empty() || self.closing.get() {
+            return;
+        }
         for shard in 0..rt::shard_count() {
-            let note = move |view: &Rc<View>| view.note_leader(report);
-            drop(self.views.on(ShardId(shard), Lane::Cluster, note));
+            let reports = reports.clone();
+            drop(self.views.on(ShardId(shard), Lane::Cluster, move |view| view.note_reports(&reports)));
         }
     }
 
@@ -399,6 +449,8 @@ impl Reconciler {
 struct Wish {
     replica: ReplicaId,
     topic: Rc<str>,
+    founders: Vec<Voter>,
+    refoundings: u16,
     config: Rc<TopicConfig>,
     log_config: LogConfig,
 }
@@ -406,15 +458,4 @@ struct Wish {
 /// Returns the interval of cleaning and the size of its key map for all shards together.
 fn cleaning(settings: &BrokerConfig) -> (Duration, u64) {
     (settings.clean_interval(), settings.log_cleaner_dedupe_buffer_size as u64)
-}
-
-async fn open_and_lead(log: Rc<Log>, node: NodeId, config: Rc<TopicConfig>) -> Result<Rc<Partition>, String> {
-    let partition = Partition::open_alone(log, node, config).await.map_err(|error| error.to_string())?;
-    match partition.lead().await {
-        Ok(()) => Ok(partition),
-        Err(error) => {
-            partition.close();
-            Err(error.to_string())
-        }
-    }
 }

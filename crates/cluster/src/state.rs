@@ -12,10 +12,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use ailurus_base::HashMap;
-use ailurus_model::{DirectoryId, NodeId, PartitionId, ReplicaId, Revision, TopicId, TopicIdPartition};
+use ailurus_model::{DirectoryId, NodeId, PartitionId, ReplicaId, Revision, TopicId, TopicIdPartition, Voter};
 use ailurus_settings::TopicOverrides;
 
-use crate::brokers::BrokerRegistration;
+use crate::brokers::{BrokerRegistration, KnownBroker};
 use crate::change::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
 
 /// A topic.
@@ -41,6 +41,11 @@ pub struct PartitionState {
     pub replicas: Vec<Replica>,
     /// Revision of the state that created the partition or changed it last.
     pub revision: Revision,
+    /// See [`PartitionState::founders`]. Empty while these are `replicas`.
+    founders: Vec<Replica>,
+    /// Number of times that the partition has continued with one replica after it had lost its
+    /// majority.
+    pub refoundings: u16,
 }
 
 /// A replica: one placement of a partition on a broker.
@@ -52,7 +57,20 @@ pub struct Replica {
     pub id: ReplicaId,
 }
 
+impl Replica {
+    /// Returns the replica as a member of its log.
+    pub fn voter(self) -> Voter {
+        Voter { node: self.broker, replica: self.id }
+    }
+}
+
 impl PartitionState {
+    /// Returns the voters with which the partition's log began, or was last refounded. All other
+    /// replicas become members through a leader.
+    pub fn founders(&self) -> &[Replica] {
+        if self.founders.is_empty() { &self.replicas } else { &self.founders }
+    }
+
     /// Returns the id of the replica on `broker`, if there is one.
     pub fn replica_on(&self, broker: NodeId) -> Option<ReplicaId> {
         self.replicas.iter().find(|replica| replica.broker == broker).map(|replica| replica.id)
@@ -68,7 +86,8 @@ impl PartitionState {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterState {
     revision: Revision,
-    brokers: BTreeMap<NodeId, BrokerRegistration>,
+    /// The brokers, each with its replica of the controller's log.
+    brokers: BTreeMap<NodeId, (BrokerRegistration, ReplicaId)>,
     topics: BTreeMap<Rc<str>, Topic>,
     names: HashMap<TopicId, Rc<str>>,
     /// Names of the topics whose names contain a `.` or `_`, by their [`folded`] names.
@@ -76,7 +95,7 @@ pub struct ClusterState {
     /// Number of partitions of all topics.
     partitions_count: usize,
     broker_configs: BTreeMap<(Option<NodeId>, String), String>,
-    /// The highest replica id that was ever given to a partition's replica.
+    /// The highest replica id that was ever given.
     last_replica: ReplicaId,
     next_producer_id: i64,
 }
@@ -107,6 +126,8 @@ impl Topic {
         let partition = |partition: &PartitionState| PartitionSnapshot {
             replicas: partition.replicas.iter().copied().map(StoredReplica::from).collect(),
             revision: partition.revision.0,
+            founders: partition.founders.iter().copied().map(StoredReplica::from).collect(),
+            refoundings: partition.refoundings,
         };
         TopicSnapshot {
             id: self.id.0,
@@ -151,7 +172,47 @@ impl ClusterState {
 
     /// Returns a broker as it registered last.
     pub fn broker(&self, id: NodeId) -> Option<&BrokerRegistration> {
-        self.brokers.get(&id)
+        self.brokers.get(&id).map(|(broker, _)| broker)
+    }
+
+    /// Iterates over all brokers, ordered by id.
+    pub fn brokers(&self) -> impl Iterator<Item = &BrokerRegistration> {
+        self.brokers.values().map(|(broker, _)| broker)
+    }
+
+    /// Iterates over the brokers that listen for other brokers.
+    pub(crate) fn known_brokers(&self) -> impl Iterator<Item = KnownBroker> + '_ {
+        self.registered().filter_map(|broker| broker.known())
+    }
+
+    fn registered(&self) -> impl Iterator<Item = RegisteredBroker> + '_ {
+        self.brokers.values().map(|(broker, replica)| RegisteredBroker::new(broker.clone(), *replica))
+    }
+
+    /// Returns the id of a broker's replica of the controller's log.
+    pub(crate) fn controller_replica(&self, broker: NodeId) -> Option<ReplicaId> {
+        self.brokers.get(&broker).map(|(_, replica)| *replica)
+    }
+
+    /// Iterates over the replicas of the controller's log. Each broker has one.
+    pub(crate) fn controller_replicas(&self) -> impl Iterator<Item = Voter> + '_ {
+        self.brokers.iter().map(|(node, (_, replica))| Voter { node: *node, replica: *replica })
+    }
+
+    /// Iterates over the replicas of partitions on one broker.
+    pub fn replicas_on(&self, broker: NodeId) -> impl Iterator<Item = (TopicIdPartition, ReplicaId)> + '_ {
+        let partitions = self.topics().flat_map(Topic::iter);
+        partitions.filter_map(move |(partition, placed)| Some((partition, placed.replica_on(broker)?)))
+    }
+
+    /// Returns the highest replica id so far. A higher one belongs to a later state.
+    pub(crate) fn last_replica(&self) -> ReplicaId {
+        self.last_replica
+    }
+
+    /// Returns the delta that replaces any state by this one.
+    pub(crate) fn as_delta(&self) -> Delta {
+        Delta { changes: vec![Change::Snapshot(Box::new(self.snapshot()))] }
     }
 
     /// Returns whether nothing but registrations of brokers has ever led to this state.
@@ -225,7 +286,7 @@ impl ClusterState {
         let configs = self.broker_configs.iter();
         Snapshot {
             revision: self.revision.0,
-            brokers: self.brokers.values().cloned().map(RegisteredBroker::from).collect(),
+            brokers: self.registered().collect(),
             topics: self.topics.values().map(Topic::snapshot).collect(),
             broker_configs: configs
                 .map(|((node, name), value)| (node.map(|node| node.0), name.clone(), value.clone()))
@@ -252,6 +313,8 @@ impl ClusterState {
             let partition = |partition: &PartitionSnapshot| PartitionState {
                 replicas: replicas(&partition.replicas),
                 revision: Revision(partition.revision),
+                founders: replicas(&partition.founders),
+                refoundings: partition.refoundings,
             };
             state.topic_mut(TopicId(topic.id)).partitions = topic.partitions.iter().map(partition).collect();
             state.partitions_count += topic.partitions.len();
@@ -273,14 +336,19 @@ impl ClusterState {
     }
 
     fn apply_change(&mut self, change: &Change) {
+        let revision = Revision(self.revision.0 + 1);
         match change {
-            Change::BrokerRegistered(broker) => self.brokers.extend([by_id(broker.clone())]),
+            Change::BrokerRegistered(broker) => {
+                self.last_replica = self.last_replica.max(ReplicaId(broker.replica));
+                self.brokers.extend([by_id(broker.clone())]);
+            }
             Change::TopicCreated { id, name, replication_factor, configs } => {
                 self.create_topic(TopicId(*id), name, *replication_factor, configs);
             }
             Change::PartitionCreated { topic, partition, replicas: new } => {
                 self.place(&[], new);
-                let created = PartitionState { replicas: replicas(new), revision: Revision(self.revision.0 + 1) };
+                let created =
+                    PartitionState { replicas: replicas(new), revision, founders: Vec::new(), refoundings: 0 };
                 let topic = self.topic_mut(TopicId(*topic));
                 assert_eq!(*partition as usize, topic.partitions.len(), "partitions are created in order");
                 topic.partitions.push(created);
@@ -288,10 +356,16 @@ impl ClusterState {
             }
             Change::ReplicasChanged { topic, partition, replicas: new } => {
                 let (id, place) = (TopicId(*topic), *partition as usize);
-                let old = self.topic_mut(id).partitions[place].replicas.clone();
-                self.place(&old, new);
-                let changed = PartitionState { replicas: replicas(new), revision: Revision(self.revision.0 + 1) };
+                let old = self.topic_mut(id).partitions[place].clone();
+                self.place(&old.replicas, new);
+                let changed =
+                    PartitionState { replicas: replicas(new), revision, founders: old.founders().to_vec(), ..old };
                 self.topic_mut(id).partitions[place] = changed;
+            }
+            Change::PartitionRefounded { topic, partition, founder } => {
+                let placed = &mut self.topic_mut(TopicId(*topic)).partitions[*partition as usize];
+                placed.founders = replicas(&[*founder]);
+                placed.refoundings += 1;
             }
             Change::TopicDeleted { id } => {
                 let name = self.names.remove(&TopicId(*id)).expect("only a topic that exists is deleted");
@@ -347,17 +421,10 @@ fn replicas(stored: &[StoredReplica]) -> Vec<Replica> {
     stored.iter().map(|replica| Replica { broker: NodeId(replica.broker), id: ReplicaId(replica.id) }).collect()
 }
 
-impl From<BrokerRegistration> for RegisteredBroker {
-    fn from(broker: BrokerRegistration) -> Self {
-        let BrokerRegistration { broker, directory, endpoints, rack } = broker;
-        RegisteredBroker { broker: broker.0, directory: directory.map(|id| id.0), endpoints, rack }
-    }
-}
-
-fn by_id(stored: RegisteredBroker) -> (NodeId, BrokerRegistration) {
-    let RegisteredBroker { broker, directory, endpoints, rack } = stored;
-    let broker = NodeId(broker);
-    (broker, BrokerRegistration { broker, directory: directory.map(DirectoryId), endpoints, rack })
+fn by_id(stored: RegisteredBroker) -> (NodeId, (BrokerRegistration, ReplicaId)) {
+    let RegisteredBroker { broker, directory, endpoints, rack, address, replica } = stored;
+    let (broker, directory) = (NodeId(broker), directory.map(DirectoryId));
+    (broker, (BrokerRegistration { broker, directory, endpoints, rack, address }, ReplicaId(replica)))
 }
 
 fn set<K: Ord>(map: &mut BTreeMap<K, String>, key: K, value: Option<String>) {

@@ -1,23 +1,24 @@
 //! The metadata of the cluster as one shard sees it: topics and settings, the shards and leaders of
 //! partitions. Reads need no other shard.
 //!
-//! Invariant: a view changes only by whole deltas and by reports about leaders.
+//! Invariant: a view changes only by whole deltas and by reports about the actual state.
 
-use std::cell::{Ref, RefCell};
-use std::collections::BTreeMap;
+use std::cell::{Cell, Ref, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ailurus_base::sync::Notify;
 use ailurus_model::{NodeId, PartitionId, ReplicaId, ShardId, Term, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, TopicConfig};
 
-use crate::change::{Change, Delta};
+use crate::change::{Change, Delta, StoredReplica};
 use crate::configs::Configs;
-use crate::leaders::{LeaderReport, Leaders};
 use crate::placement::Placement;
 use crate::state::{ClusterState, Topic};
+use crate::status::{Presence, Report, Statuses};
 
 /// One shard's read copy of the cluster's metadata.
 pub(crate) struct View {
@@ -25,7 +26,8 @@ pub(crate) struct View {
     state: RefCell<ClusterState>,
     /// The shards of the replicas on this broker.
     placement: RefCell<Placement>,
-    leaders: RefCell<Leaders>,
+    statuses: RefCell<Statuses>,
+    controller: Cell<Option<NodeId>>,
     configs: RefCell<Configs>,
     /// Deleted topics that [`View::take_deleted_topics`] has not returned yet, with their names.
     deleted: RefCell<BTreeMap<TopicId, Rc<str>>>,
@@ -35,11 +37,14 @@ pub(crate) struct View {
 impl View {
     /// Creates a view that has only the settings with which the broker was started.
     pub(crate) fn new(node: NodeId, settings: Arc<BrokerSettings>) -> Self {
+        let mut statuses = Statuses::default();
+        statuses.set_presence(node, Presence::Starting, rt::now());
         View {
             node,
             state: RefCell::default(),
             placement: RefCell::new(Placement::new(rt::shard_count())),
-            leaders: RefCell::default(),
+            statuses: RefCell::new(statuses),
+            controller: Cell::new(None),
             configs: RefCell::new(Configs::new(node, settings)),
             deleted: RefCell::default(),
             changed: Notify::new(),
@@ -79,14 +84,52 @@ impl View {
     /// Chooses a shard for each replica that `delta`, which is not applied yet, places on this
     /// broker.
     pub(crate) fn place(&self, delta: &Delta) -> Vec<(TopicIdPartition, ShardId)> {
-        let mut placement = self.placement.borrow_mut();
-        let place = |partition| (partition, placement.place(partition));
-        placed_on(self.node, delta).map(place).collect()
+        let rank = |(partition, replicas): (_, &[StoredReplica])| {
+            Some((partition, replicas.iter().position(|replica| replica.broker == self.node.0)?))
+        };
+        self.placement.borrow_mut().place_all(placed_by(delta).into_iter().filter_map(rank).collect())
+    }
+
+    /// Returns the id of this broker.
+    pub(crate) fn node(&self) -> NodeId {
+        self.node
+    }
+
+    /// Returns whether the cluster has another broker to which this one can connect.
+    pub(crate) fn has_peers(&self) -> bool {
+        self.state().brokers().any(|broker| broker.broker != self.node && broker.address.is_some())
+    }
+
+    /// Borrows the actual state. The borrow must not be held across an await.
+    pub(crate) fn statuses(&self) -> Ref<'_, Statuses> {
+        self.statuses.borrow()
     }
 
     /// Returns the broker that leads `partition`, and its term.
     pub(crate) fn leader(&self, partition: TopicIdPartition) -> Option<(NodeId, Term)> {
-        self.leaders.borrow().get(partition)
+        self.statuses().partition(partition)?.leader()
+    }
+
+    /// Returns the broker that is the controller.
+    pub(crate) fn controller(&self) -> Option<NodeId> {
+        self.controller.get()
+    }
+
+    /// Returns what this broker is doing.
+    pub(crate) fn own_presence(&self) -> Presence {
+        self.statuses().broker(self.node).expect("a view begins with the presence of its broker").presence
+    }
+
+    /// Returns whether a broker has had its `presence` for at least `time`.
+    pub(crate) fn has_been(&self, broker: NodeId, presence: Presence, time: Duration) -> bool {
+        self.statuses()
+            .broker(broker)
+            .is_some_and(|status| status.presence == presence && status.since.elapsed() >= time)
+    }
+
+    /// Returns the brokers that do not answer this broker.
+    pub(crate) fn unreachable(&self) -> Vec<NodeId> {
+        self.state().nodes().filter(|broker| self.has_been(*broker, Presence::Unreachable, Duration::ZERO)).collect()
     }
 
     /// Returns the topics that were deleted since the last call, with their names.
@@ -101,7 +144,7 @@ impl View {
 
     /// Applies one committed delta, or the snapshot with which a start begins. `placed` has the
     /// shards of the replicas that the delta places on this broker. Returns the partitions that the
-    /// delta deletes or whose replicas it changes.
+    /// delta creates or deletes, or whose replicas it changes.
     pub(crate) fn apply(&self, delta: &Delta, placed: &[(TopicIdPartition, ShardId)]) -> Vec<TopicIdPartition> {
         let touched = self.touched(delta);
         self.state.borrow_mut().apply(delta);
@@ -114,46 +157,74 @@ impl View {
                 placement.remove(*partition);
             }
         }
-        self.leaders.borrow_mut().state_changed(&state, &touched);
+        self.statuses.borrow_mut().state_changed(&state, &touched, rt::now());
         self.changed.notify_all();
         touched
     }
 
-    /// Returns the existing partitions that `delta` deletes or whose replicas it changes, and notes
-    /// the topics that it deletes.
+    /// Returns the partitions that `delta` places or deletes, and notes the topics that it deletes.
     fn touched(&self, delta: &Delta) -> Vec<TopicIdPartition> {
         let state = self.state.borrow();
-        let mut touched = Vec::new();
-        for change in &delta.changes {
-            match change {
-                Change::TopicDeleted { id } => {
-                    let topic = state.topic_by_id(TopicId(*id)).expect("only a topic that exists is deleted");
-                    touched.extend(topic.iter().map(|(partition, _)| partition));
-                    self.deleted.borrow_mut().insert(topic.id, topic.name.clone());
-                }
-                Change::ReplicasChanged { topic, partition, .. } => touched.push(at(*topic, *partition)),
-                _ => {}
-            }
+        let mut touched: Vec<_> = placed_by(delta).into_iter().map(|(partition, _)| partition).collect();
+        for topic in deleted_by(&state, delta) {
+            touched.extend(topic.iter().map(|(partition, _)| partition));
+            self.deleted.borrow_mut().insert(topic.id, topic.name.clone());
         }
         touched
     }
 
-    /// Processes a report from the shard that owns a partition.
-    pub(crate) fn note_leader(&self, report: LeaderReport) {
-        self.leaders.borrow_mut().note(&self.state.borrow(), report);
+    /// Processes reports from the shards that own the replicas.
+    pub(crate) fn note_reports(&self, reports: &[Report]) {
+        let (state, now) = (self.state(), rt::now());
+        reports.iter().for_each(|report| self.statuses.borrow_mut().note(&state, report.clone(), now));
+        self.changed.notify_all();
+    }
+
+    /// Processes news of a broker. With `is_outdated`, its earlier reports no longer hold.
+    pub(crate) fn note_broker(&self, broker: NodeId, presence: Presence, is_outdated: bool, reports: &[Report]) {
+        self.statuses.borrow_mut().set_presence(broker, presence, rt::now());
+        if is_outdated {
+            self.statuses.borrow_mut().forget(&self.state(), broker, rt::now());
+        }
+        self.note_reports(reports);
+    }
+
+    /// Records which broker is the controller.
+    pub(crate) fn note_controller(&self, controller: Option<NodeId>) {
+        self.controller.set(controller);
         self.changed.notify_all();
     }
 }
 
-/// Returns the partitions of which `delta` places a replica on `node`.
-fn placed_on(node: NodeId, delta: &Delta) -> impl Iterator<Item = TopicIdPartition> + '_ {
-    delta.changes.iter().filter_map(move |change| match change {
-        Change::PartitionCreated { topic, partition, replicas }
-        | Change::ReplicasChanged { topic, partition, replicas } => {
-            replicas.iter().any(|replica| replica.broker == node.0).then(|| at(*topic, *partition))
+/// Returns the partitions whose replicas `delta` sets, each with these replicas.
+fn placed_by(delta: &Delta) -> Vec<(TopicIdPartition, &[StoredReplica])> {
+    let mut placed = Vec::new();
+    for topic in delta.snapshot().iter().flat_map(|snapshot| &snapshot.topics) {
+        placed.extend((0..).zip(&topic.partitions).map(|(id, partition)| (at(topic.id, id), &partition.replicas[..])));
+    }
+    for change in &delta.changes {
+        if let Change::PartitionCreated { topic, partition, replicas }
+        | Change::ReplicasChanged { topic, partition, replicas } = change
+        {
+            placed.push((at(*topic, *partition), replicas));
+        }
+    }
+    placed
+}
+
+/// Returns the topics of `state` that `delta` deletes. A snapshot deletes those that it lacks.
+fn deleted_by<'a>(state: &'a ClusterState, delta: &Delta) -> Vec<&'a Topic> {
+    if let Some(snapshot) = delta.snapshot() {
+        let kept: BTreeSet<u128> = snapshot.topics.iter().map(|topic| topic.id).collect();
+        return state.topics().filter(|topic| !kept.contains(&topic.id.0)).collect();
+    }
+    let deleted = |change: &Change| match change {
+        Change::TopicDeleted { id } => {
+            Some(state.topic_by_id(TopicId(*id)).expect("only a topic that exists is deleted"))
         }
         _ => None,
-    })
+    };
+    delta.changes.iter().filter_map(deleted).collect()
 }
 
 fn at(topic: u128, partition: i32) -> TopicIdPartition {

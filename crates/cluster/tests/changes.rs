@@ -32,8 +32,14 @@ async fn started(settings: &[(&str, &str)]) -> Result<Sharded<Cluster>, node::St
     }
     rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
     let storage = StorageConfig::tiny("/data");
-    node::start(ClusterOptions { settings: Arc::new(layers), storage, limits: Default::default(), endpoints: vec![] })
-        .await
+    node::start(ClusterOptions {
+        settings: Arc::new(layers),
+        storage,
+        limits: Default::default(),
+        peering: None,
+        endpoints: vec![],
+    })
+    .await
 }
 
 async fn boot() -> Sharded<Cluster> {

@@ -76,6 +76,7 @@ async fn boot(honest: bool) -> Sharded<Cluster> {
         settings: Arc::new(settings),
         storage,
         limits: Default::default(),
+        peering: None,
         endpoints: vec![],
     })
     .await

@@ -207,6 +207,7 @@ async fn boot() -> Sharded<Cluster> {
         settings,
         storage: StorageConfig::tiny("/data"),
         limits: Default::default(),
+        peering: None,
         endpoints: vec![],
     })
     .await
@@ -241,7 +242,7 @@ async fn client(cluster: Sharded<Cluster>, world: Shared, client: usize) {
 /// Registers a broker that does not run.
 async fn register_other_broker(cluster: Sharded<Cluster>) {
     let (broker, directory) = (NodeId(2), Some(DirectoryId(2)));
-    let registration = BrokerRegistration { broker, directory, endpoints: vec![], rack: None };
+    let registration = BrokerRegistration { broker, directory, endpoints: vec![], address: None, rack: None };
     cluster.local().submit(Command::RegisterBroker(registration)).await.unwrap();
 }
 
@@ -249,7 +250,7 @@ async fn register_other_broker(cluster: Sharded<Cluster>) {
 struct Look {
     snapshot: Snapshot,
     /// The shard of each partition on this broker, by topic and partition id, and whether the
-    /// partition has a leader.
+    /// partition has a leader unless it needs the other broker for this.
     places: BTreeMap<(u128, usize), (Option<ShardId>, bool)>,
     /// The retention time of each topic. `open` has that of each partition that is open on this
     /// shard.
@@ -265,9 +266,14 @@ fn look(cluster: &Cluster) -> Look {
     let partitions = state.topics().flat_map(|topic| topic.iter().map(|(at, _)| at));
     let open = cluster.partitions().into_iter().map(|open| (key(open.id()), open.config().retention_ms));
     let retention = state.topics().map(|topic| (topic.name.to_string(), cluster.topic_config(topic).retention_ms));
+    let is_led = |at| {
+        let placed = state.partition(at).unwrap();
+        let is_alone = matches!(placed.founders(), [only] if placed.replica_on(cluster.node()) == Some(only.id));
+        cluster.leader(at).is_some() == is_alone
+    };
     Look {
         snapshot: state.snapshot(),
-        places: partitions.map(|at| (key(at), (cluster.shard_of(at), cluster.leader(at).is_some()))).collect(),
+        places: partitions.map(|at| (key(at), (cluster.shard_of(at), is_led(at)))).collect(),
         retention: retention.collect(),
         open: open.collect(),
         logs: cluster.storage().logs().iter().map(|log| log.id().replica.0).collect(),
@@ -278,7 +284,7 @@ fn look(cluster: &Cluster) -> Look {
 async fn until_reconciled(cluster: Sharded<Cluster>) -> Vec<Look> {
     for _ in 0..1_000 {
         let looks = cluster.map(Lane::Kafka, |local: &Rc<Cluster>| look(local)).await;
-        let led = looks.iter().all(|look| look.places.values().all(|(shard, led)| *led == shard.is_some()));
+        let led = looks.iter().all(|look| look.places.values().all(|(_, led)| *led));
         let desired = looks[0].places.values().filter(|(shard, _)| shard.is_some()).count();
         let open: usize = looks.iter().map(|look| look.open.len()).sum();
         let logs: usize = looks.iter().map(|look| look.logs.len()).sum();

@@ -45,6 +45,7 @@ async fn boot() -> Sharded<Cluster> {
         settings: Arc::new(BrokerSettings::default()),
         storage: StorageConfig::new("/data"),
         limits: Default::default(),
+        peering: None,
         endpoints: vec![],
     };
     let cluster = node::start(options).await.unwrap();

@@ -53,8 +53,13 @@ impl Broker {
         for (name, value) in own.iter().chain(settings) {
             layers.set(Layer::Flags, name, value).unwrap();
         }
-        let options =
-            ClusterOptions { settings: Arc::new(layers), storage, limits: Default::default(), endpoints: Vec::new() };
+        let options = ClusterOptions {
+            settings: Arc::new(layers),
+            storage,
+            limits: Default::default(),
+            peering: None,
+            endpoints: Vec::new(),
+        };
         rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
         let cluster = node::start(options).await.unwrap();
         let groups = Groups::start(cluster).await;

@@ -10,6 +10,7 @@ macro_rules! number {
     ($(#[$doc:meta])* $name:ident($inner:ty)) => {
         $(#[$doc])*
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+        #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
         pub struct $name(pub $inner);
 
         impl fmt::Display for $name {
@@ -97,6 +98,7 @@ position!(Index);
 
 /// The id of one incarnation of a topic (KIP-516). Never zero for an existing topic.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct TopicId(pub u128);
 
 impl TopicId {
@@ -130,6 +132,7 @@ impl fmt::Debug for TopicId {
 /// The id of one data directory, made when the directory is first used. Kafka's `directory.id`. It
 /// names one incarnation of a broker: a broker that returns with an empty directory has another id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct DirectoryId(pub u128);
 
 /// Writes the id as Kafka does: URL-safe base64 without padding, 22 characters.
@@ -169,6 +172,7 @@ fn write_uuid(id: u128, f: &mut fmt::Formatter<'_>) -> fmt::Result {
 
 /// A partition, identified by its topic's id. The broker uses this type internally.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct TopicIdPartition {
     /// The id of the topic.
     pub topic: TopicId,

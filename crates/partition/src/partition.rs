@@ -150,6 +150,19 @@ impl Partition {
         Ok(())
     }
 
+    /// Leads at once if the log has no other members. Other logs elect their leaders by themselves.
+    ///
+    /// # Errors
+    /// [`LeadError`].
+    pub async fn lead_if_alone(&self) -> Result<(), LeadError> {
+        let own = Voter { node: self.replica.node(), replica: self.replica.log().id().replica };
+        if self.replica.members().iter().eq([own]) && self.replica.role() == Role::Follower {
+            self.lead().await
+        } else {
+            Ok(())
+        }
+    }
+
     /// Ends the leadership. Appends and reads are refused from now on, and all waiting tasks are
     /// notified.
     pub fn resign(&self) {

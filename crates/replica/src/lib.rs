@@ -33,7 +33,7 @@
 //! - `format`: control entries and messages; `links`: collects the messages of a shard.
 //! - `consensus`: connects the core with the log and the links.
 //! - `positions`, `waiters`, `replica`: what the layer above sees of one replica.
-//! - `copy`: catch-up and repair.
+//! - `copy`: catch-up and repair; `refound`: the way out after a majority is lost.
 //! - `host`: all replicas of a shard; `over_rpc`: connects the hosts of different brokers.
 
 mod config;
@@ -47,6 +47,7 @@ mod network;
 mod observer;
 mod over_rpc;
 mod positions;
+mod refound;
 mod replica;
 mod waiters;
 
@@ -56,5 +57,6 @@ pub use membership::Membership;
 pub use network::{Endpoint, Network};
 pub use observer::Observer;
 pub use over_rpc::RpcNetwork;
+pub use refound::{REFOUNDINGS_MAX, refound, refoundings};
 pub use replica::{AckOutcome, LeadError, Proposal, Receipt, Refused, Replica, Role};
 pub use waiters::{Registration, Waiter};

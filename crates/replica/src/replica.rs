@@ -356,6 +356,11 @@ impl Replica {
         Ok(Receipt { base, last, index, term: Some(term) })
     }
 
+    /// Returns whether this replica leads and does not hand the leadership over.
+    pub fn accepts(&self) -> bool {
+        self.leads_in().is_ok()
+    }
+
     /// Returns the term in which entries may be appended in this step (S7).
     fn leads_in(&self) -> Result<Term, Refused> {
         let accepts = self.role.get() == Role::Leader && self.transfers.get() == 0;

@@ -14,6 +14,7 @@ use crate::{BrokerSettings, Invalid, Texts, TopicOverrides, topic};
 
 /// The change of one setting. The numbers are those of the Kafka protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Operation {
     /// Sets the value.
     Set = 0,
@@ -40,6 +41,7 @@ impl Operation {
 
 /// One requested change.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Alteration {
     /// The name of the setting.
     pub name: String,
@@ -51,6 +53,7 @@ pub struct Alteration {
 
 /// The reason why a request was refused as a whole. The text is sent to the client.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum AlterError {
     /// INVALID_CONFIG (40).
     #[error("{0}")]

@@ -317,6 +317,11 @@ impl Storage {
         self.shared.until_space().await;
     }
 
+    /// Returns whether appends of clients are refused for lack of disk space.
+    pub fn is_full(&self) -> bool {
+        self.shared.is_full()
+    }
+
     /// Sets the interval of retention and compaction, and the size of the key map of one compaction
     /// pass in bytes, which is capped at [`StorageConfig::compaction_map_bytes`].
     pub fn set_cleaning(&self, interval: Duration, map_bytes: u64) {

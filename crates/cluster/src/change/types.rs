@@ -1,8 +1,9 @@
 //! The content of the controller's log, as it is stored.
 
+use ailurus_model::{DirectoryId, NodeId, ReplicaId};
 use serde::{Deserialize, Serialize};
 
-use crate::brokers::Endpoint;
+use crate::brokers::{Address, BrokerRegistration, Endpoint, KnownBroker};
 
 /// All changes of one command. Readers see the state before or after a delta, never in between.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -79,6 +80,16 @@ pub enum Change {
         /// of the others were never used before.
         replicas: Vec<StoredReplica>,
     },
+    /// A partition has lost the majority of its voters, and continues with one replica. The same
+    /// delta has replaced all other replicas by new ones.
+    PartitionRefounded {
+        /// The topic's id.
+        topic: u128,
+        /// The partition's id.
+        partition: i32,
+        /// The replica with which the partition continues.
+        founder: StoredReplica,
+    },
 }
 
 /// A broker as it registered last.
@@ -93,6 +104,30 @@ pub struct RegisteredBroker {
     pub endpoints: Vec<Endpoint>,
     /// The broker's rack.
     pub rack: Option<String>,
+    /// The address to which other brokers connect.
+    pub address: Option<Address>,
+    /// The id of the broker's replica of the controller's log.
+    pub replica: u64,
+}
+
+impl RegisteredBroker {
+    pub(crate) fn new(broker: BrokerRegistration, replica: ReplicaId) -> Self {
+        let BrokerRegistration { broker, directory, endpoints, rack, address } = broker;
+        RegisteredBroker {
+            broker: broker.0,
+            directory: directory.map(|id| id.0),
+            endpoints,
+            rack,
+            address,
+            replica: replica.0,
+        }
+    }
+
+    /// Returns how to connect to the broker, if it listens for other brokers.
+    pub(crate) fn known(&self) -> Option<KnownBroker> {
+        let (directory, address) = (DirectoryId(self.directory?), self.address.clone()?);
+        Some(KnownBroker { broker: NodeId(self.broker), directory, replica: ReplicaId(self.replica), address })
+    }
 }
 
 /// A replica of a partition.
@@ -116,7 +151,7 @@ pub struct Snapshot {
     /// Settings of brokers: the broker (`None` for the default of all brokers), Kafka's name, and
     /// the value.
     pub broker_configs: Vec<(Option<i32>, String, String)>,
-    /// The highest replica id that was ever given to a partition's replica, or 0.
+    /// The highest replica id that was ever given, or 0.
     pub last_replica_id: u64,
     /// The lowest producer id that is still free.
     pub next_producer_id: i64,
@@ -146,9 +181,23 @@ pub struct PartitionSnapshot {
     pub replicas: Vec<StoredReplica>,
     /// Revision of the state that created the partition or changed it last.
     pub revision: u64,
+    /// The voters with which the partition's log began. Empty if these are `replicas`.
+    pub founders: Vec<StoredReplica>,
+    /// Number of [`Change::PartitionRefounded`] so far.
+    pub refoundings: u16,
 }
 
 impl Delta {
+    /// Iterates over the brokers that this delta registers with an address for other brokers.
+    pub(crate) fn known_brokers(&self) -> impl Iterator<Item = KnownBroker> + '_ {
+        let registered = self.changes.iter().flat_map(|change| match change {
+            Change::BrokerRegistered(broker) => std::slice::from_ref(broker),
+            Change::Snapshot(snapshot) => &snapshot.brokers,
+            _ => &[],
+        });
+        registered.filter_map(RegisteredBroker::known)
+    }
+
     /// Returns the snapshot if this delta is one.
     pub fn snapshot(&self) -> Option<&Snapshot> {
         match &self.changes[..] {

@@ -79,6 +79,8 @@ impl From<SnapshotV1> for Snapshot {
         let partition = |partition: PartitionV1| PartitionSnapshot {
             replicas: replicas(partition.replica_id, partition.brokers),
             revision: partition.revision,
+            founders: Vec::new(),
+            refoundings: 0,
         };
         let topic = |topic: TopicV1| TopicSnapshot {
             id: topic.id,
@@ -99,7 +101,7 @@ impl From<SnapshotV1> for Snapshot {
 }
 
 fn registered(broker: i32) -> RegisteredBroker {
-    RegisteredBroker { broker, directory: None, endpoints: Vec::new(), rack: None }
+    RegisteredBroker { broker, directory: None, endpoints: Vec::new(), rack: None, address: None, replica: 0 }
 }
 
 fn replicas(id: u64, brokers: Vec<i32>) -> Vec<StoredReplica> {

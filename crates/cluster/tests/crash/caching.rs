@@ -43,6 +43,7 @@ async fn boot(flush_ms: &str) -> Sharded<Cluster> {
         settings: Arc::new(settings),
         storage,
         limits: Default::default(),
+        peering: None,
         endpoints: vec![],
     })
     .await

@@ -32,7 +32,7 @@ pub(crate) async fn describe_quorum(request: &mut Request, body: DescribeQuorumR
             let node = Node { node_id: voter, listeners: Vec::new() };
             // Versions before 2 have no field for the nodes.
             let nodes = (request.version() >= 2).then_some(node).into_iter().collect();
-            DescribeQuorumResponse { nodes, ..answer(body.topics, |_| one_voter(voter, view)) }
+            DescribeQuorumResponse { nodes, ..answer(body.topics, |_| one_voter(voter, &view)) }
         }
         Err(_stopping) => DescribeQuorumResponse { error_code: ErrorCode::BrokerNotAvailable, ..Default::default() },
     }
@@ -61,7 +61,7 @@ fn answer(topics: Vec<TopicData>, partition: impl Fn(i32) -> PartitionDataRespon
     DescribeQuorumResponse { topics: topics.into_iter().map(topic).collect(), ..Default::default() }
 }
 
-fn one_voter(replica_id: i32, view: QuorumView) -> PartitionDataResponse {
+fn one_voter(replica_id: i32, view: &QuorumView) -> PartitionDataResponse {
     // The leader itself is always caught up, so both times are the current time.
     let now = rt::unix_ms();
     let voter = ReplicaState {

@@ -28,6 +28,7 @@ fn beside_another<F: Future<Output = ()>>(test: impl Fn(Broker) -> F + Copy + 's
             broker: NodeId(2),
             directory: None,
             endpoints: vec![endpoint],
+            address: None,
             rack: Some("r2".into()),
         };
         broker.cluster.local().submit(Command::RegisterBroker(other)).await.unwrap();

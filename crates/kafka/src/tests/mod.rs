@@ -98,6 +98,7 @@ impl Broker {
             settings: Arc::new(layers),
             storage: StorageConfig::tiny("/data"),
             limits: Default::default(),
+            peering: None,
             endpoints: Vec::new(),
         };
         let cluster = node::start(options).await.unwrap();

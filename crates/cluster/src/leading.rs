@@ -1,0 +1,143 @@
+//! The duties of the replicas that lead on one shard: they bring their members to the desired
+//! state, and hand the leadership to the replica that should have it.
+//!
+//! Leaders are spread without any planning. Of the in-sync replicas whose brokers serve, the first
+//! one in the partition's list should lead, and `spread` has made these lists even.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_model::{ReplicaId, Voter};
+use ailurus_partition::Partition;
+use ailurus_replica::{Membership, Replica};
+use ailurus_rt::{self as rt, TaskClass};
+
+use crate::cluster::Cluster;
+use crate::command::Command;
+use crate::controller::Controller;
+use crate::state::ClusterState;
+use crate::status::Presence;
+use crate::view::View;
+use crate::voters;
+
+/// The interval at which the leaders of a shard are looked at.
+const INTERVAL: Duration = Duration::from_millis(500);
+/// The shortest time between two looks, while the cluster changes.
+const INTERVAL_MIN: Duration = Duration::from_millis(50);
+/// Time for which a broker must have served before it takes leaderships from another one that
+/// serves. A broker that fails again and again therefore gets none.
+const PROBATION: Duration = Duration::from_secs(2);
+/// Time after which an unreachable voter of the controller's log is replaced, if possible.
+const VOTER_ABSENCE_MAX: Duration = Duration::from_secs(30);
+/// The interval at which offline replicas are replaced. A failing disk fails the new ones, too.
+const RENEW_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Performs the duties of this shard's leaders. Runs until the future is dropped.
+pub(crate) async fn run(cluster: Rc<Cluster>) {
+    until_several_brokers(cluster.view()).await;
+    loop {
+        let changed = cluster.changed().notified();
+        let mut is_done = true;
+        if let Some(controller) = cluster.controller() {
+            is_done &= lead_controller(cluster.view(), &controller);
+            cluster.share_controller_status(&controller);
+            match (cluster.view().own_presence(), cluster.storage().is_full()) {
+                (Presence::Serving, true) => cluster.set_presence(Presence::DiskFull).await,
+                (Presence::DiskFull, false) => cluster.set_presence(Presence::Serving).await,
+                _ => {}
+            }
+        }
+        for partition in cluster.partitions().iter().filter(|partition| partition.is_leader()) {
+            is_done &= lead_partition(cluster.view(), partition);
+            rt::yield_if_needed().await;
+        }
+        cluster.reconciler().report_all();
+        if !is_done || rt::timeout(INTERVAL, changed).await.is_ok() {
+            rt::sleep_coarse(INTERVAL_MIN).await;
+        }
+    }
+}
+
+async fn until_several_brokers(view: &View) {
+    view.changed().until(|| view.has_peers().then_some(())).await;
+}
+
+/// Returns whether `state` contains the placement of all `members`. Otherwise an earlier leader has
+/// acted on a newer state, and this one must not undo that.
+fn is_current(state: &ClusterState, members: &Membership) -> bool {
+    members.iter().all(|member| member.replica <= state.last_replica())
+}
+
+/// Takes the next step for a partition. Returns false if another step may follow at once.
+fn lead_partition(view: &View, partition: &Partition) -> bool {
+    let (state, replica) = (view.state(), partition.replica());
+    let members = replica.members();
+    let Some(placed) = state.partition(partition.id()).filter(|_| is_current(&state, &members)) else { return true };
+    let desired =
+        Membership { voters: placed.replicas.iter().map(|replica| replica.voter()).collect(), learners: Vec::new() };
+    if !replica.reconcile_members(&desired) && replica.members() != members {
+        return false;
+    }
+    hand_over(view, replica, &desired.voters);
+    true
+}
+
+/// Like [`lead_partition`], for the controller's log.
+fn lead_controller(view: &View, controller: &Controller) -> bool {
+    let (state, replica) = (view.state(), controller.replica());
+    let members = replica.members();
+    if !controller.accepts() || !is_current(&state, &members) {
+        return true;
+    }
+    let all: Vec<Voter> = state.controller_replicas().collect();
+    let is_gone = |member: &Voter| view.has_been(member.node, Presence::Unreachable, VOTER_ABSENCE_MAX);
+    let gone: Vec<Voter> = all.iter().copied().filter(is_gone).collect();
+    replica.reconcile_members(&voters::desired(&all, &members.voters, &replica.in_sync(), &gone));
+    if view.own_presence() == Presence::Stopping {
+        hand_over(view, replica, &members.voters);
+    }
+    replica.members() == members
+}
+
+/// Begins to transfer the leadership, if another one of the `preferred` replicas should lead.
+fn hand_over(view: &View, replica: &Rc<Replica>, preferred: &[Voter]) {
+    if let Some(successor) = successor(view, replica, preferred) {
+        let replica = replica.clone();
+        rt::spawn(TaskClass::Cluster, async move { replica.transfer(successor).await }).detach();
+    }
+}
+
+/// Returns the first of the `preferred` replicas that is able to lead, unless this is `leader`.
+pub(crate) fn successor(view: &View, leader: &Replica, preferred: &[Voter]) -> Option<ReplicaId> {
+    let stays = matches!(view.own_presence(), Presence::Starting | Presence::Serving);
+    let probation = if stays { PROBATION } else { Duration::ZERO };
+    let is_able = |member: &&Voter| match member.node == view.node() {
+        true => stays,
+        false => {
+            let serves = view.has_been(member.node, Presence::Serving, probation);
+            serves && leader.members().voters.contains(member) && leader.in_sync().contains(member)
+        }
+    };
+    preferred.iter().find(is_able).filter(|member| member.node != view.node()).map(|member| member.replica)
+}
+
+/// Has the offline replicas of this shard replaced by new ones, where a majority of the partition's
+/// replicas is in sync without them. Runs until the future is dropped.
+pub(crate) async fn renew_offline(cluster: Rc<Cluster>) {
+    until_several_brokers(cluster.view()).await;
+    loop {
+        rt::sleep_coarse(RENEW_INTERVAL).await;
+        let is_dispensable = |partition| {
+            let others = |in_sync: &[_]| in_sync.iter().filter(|broker| **broker != cluster.node()).count();
+            let in_sync = cluster.status(partition).map_or(0, |status| others(status.in_sync()));
+            cluster.state().partition(partition).is_some_and(|placed| 2 * in_sync > placed.replicas.len())
+        };
+        let offline = cluster.storage().logs().into_iter().filter(|log| log.failed() && is_dispensable(log.id().topic));
+        let lost: Vec<_> = offline.map(|log| (log.id().topic, log.id().replica)).collect();
+        if !lost.is_empty() {
+            tracing::warn!(replicas = lost.len(), "offline replicas are replaced by copies from other brokers");
+            // The next interval repeats a command that fails.
+            let _ = cluster.submit(Command::RenewReplicas(lost)).await;
+        }
+    }
+}

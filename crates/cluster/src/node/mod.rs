@@ -1,0 +1,180 @@
+//! Starts and stops the cluster service of a broker.
+//!
+//! Start: the storage of each shard finds its logs (`stores`). Shard 0 founds, joins or rejoins the
+//! cluster, and registers with the controller (`entry`). Every replica on this broker is then
+//! placed on a shard, if possible on the one where its log was found, and the files of removed
+//! replicas are deleted. Last, all shards apply the state and open their replicas. A stop does the
+//! reverse.
+//!
+//! Invariants:
+//!
+//! - A broker that was started before has its identity and its controller's log, or it does not
+//!   start.
+//! - No replica of a partition is opened or deleted before the registration of this start was
+//!   applied here. The state that a broker finds on its own disk may be old: it may lack a replica
+//!   that exists, or have one that was removed.
+
+mod entry;
+mod error;
+mod stores;
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ailurus_model::{ShardId, TopicIdPartition};
+use ailurus_rt::{self as rt, Lane, Sharded};
+
+pub use error::{RescuePlan, StartError};
+
+use crate::change::Delta;
+use crate::cluster::{Cluster, Parts};
+use crate::events::{Event, events};
+use crate::options::ClusterOptions;
+use crate::peers::gateway::{PositionSource, Services, Stage};
+pub use crate::peers::joining::Refused;
+use crate::status::Presence;
+use crate::transport::Transport;
+use crate::view::View;
+use crate::{housekeeping, leading};
+use entry::{Entered, Entry};
+
+/// Limit for the time that a start waits for partitions. A partition that cannot be opened is
+/// retried forever.
+const OPENED_MAX: Duration = Duration::from_secs(10);
+/// Limit for the time that a start waits for the status of other brokers.
+const STATUS_TIME_MAX: Duration = Duration::from_millis(300);
+/// Limit for the time that a stop spends on handing leaderships over.
+const HAND_OVER_MAX: Duration = Duration::from_secs(10);
+/// The interval at which a stop checks whether leaderships are left.
+const HAND_OVER_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Starts the cluster service on all shards. Must be called on shard 0. When this function returns,
+/// all partitions are open, except those that cannot be opened or take longer than ten seconds.
+///
+/// In a cluster of several brokers, the function waits until there is a controller, however long
+/// that takes. The process may end at any time meanwhile.
+///
+/// # Errors
+/// [`StartError`].
+pub async fn start(options: ClusterOptions) -> Result<Sharded<Cluster>, StartError> {
+    assert_eq!(rt::this_shard(), ShardId(0), "the controller runs on shard 0");
+    let peering = options.peering.as_ref();
+    let cannot_listen = |error| StartError::Listen(peering.expect("only listening can fail").listen, error);
+    let transport = Transport::start(peering).await.map_err(cannot_listen)?;
+    match Box::pin(Entry { options: &options, transport: &transport }.enter()).await {
+        Ok(entered) => Ok(Box::pin(run(options, transport, entered)).await),
+        Err(error) => {
+            transport.stop().await;
+            Err(error)
+        }
+    }
+}
+
+/// The second half of a start: all shards take up the current state.
+async fn run(options: ClusterOptions, transport: Transport, entered: Entered) -> Sharded<Cluster> {
+    let Entered { stores, identity, hosts, controller } = entered;
+    let state = controller.pause();
+    let removal = async { stores.data_dir.remove_logs(stores.leftovers(&state, &identity).await?).await };
+    if let Err(error) = removal.await {
+        tracing::error!(%error, "files of removed replicas could not be deleted");
+    }
+    let (placed, snapshot) = (stores.place_all(&state, identity.node), Arc::new(state.as_delta()));
+    state.known_brokers().for_each(|known| transport.gateway.addresses.learn(known));
+    drop(state);
+
+    let (node, settings) = (identity.node, options.settings.clone());
+    let views = Sharded::start(move |_| View::new(node, settings.clone())).await;
+    let (parts, slots, own) = (Parts { views, hosts, rpcs: transport.rpcs }, stores.shards, identity.clone());
+    let storage = move || slots.local().take().expect("the storage was opened");
+    let cluster = Sharded::start(move |_| Cluster::new(own.clone(), options.clone(), parts, storage())).await;
+    slots.stop().await;
+    let (local, gateway) = (cluster.local(), transport.gateway.clone());
+    local.attach(transport, stores.data_dir);
+    cluster.map(Lane::Cluster, move |local| take_up(local, cluster, &snapshot, &placed)).await;
+
+    let positions: PositionSource = Rc::new(move |partitions| Box::pin(Cluster::own_positions(cluster, partitions)));
+    let running = Some((views.local(), positions));
+    gateway.enter(Stage::Member(Rc::new(Services { identity, controller: controller.clone(), running })));
+    local.share_controller_status(&controller);
+    controller.start(move |delta| publish(cluster.local(), delta));
+    cluster.map_async(Lane::Cluster, finish_opening).await;
+    let knows_all = || local.state().known_brokers().all(|known| local.broker_status(known.broker).is_some());
+    let _some_are_down = rt::timeout(STATUS_TIME_MAX, local.changed().until(|| knows_all().then_some(()))).await;
+    local.set_presence(Presence::Serving).await;
+    cluster
+}
+
+/// Applies the current state to one shard, and begins to open the replicas that the shard owns.
+fn take_up(local: &Rc<Cluster>, cluster: Sharded<Cluster>, snapshot: &Delta, placed: &[(TopicIdPartition, ShardId)]) {
+    local.connect(cluster);
+    local.apply(snapshot, placed);
+    local.run_in_background(housekeeping::start(local));
+}
+
+async fn finish_opening(local: Rc<Cluster>) {
+    local.reconciler().until_opened(OPENED_MAX).await;
+    local.reconciler().remove_orphans().await;
+}
+
+/// Sends a committed delta to all shards, with the shards of the replicas that it places on this
+/// broker.
+async fn publish(cluster: Rc<Cluster>, delta: Arc<Delta>) {
+    if let Some(gateway) = cluster.gateway() {
+        delta.known_brokers().for_each(|known| gateway.addresses.learn(known));
+    }
+    let placed = Arc::new(cluster.view().place(&delta));
+    let events = events(&cluster.state(), &cluster.layers(), cluster.node(), &delta);
+    let take_in = move |local: &Rc<Cluster>| local.apply(&delta, &placed);
+    cluster.sharded().map(Lane::Cluster, take_in).await;
+    events.iter().for_each(Event::log);
+}
+
+/// Hands all leaderships to other brokers, as far as they can take them. This is the first step of
+/// a stop: clients must still be served, so that they learn of the new leaders.
+pub async fn hand_over(cluster: Sharded<Cluster>) {
+    cluster.local().set_presence(Presence::Stopping).await;
+    let until_done = async |local: Rc<Cluster>| {
+        let logs = || {
+            let partitions = local.partitions().into_iter().map(|partition| partition.replica().clone());
+            partitions.chain(local.controller().map(|controller| controller.replica().clone()))
+        };
+        let led: Vec<_> = logs().filter(|replica| replica.high_watermark().is_some()).collect();
+        let can_hand_over =
+            || logs().any(|replica| leading::successor(local.view(), &replica, &replica.members().voters).is_some());
+        // A successor may need the vote of this broker.
+        let is_electing = || led.iter().any(|replica| replica.leader().is_none());
+        while local.view().has_peers() && (can_hand_over() || is_electing()) {
+            rt::sleep(HAND_OVER_INTERVAL).await;
+        }
+    };
+    let in_time = cluster.map_async(Lane::Cluster, move |local| rt::timeout(HAND_OVER_MAX, until_done(local))).await;
+    if in_time.iter().any(Result::is_err) {
+        tracing::warn!("stopping although some partitions have no new leader yet");
+    }
+}
+
+/// Asks all shards to flush all appended entries as soon as possible, ahead of the first steps of
+/// [`stop`]. Does not wait for the flushes, because on a full disk they may never complete.
+pub fn hasten(cluster: Sharded<Cluster>) {
+    let flush = |local: Rc<Cluster>| {
+        // Hold only the storage, because the service may be dropped before the flush completes.
+        let storage = local.storage().clone();
+        async move { storage.flush_all().await }
+    };
+    for shard in 0..rt::shard_count() {
+        drop(cluster.on_async(ShardId(shard), Lane::Cluster, flush));
+    }
+}
+
+/// Stops the service: first the partitions, then the controller and the connections, then the
+/// storage, which flushes its journals and marks them as cleanly closed.
+pub async fn stop(cluster: Sharded<Cluster>) {
+    let views = cluster.local().views();
+    cluster.map_async(Lane::Cluster, |local: Rc<Cluster>| async move { local.close_partitions().await }).await;
+    cluster.local().close_transport().await;
+    let shut = |local: Rc<Cluster>| async move { local.storage().shutdown().await };
+    cluster.map_async(Lane::Cluster, shut).await;
+    cluster.stop().await;
+    views.stop().await;
+}

@@ -1,0 +1,54 @@
+//! The options with which the cluster service of a broker starts.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use ailurus_settings::BrokerSettings;
+use ailurus_storage::StorageConfig;
+
+use crate::brokers::{Address, Endpoint};
+use crate::limits::ClientLimits;
+
+/// Options for starting the cluster service of a broker.
+#[derive(Clone)]
+pub struct ClusterOptions {
+    /// The broker's settings as of the start, without those altered at run time.
+    pub settings: Arc<BrokerSettings>,
+    /// Configuration of the storage, including the data directory.
+    pub storage: StorageConfig,
+    /// Memory limits of each shard for the state it keeps about clients.
+    pub limits: ClientLimits,
+    /// The addresses at which clients reach the broker.
+    pub endpoints: Vec<Endpoint>,
+    /// How the broker meets other brokers. Without this, it is a cluster of one that no broker can
+    /// join.
+    pub peering: Option<Peering>,
+}
+
+/// How a broker meets the other brokers of its cluster.
+#[derive(Clone, Debug)]
+pub struct Peering {
+    /// The address on which the broker listens for other brokers.
+    pub listen: SocketAddr,
+    /// The address to which other brokers connect. Port 0 stands for the port of the listener.
+    pub advertised: Address,
+    /// Brokers through which an empty data directory founds or joins a cluster. Without seeds, it
+    /// founds a cluster of one.
+    pub seeds: Vec<Address>,
+    /// The timeouts and limits of replication.
+    pub replication: ailurus_replica::Config,
+    /// Whether the cluster is to continue with the data of this broker alone.
+    pub rescue: Rescue,
+}
+
+/// The repair of a cluster whose other brokers have lost their data for good.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Rescue {
+    /// An ordinary start.
+    No,
+    /// The start changes nothing, and ends with a description of what a rescue would do.
+    Plan,
+    /// This broker becomes the only member of all its logs. Records that it lacks are lost, and all
+    /// other brokers must return with empty data directories.
+    Perform,
+}

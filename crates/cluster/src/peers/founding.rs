@@ -1,0 +1,119 @@
+//! Decides whether a broker founds a new cluster. Pure.
+//!
+//! A cluster is founded only if *all* seeds answer, have the same seeds, and belong to no cluster.
+//! A seed that has lost its disk therefore never founds a second cluster while the others are down.
+//! Only the first seed, in the order of the addresses, decides. It stores the cluster id and the
+//! founders before it tells them to the others, so no crash leads to a second decision.
+
+use ailurus_model::NodeId;
+
+use super::messages::{Profile, Standing};
+use crate::brokers::{Address, Candidate, Founder};
+
+/// The result of a look at the seeds.
+#[derive(PartialEq, Eq, Debug)]
+pub(super) enum Verdict {
+    /// This broker founds the cluster with these founders. It is the first of them.
+    Found(Vec<Founder>),
+    /// The broker must look again later, for this reason.
+    Wait(String),
+    /// The broker must not start, for this reason.
+    Refuse(String),
+}
+
+/// Decides for the broker `process`. `seeds` are in ascending order, and `answers` has the profile
+/// of each, or the reason why there is none.
+pub(super) fn decide(process: u64, seeds: &[Address], answers: &[Result<Profile, String>]) -> Verdict {
+    let mut candidates: Vec<(u64, &Candidate)> = Vec::new();
+    for (seed, answer) in seeds.iter().zip(answers) {
+        match answer {
+            Err(problem) => return Verdict::Wait(format!("the seed {seed} does not answer: {problem}")),
+            Ok(Profile { standing: Standing::Member(_), .. }) => {
+                return Verdict::Wait(format!("the cluster of the seed {seed} has no controller"));
+            }
+            Ok(Profile { standing: Standing::Seeking { seeds: theirs, .. }, .. }) if theirs != seeds => {
+                return Verdict::Wait(format!(
+                    "the seed {seed} has other seeds; brokers that found a cluster need the same"
+                ));
+            }
+            // Two addresses may lead to the same broker.
+            Ok(profile) if candidates.iter().any(|(process, _)| *process == profile.process) => {}
+            Ok(Profile { process, standing: Standing::Seeking { candidate, .. } }) => {
+                candidates.push((*process, candidate))
+            }
+        }
+    }
+    for (place, (of, candidate)) in candidates.iter().enumerate() {
+        if let Some(reason) = candidates[..place].iter().find_map(|(_, earlier)| conflict(earlier, candidate)) {
+            return if *of == process { Verdict::Refuse(reason) } else { Verdict::Wait(reason) };
+        }
+    }
+    match candidates[0].0 == process {
+        true => Verdict::Found(founders(candidates.into_iter().map(|(_, candidate)| candidate).collect())),
+        false => Verdict::Wait(format!("the seed {} has not founded the cluster yet", seeds[0])),
+    }
+}
+
+/// Returns why two candidates cannot be in one cluster.
+fn conflict(one: &Candidate, other: &Candidate) -> Option<String> {
+    let (first, second) = (&one.address, &other.address);
+    match one.wanted {
+        _ if first == second => Some(format!("two brokers have the cluster address {first}: give each one of its own")),
+        _ if one.directory == other.directory => {
+            Some(format!("the brokers at {first} and {second} have copies of one data directory: empty one of them"))
+        }
+        Some(id) if one.wanted == other.wanted => {
+            Some(format!("the brokers at {first} and {second} both have the id {id}: give one of them another node.id"))
+        }
+        _ => None,
+    }
+}
+
+/// Gives each candidate the id that it wants, or else the lowest free one.
+fn founders(candidates: Vec<&Candidate>) -> Vec<Founder> {
+    let mut free = (1..).map(NodeId).filter(|id| candidates.iter().all(|candidate| candidate.wanted != Some(*id)));
+    let founder = |candidate: &&Candidate| Founder {
+        broker: candidate.wanted.or_else(|| free.next()).expect("not all ids are in use"),
+        directory: candidate.directory,
+        address: candidate.address.clone(),
+    };
+    candidates.iter().map(founder).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ailurus_model::DirectoryId;
+
+    fn seeds() -> Vec<Address> {
+        (0..3).map(|port| Address { host: "h".into(), port }).collect()
+    }
+
+    /// Returns the answers of the processes 0, 1 and 2, which want these ids.
+    fn answers(wanted: [Option<i32>; 3]) -> Vec<Result<Profile, String>> {
+        let answer = |(address, wanted): (Address, Option<i32>)| {
+            let process = u64::from(address.port);
+            let candidate = Candidate { wanted: wanted.map(NodeId), directory: DirectoryId(process.into()), address };
+            Ok(Profile { process, standing: Standing::Seeking { candidate, seeds: seeds() } })
+        };
+        seeds().into_iter().zip(wanted).map(answer).collect()
+    }
+
+    #[test]
+    fn only_the_first_seed_founds_and_only_when_all_answer() {
+        let mut answers = answers([None, Some(1), None]);
+        let Verdict::Found(founders) = decide(0, &seeds(), &answers) else { panic!("all seeds answer") };
+        assert_eq!(founders.iter().map(|founder| founder.broker.0).collect::<Vec<_>>(), [2, 1, 3]);
+        assert!(matches!(decide(1, &seeds(), &answers), Verdict::Wait(_)));
+        assert!(matches!(decide(0, &seeds()[..2], &answers), Verdict::Wait(why) if why.contains("other seeds")));
+        answers[2] = Err("refused".into());
+        assert!(matches!(decide(0, &seeds(), &answers), Verdict::Wait(_)));
+    }
+
+    #[test]
+    fn the_later_of_two_seeds_with_one_id_is_refused() {
+        let answers = answers([Some(1), Some(2), Some(1)]);
+        assert!(matches!(decide(0, &seeds(), &answers), Verdict::Wait(_)));
+        assert!(matches!(decide(2, &seeds(), &answers), Verdict::Refuse(_)));
+    }
+}

@@ -1,0 +1,237 @@
+//! The gateway serves the requests of other brokers, and brings commands to the controller.
+//!
+//! It exists from the moment in which the broker listens, and gains its abilities as the start
+//! proceeds: first it says who the broker is, then it takes commands, and last it reports the
+//! status of replicas.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_model::{NodeId, Revision, TopicIdPartition};
+use ailurus_rpc::{self as rpc, CallError, Channel, Content, Peer, Received, Rpc};
+use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
+use ailurus_settings::BrokerSettings;
+
+use super::addresses::{Addresses, anonymous, to_rpc};
+use super::gossip;
+use super::messages::{Member, Outcome, Profile, ReplicaPosition, Request, Standing, call, encode};
+use crate::admission;
+use crate::brokers::{Address, Candidate};
+use crate::command::{Command, Reply};
+use crate::controller::{Controller, Unavailable};
+use crate::identity::Identity;
+use crate::view::View;
+
+/// Time limit for a command, which includes the election of a new controller.
+pub(crate) const COMMAND_TIME_MAX: Duration = Duration::from_secs(8);
+/// Time within which a running broker answers a probe.
+pub(crate) const PROBE_TIME_MAX: Duration = Duration::from_secs(1);
+/// The pause before a command that was not delivered is sent again.
+const RETRY_AFTER: Duration = Duration::from_millis(25);
+
+/// A function that returns the positions of this broker's replicas of some partitions.
+pub(crate) type PositionSource = Rc<dyn Fn(Vec<TopicIdPartition>) -> LocalBoxFuture<Vec<ReplicaPosition>>>;
+
+/// The gateway of a broker, on shard 0.
+pub(crate) struct Gateway {
+    /// See [`Profile::process`].
+    pub(crate) process: u64,
+    pub(crate) addresses: Addresses,
+    /// Opens connections without an identity, which any broker accepts, even this one.
+    visitor: Rpc,
+    stage: RefCell<Stage>,
+}
+
+/// How far the start of the broker has come.
+#[derive(Clone)]
+pub(crate) enum Stage {
+    /// The gateway answers nothing, because the broker reads its data directory or stops.
+    Closed,
+    /// See [`Standing::Seeking`].
+    Seeking(Candidate, Vec<Address>),
+    /// The broker belongs to a cluster.
+    Member(Rc<Services>),
+}
+
+/// The parts of a broker that its gateway uses.
+pub(crate) struct Services {
+    pub(crate) identity: Identity,
+    pub(crate) controller: Rc<Controller>,
+    /// The view of shard 0 and the positions of replicas, once the broker knows the current state.
+    pub(crate) running: Option<(Rc<View>, PositionSource)>,
+}
+
+impl Gateway {
+    /// Creates the gateway, and lets it serve the requests that arrive on this shard.
+    pub(crate) fn start(rpcs: Sharded<Rpc>) -> Rc<Gateway> {
+        let gateway = Rc::new(Gateway {
+            process: rt::random_u64(),
+            addresses: Addresses::new(rpcs),
+            visitor: Rpc::new(rpc::Config::default(), anonymous()),
+            stage: RefCell::new(Stage::Closed),
+        });
+        let serving = gateway.clone();
+        rpcs.local().on_requests(Channel::Controller, move |_, request, _| {
+            let gateway = serving.clone();
+            Box::pin(async move { gateway.serve(request).await.unwrap_or_default() })
+        });
+        gateway
+    }
+
+    pub(crate) fn enter(&self, stage: Stage) {
+        self.stage.replace(stage);
+    }
+
+    /// Returns the parts of the broker, if it belongs to a cluster.
+    pub(crate) fn services(&self) -> Option<Rc<Services>> {
+        match &*self.stage.borrow() {
+            Stage::Member(services) => Some(services.clone()),
+            Stage::Closed | Stage::Seeking(..) => None,
+        }
+    }
+
+    /// Returns whichever broker listens at `address`.
+    pub(crate) fn visit(&self, address: &Address) -> Peer {
+        self.visitor.peer_at(to_rpc(address))
+    }
+
+    /// Answers no more requests, and closes the controller.
+    pub(crate) async fn close(&self) {
+        if let Stage::Member(services) = self.stage.replace(Stage::Closed) {
+            services.controller.close();
+        }
+        self.visitor.close().await;
+    }
+
+    async fn serve(&self, request: Received) -> Option<Content> {
+        Some(match postcard::from_bytes(&request.head).ok()? {
+            Request::Probe => encode(&self.profile()?),
+            Request::Command { command, relay: true } => encode(&self.deliver(&*self.services()?, &command).await),
+            Request::Command { command, relay: false } => encode(&self.decide(&*self.services()?, &command).await),
+            Request::Status(known) => {
+                let (view, _) = self.services()?.running.clone()?;
+                encode(&gossip::answer(&view, self.process, known).await)
+            }
+            Request::Positions(partitions) => {
+                let (_, positions) = self.services()?.running.clone()?;
+                encode(&positions(partitions).await)
+            }
+        })
+    }
+
+    fn profile(&self) -> Option<Profile> {
+        let standing = match self.stage.borrow().clone() {
+            Stage::Closed => return None,
+            Stage::Seeking(candidate, seeds) => Standing::Seeking { candidate, seeds },
+            Stage::Member(services) => Standing::Member(Member {
+                cluster_id: services.identity.cluster_id.clone(),
+                broker: services.identity.node,
+                founders: services.identity.founders.clone(),
+                known: self.addresses.all(),
+                controller: services.controller.leader(),
+            }),
+        };
+        Some(Profile { process: self.process, standing })
+    }
+
+    /// Sends `command` to the controller and returns its reply. By then, all shards of this broker
+    /// have applied the result.
+    pub(crate) async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
+        let deadline = rt::now() + COMMAND_TIME_MAX;
+        loop {
+            let services = self.services().ok_or(Unavailable)?;
+            match self.deliver(&services, &command).await {
+                Outcome::Decided(reply, revision) => {
+                    let applied = rt::timeout(COMMAND_TIME_MAX, services.controller.until_revision(revision));
+                    return applied.await.map(|()| reply).map_err(|_| Unavailable);
+                }
+                Outcome::NotDelivered if rt::now() < deadline && !services.controller.is_offline() => {
+                    rt::sleep(RETRY_AFTER).await;
+                }
+                Outcome::NotDelivered | Outcome::Unknown => return Err(Unavailable),
+            }
+        }
+    }
+
+    /// Makes one attempt to have `command` decided by the controller, here or on another broker.
+    pub(crate) async fn deliver(&self, services: &Services, command: &Command) -> Outcome {
+        match services.controller.leader() {
+            None => Outcome::NotDelivered,
+            Some(leader) if leader == services.identity.node => self.decide(services, command).await,
+            Some(leader) => send_command(&self.addresses.peer(leader), command, false).await,
+        }
+    }
+
+    /// Decides a command, if this broker is the controller.
+    async fn decide(&self, services: &Services, command: &Command) -> Outcome {
+        let controller = &services.controller;
+        if !controller.accepts() {
+            return Outcome::NotDelivered;
+        }
+        let (settings, unreachable) = match &services.running {
+            Some((view, _)) => (view.layers(), view.unreachable()),
+            // These commands do not depend on settings.
+            None if command.is_of_start() => (Rc::new(BrokerSettings::default()), Vec::new()),
+            None => return Outcome::NotDelivered,
+        };
+        let decided = async {
+            if controller.state().nodes().len() == 0 && !services.identity.founders.is_empty() {
+                controller.submit(Command::Found(services.identity.founders.clone()), &settings, &[]).await?;
+            }
+            if let Some(reason) = self.rival(controller, command).await {
+                return Ok((Reply::Refused(reason), Revision(0)));
+            }
+            let reply = controller.submit(command.clone(), &settings, &unreachable).await?;
+            Ok((reply, controller.state().revision()))
+        };
+        decided.await.map_or_else(|Unavailable| Outcome::Unknown, |(reply, revision)| Outcome::Decided(reply, revision))
+    }
+
+    /// Returns the reason for a refusal if `command` claims a broker id or an address that another
+    /// running broker has.
+    async fn rival(&self, controller: &Controller, command: &Command) -> Option<String> {
+        let (id, address) = match command {
+            Command::Admit(candidate) => (admission::id_for(&controller.state(), candidate), &candidate.address),
+            Command::RegisterBroker(broker) => (broker.broker, broker.address.as_ref()?),
+            _ => return None,
+        };
+        let before = controller.state().broker(id).and_then(|broker| broker.address.clone());
+        let is_joining = matches!(command, Command::Admit(_));
+        if before.as_ref() == Some(address) && !is_joining {
+            return None;
+        }
+        let at_address = self.member_at(address).await;
+        if let Some((other, _)) = at_address.filter(|(other, _)| *other != id || is_joining) {
+            return Some(format!(
+                "the address {address} leads to broker {other}: give each broker a cluster address of its own"
+            ));
+        }
+        let before = before.filter(|before| before != address)?;
+        // Two addresses may lead to the same process.
+        self.member_at(&before).await.filter(|member| member.0 == id && Some(*member) != at_address)?;
+        Some(format!(
+            "broker {id} is already running at {before}: stop it, or give this broker another node.id and an empty data directory"
+        ))
+    }
+
+    /// Returns the id and the process of the broker of this cluster that answers at `address`.
+    async fn member_at(&self, address: &Address) -> Option<(NodeId, u64)> {
+        let profile: Profile = call(&self.visit(address), &Request::Probe, PROBE_TIME_MAX).await.ok()?;
+        let Standing::Member(member) = profile.standing else { return None };
+        (member.cluster_id == self.services()?.identity.cluster_id).then_some((member.broker, profile.process))
+    }
+}
+
+/// Sends a command to another broker, if there is a connection to it.
+pub(crate) async fn send_command(peer: &Peer, command: &Command, relay: bool) -> Outcome {
+    // Waiting for a connection to a controller that has failed would outlast the next election.
+    if peer.connection().is_none() {
+        return Outcome::NotDelivered;
+    }
+    match call(peer, &Request::Command { command: command.clone(), relay }, COMMAND_TIME_MAX).await {
+        Ok(outcome) => outcome,
+        Err(CallError::Unconnected(_) | CallError::Unserved) => Outcome::NotDelivered,
+        Err(CallError::Unanswered(_) | CallError::TooLarge) => Outcome::Unknown,
+    }
+}

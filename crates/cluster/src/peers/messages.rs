@@ -1,0 +1,131 @@
+//! The requests between brokers and their responses, in postcard's encoding. New variants are only
+//! added at the end. Any other change needs a new version of the protocol between brokers.
+
+use std::time::Duration;
+
+use ailurus_model::{NodeId, Offset, Revision, Term, TopicIdPartition};
+use ailurus_rpc::{CallError, Channel, Content, Peer};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::brokers::{Address, Candidate, Founder, KnownBroker};
+use crate::command::{Command, Reply};
+use crate::status::{Presence, Report};
+
+/// Maximum size of a response in bytes. Several requests fit into the limit of one connection.
+const RESPONSE_BYTES_MAX: u32 = 512 << 10;
+
+/// Maximum number of reports or positions in one response. Each has less than 128 bytes.
+pub(crate) const ITEMS_MAX: usize = RESPONSE_BYTES_MAX as usize / 128;
+
+/// A request to another broker. An empty response says that the broker cannot answer yet.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Request {
+    /// Asks who the broker is. The response is a [`Profile`].
+    Probe,
+    /// A command, which the broker decides if it is the controller. With `relay`, it otherwise
+    /// forwards the command to the controller. The response is an [`Outcome`].
+    Command { command: Command, relay: bool },
+    /// Asks for news since the [`StatusMark`]. The response is a [`StatusUpdate`]. Without news it
+    /// is sent after a while.
+    Status(Option<StatusMark>),
+    /// Asks where the broker's replicas of these partitions end. The response is a list of
+    /// [`ReplicaPosition`].
+    Positions(Vec<TopicIdPartition>),
+}
+
+/// What a broker says about itself to any other broker.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Profile {
+    /// A random number that identifies the running process.
+    pub(crate) process: u64,
+    pub(crate) standing: Standing,
+}
+
+/// Whether a broker belongs to a cluster.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Standing {
+    /// The broker has an empty data directory, and looks for a cluster at these seeds.
+    Seeking { candidate: Candidate, seeds: Vec<Address> },
+    /// The broker belongs to a cluster.
+    Member(Member),
+}
+
+/// A broker that belongs to a cluster.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Member {
+    pub(crate) cluster_id: String,
+    pub(crate) broker: NodeId,
+    /// The brokers that founded the cluster together, if this broker is one of them.
+    pub(crate) founders: Vec<Founder>,
+    /// All brokers that this broker knows, including itself.
+    pub(crate) known: Vec<KnownBroker>,
+    pub(crate) controller: Option<NodeId>,
+}
+
+/// What became of a command.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Outcome {
+    /// The command was decided. The state of this revision contains the result.
+    Decided(Reply, Revision),
+    /// The command has not reached the controller, and may be sent again.
+    NotDelivered,
+    /// The command may or may not have been carried out.
+    Unknown,
+}
+
+/// How much of another broker's status is known.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StatusMark {
+    pub(crate) process: u64,
+    pub(crate) version: u64,
+    pub(crate) presence: Presence,
+}
+
+/// The changes of a broker's status.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StatusUpdate {
+    pub(crate) mark: StatusMark,
+    pub(crate) reports: Vec<Report>,
+}
+
+/// The positions of one replica.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ReplicaPosition {
+    /// The partition.
+    pub partition: TopicIdPartition,
+    /// The broker that holds the replica.
+    pub broker: NodeId,
+    /// The term of the last entry. The most complete replica has the greatest term and end.
+    pub last_term: Term,
+    /// The log start offset.
+    pub start: Offset,
+    /// The offset after the last record that the replica knows to be committed.
+    pub committed: Offset,
+    /// The log end offset.
+    pub end: Offset,
+    /// The size of the log in bytes.
+    pub bytes: u64,
+}
+
+/// Encodes a request or a response.
+pub(crate) fn encode(value: &impl Serialize) -> Content {
+    Content::head(postcard::to_allocvec(value).expect("messages are plain data"))
+}
+
+/// Sends a request, and waits at most `time_max` for its response.
+pub(crate) async fn call<T: DeserializeOwned>(
+    peer: &Peer,
+    request: &Request,
+    time_max: Duration,
+) -> Result<T, CallError> {
+    let request = encode(request);
+    // The refusals in a reply repeat names of the command.
+    let bytes_max = RESPONSE_BYTES_MAX.saturating_add(u32::try_from(4 * request.bytes()).unwrap_or(u32::MAX));
+    let response = peer.call(Channel::Controller, request, bytes_max, time_max).await?;
+    if response.head.is_empty() {
+        return Err(CallError::Unserved);
+    }
+    postcard::from_bytes(&response.head)
+        .map_err(|error| CallError::Unanswered(format!("the response is not valid: {error}")))
+}

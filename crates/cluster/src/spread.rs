@@ -1,0 +1,79 @@
+//! Chooses the brokers for the replicas of new partitions. Pure.
+//!
+//! Preferred leaders take turns over all brokers. The second replicas of one broker's partitions
+//! take turns over the other brokers, so that its leaderships are spread evenly when it fails. The
+//! replicas of a partition are in as many racks as possible.
+
+use ailurus_model::NodeId;
+
+use crate::state::ClusterState;
+
+/// The brokers among which replicas are spread.
+pub(crate) struct Spread<'a> {
+    /// Brokers that can be reached, with their racks.
+    reachable: Vec<(NodeId, Option<&'a str>)>,
+    /// The other brokers. They get a replica only if there are too few reachable ones.
+    unreachable: Vec<NodeId>,
+}
+
+impl<'a> Spread<'a> {
+    pub(crate) fn new(state: &'a ClusterState, unreachable: &[NodeId]) -> Self {
+        let (unreachable, reachable): (Vec<_>, Vec<_>) = state.nodes().partition(|node| unreachable.contains(node));
+        let with_rack = |node| (node, state.broker(node).and_then(|broker| broker.rack.as_deref()));
+        Spread { reachable: reachable.into_iter().map(with_rack).collect(), unreachable }
+    }
+
+    /// Returns up to `factor` brokers for the partition whose `turn` it is, among them all of
+    /// `kept`. The first one is the preferred leader.
+    pub(crate) fn choose(&self, turn: usize, factor: usize, kept: &[NodeId]) -> Vec<NodeId> {
+        let (mut order, count) = (self.reachable.clone(), self.reachable.len());
+        if count > 1 {
+            order.rotate_left(turn % count);
+            order[1..].rotate_left(turn / count % (count - 1));
+        }
+        let mut chosen = kept.to_vec();
+        while chosen.len() < factor {
+            let in_rack = |rack| order.iter().filter(|(node, of)| *of == rack && chosen.contains(node)).count();
+            let free = order.iter().filter(|(node, _)| !chosen.contains(node));
+            let best = free.min_by_key(|(_, rack)| rack.map_or(0, |_| in_rack(*rack))).map(|(node, _)| node);
+            let Some(next) = best.or(self.unreachable.iter().find(|node| !chosen.contains(node))) else { break };
+            chosen.push(*next);
+        }
+        chosen.sort_by_key(|chosen| order.iter().position(|(node, _)| node == chosen).unwrap_or(count));
+        chosen
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the brokers of the first `count` partitions. Broker N is in `racks[N - 1]`.
+    fn chosen(racks: &[Option<&str>], unreachable: &[i32], count: usize, factor: usize, kept: &[NodeId]) -> String {
+        let reachable = (1..).map(NodeId).zip(racks.iter().copied()).collect();
+        let spread = Spread { reachable, unreachable: unreachable.iter().copied().map(NodeId).collect() };
+        let digits = |turn| spread.choose(turn, factor, kept).iter().map(ToString::to_string).collect::<String>();
+        (0..count).map(digits).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn leaders_and_their_successors_take_turns() {
+        assert_eq!(chosen(&[None; 3], &[], 6, 3, &[]), "123 231 312 132 213 321");
+    }
+
+    #[test]
+    fn replicas_are_in_different_racks() {
+        assert_eq!(chosen(&[Some("a"), Some("a"), Some("b"), Some("b")], &[], 4, 2, &[]), "13 23 31 41");
+    }
+
+    #[test]
+    fn an_unreachable_broker_is_the_last_choice() {
+        assert_eq!(chosen(&[None; 2], &[3], 3, 2, &[]), "12 21 12");
+        assert_eq!(chosen(&[None; 2], &[3], 2, 3, &[]), "123 213");
+    }
+
+    #[test]
+    fn a_partition_that_grows_keeps_its_replica_and_may_get_another_leader() {
+        assert_eq!(chosen(&[None; 3], &[], 3, 3, &[NodeId(1)]), "123 231 312");
+    }
+}

@@ -1,0 +1,105 @@
+//! The parts of a broker that talk to other brokers: the listener, the connections, the gateway,
+//! and the hosts of the replicas.
+
+use std::cell::{Cell, RefCell};
+use std::io;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_replica::{Host, RpcNetwork};
+use ailurus_rpc::{self as rpc, Rpc, Server};
+use ailurus_rt::{self as rt, Lane, Sharded};
+
+use crate::brokers::{Address, KnownBroker};
+use crate::identity::Identity;
+use crate::options::Peering;
+use crate::peers::addresses::{anonymous, registration};
+use crate::peers::gateway::Gateway;
+
+/// Bytes that may wait on one connection. Heartbeats wait behind them, so they are few; further
+/// entries wait in their logs.
+const QUEUE_BYTES_MAX: u64 = 1 << 20;
+/// The longest pause between two attempts to connect. A broker that returns is found so quickly.
+const CONNECT_PAUSE_MAX: Duration = Duration::from_millis(250);
+
+/// The connections of a broker with other brokers. Shard 0 holds this value.
+pub(crate) struct Transport {
+    pub(crate) rpcs: Sharded<Rpc>,
+    pub(crate) gateway: Rc<Gateway>,
+    /// The address to which other brokers connect.
+    pub(crate) address: Option<Address>,
+    replication: ailurus_replica::Config,
+    server: RefCell<Option<Server>>,
+    hosts: Cell<Option<Sharded<Host>>>,
+}
+
+impl Transport {
+    /// Begins to listen for other brokers, if there is `peering`.
+    pub(crate) async fn start(peering: Option<&Peering>) -> io::Result<Transport> {
+        let listener = match peering {
+            Some(peering) => Some(rt::Listener::bind(peering.listen).await?),
+            None => None,
+        };
+        let address = peering.zip(listener.as_ref()).map(|(peering, listener)| match peering.advertised.clone() {
+            Address { host, port: 0 } => Address { host, port: listener.local_addr().port() },
+            address => address,
+        });
+        let config =
+            rpc::Config { queue_bytes_max: QUEUE_BYTES_MAX, pause_max: CONNECT_PAUSE_MAX, ..rpc::Config::default() };
+        let identity = anonymous();
+        let rpcs = Sharded::start(move |_| Rpc::new(config.clone(), identity.clone())).await;
+        Ok(Transport {
+            rpcs,
+            gateway: Gateway::start(rpcs),
+            address,
+            replication: peering.map(|peering| peering.replication.clone()).unwrap_or_default(),
+            server: RefCell::new(listener.map(|listener| Server::start(rpcs, listener))),
+            hosts: Cell::new(None),
+        })
+    }
+
+    /// Tells other brokers from now on who this broker is, and starts the hosts of its replicas.
+    /// Earlier connections are closed, because their cluster id was not checked.
+    pub(crate) async fn start_hosts(&self, identity: &Identity) -> Sharded<Host> {
+        let Identity { cluster_id, node, directory, controller_replica: replica, .. } = identity.clone();
+        let told = rpc::Identity {
+            cluster: Some(cluster_id),
+            node: Some(node),
+            registration: registration(directory, replica),
+        };
+        self.rpcs.map(Lane::Cluster, move |rpc| rpc.set_identity(told.clone())).await;
+        let (rpcs, config) = (self.rpcs, self.replication.clone());
+        let networks = Sharded::start(move |_| RpcNetwork::new(rpcs.local())).await;
+        let hosts =
+            Sharded::start(move |_| Host::new(node, config.clone(), Rc::<RpcNetwork>::clone(&networks.local()))).await;
+        self.hosts.set(Some(hosts));
+        networks.map(Lane::Cluster, move |network| network.deliver_to(hosts)).await;
+        networks.stop().await;
+        if let Some(address) = self.address.clone() {
+            self.gateway.addresses.learn(KnownBroker { broker: node, directory, replica, address });
+        }
+        hosts
+    }
+
+    /// Closes the controller, all replicas and all connections.
+    pub(crate) async fn stop(&self) {
+        let (rpcs, hosts) = (self.rpcs, self.hosts.take());
+        if let Some(server) = self.server.take() {
+            server.stop().await;
+        }
+        self.gateway.close().await;
+        if let Some(hosts) = hosts {
+            hosts.map(Lane::Cluster, |host| host.close()).await;
+        }
+        rpcs.map_async(Lane::Cluster, async |rpc| rpc.close().await).await;
+        // Calls may still be in the queues between shards. A call from each shard to all shards in
+        // the same lane arrives behind them.
+        for lane in [Lane::Raft, Lane::Admin, Lane::Cluster] {
+            rpcs.map_async(Lane::Cluster, move |_| async move { rpcs.map(lane, |_| ()).await }).await;
+        }
+        if let Some(hosts) = hosts {
+            hosts.stop().await;
+        }
+        rpcs.stop().await;
+    }
+}

@@ -182,12 +182,13 @@ fn command(op: Op, client: usize, state: &ClusterState) -> Command {
     match op {
         Op::Create { name, partitions, retention } => {
             let configs = retention.map(|value| (RETENTION.to_string(), value.to_string())).into_iter().collect();
-            let partitions = Some(partitions as i32);
-            Command::CreateTopics(vec![NewTopic { name, partitions, configs, ..NewTopic::default() }])
+            let assignments = (0..).zip(spread(partitions)).collect();
+            Command::CreateTopics(vec![NewTopic { name, assignments, configs, ..NewTopic::default() }])
         }
         Op::Delete { name } => Command::DeleteTopics(vec![TopicRef::Name(name)]),
         Op::Grow { name, partitions } => {
-            Command::CreatePartitions(vec![MorePartitions { name, count: partitions as i32, assignments: None }])
+            let assignments = state.topic(&name).map(|topic| spread(partitions.saturating_sub(topic.partitions.len())));
+            Command::CreatePartitions(vec![MorePartitions { name, count: partitions as i32, assignments }])
         }
         Op::Place { name, partition, brokers } => {
             let topic = state.topic(&name).map_or(TopicId::NONE, |topic| topic.id);

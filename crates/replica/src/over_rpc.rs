@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ailurus_base::HashMap;
 use ailurus_model::ShardId;
-use ailurus_rpc::{CallError, Channel, Connection, Content, Received, Rpc};
+use ailurus_rpc::{CallError, Channel, Connection, Content, Peer, Received, Rpc};
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
 
 use crate::format::pieces::PieceResponse;
@@ -19,17 +19,27 @@ use crate::network::{Endpoint, Network};
 /// Time limit for a request for one piece. A connection that fails ends the request much earlier.
 const CALL_TIME_MAX: Duration = Duration::from_secs(30);
 
+/// The time for which a message waits for a connection. Followers do not talk to each other, so a
+/// request for votes is often the first message. Its loss would cost another election timeout.
+const CONNECT_WAIT_MAX: Duration = Duration::from_millis(250);
+
+/// For this time after a message has begun to wait, further ones without a connection are dropped
+/// at once. Otherwise the rows for a broker that is down would pile up.
+const CONNECT_WAIT_INTERVAL: Duration = Duration::from_secs(1);
+
 /// The [`Network`] of one shard of a broker.
 pub struct RpcNetwork {
     rpc: Rc<Rpc>,
     /// The connection that is used for each endpoint, until it ends. Rows keep their order so long.
     connections: RefCell<HashMap<Endpoint, Rc<Connection>>>,
+    /// The time from which a message for each endpoint may wait for a connection again.
+    next_waits: RefCell<HashMap<Endpoint, rt::Instant>>,
 }
 
 impl RpcNetwork {
     /// Creates the network of this shard. It receives nothing before [`RpcNetwork::deliver_to`].
     pub fn new(rpc: Rc<Rpc>) -> Rc<RpcNetwork> {
-        Rc::new(RpcNetwork { rpc, connections: RefCell::default() })
+        Rc::new(RpcNetwork { rpc, connections: RefCell::default(), next_waits: RefCell::default() })
     }
 
     /// Gives the messages and requests that arrive on this shard to `hosts`. The connections of all
@@ -62,12 +72,26 @@ impl RpcNetwork {
         let open = |shard| self.connection_or(Endpoint { shard, ..to }, || self.rpc.peer(to.node, shard).connection());
         open(to.shard).or_else(|| open(ShardId(0)))
     }
+
+    /// Returns the peer for whose connection a message may wait now. Every broker has a shard 0.
+    fn begin_wait(&self, to: Endpoint) -> Option<Rc<Peer>> {
+        let (mut next_waits, now) = (self.next_waits.borrow_mut(), rt::now());
+        if next_waits.get(&to).is_some_and(|next| now < *next) {
+            return None;
+        }
+        next_waits.insert(to, now + CONNECT_WAIT_INTERVAL);
+        Some(self.rpc.peer(to.node, ShardId(0)))
+    }
 }
 
 impl Network for RpcNetwork {
     fn send(&self, to: Endpoint, message: Content) -> LocalBoxFuture<()> {
-        let connection = self.connection(to);
+        let mut connection = self.connection(to);
+        let opening = if connection.is_none() { self.begin_wait(to) } else { None };
         Box::pin(async move {
+            if let Some(peer) = opening {
+                connection = rt::timeout(CONNECT_WAIT_MAX, peer.until_connected()).await.ok();
+            }
             if let Some(connection) = connection {
                 // Raft repeats what is lost.
                 let _ = connection.send_or_wait(Channel::Raft, message).await;

@@ -74,6 +74,11 @@ impl Peer {
         self.state.connection()
     }
 
+    /// Waits until a connection is open. Attempts to connect continue until the future is dropped.
+    pub async fn until_connected(&self) -> Rc<Connection> {
+        self.state.attempted.until(|| self.connection()).await
+    }
+
     /// Returns the reason why there is no connection.
     pub fn problem(&self) -> Option<String> {
         self.state.connection().is_none().then(|| self.state.problem.borrow().clone())
@@ -117,7 +122,7 @@ impl Peer {
         let was_connected = Cell::new(false);
         let attempts = async {
             loop {
-                let connection = self.state.attempted.until(|| self.connection()).await;
+                let connection = self.until_connected().await;
                 was_connected.set(true);
                 match connection.call(channel, request.clone(), response_bytes_max).await {
                     Err(CallError::Unconnected(_)) => was_connected.set(false),

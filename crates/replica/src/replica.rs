@@ -256,7 +256,16 @@ impl Replica {
             return false;
         }
         self.consensus.take(Event::Transfer { to });
-        rt::timeout(time_max, self.moved.until(|| has_stepped_down().then_some(()))).await.is_ok()
+        if self.consensus.core().leads_in().is_some() {
+            // The core has refused, because the members are changing (S15).
+            return false;
+        }
+        if rt::timeout(time_max, self.moved.until(|| has_stepped_down().then_some(()))).await.is_err() {
+            // Otherwise the core would refuse proposals until its next round.
+            self.consensus.take(Event::Time);
+            self.refresh();
+        }
+        has_stepped_down()
     }
 
     /// Returns an offset before which all records lie that were committed before this call. A

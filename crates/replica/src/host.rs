@@ -60,7 +60,16 @@ struct Replicas {
 struct Copies {
     throttle: Throttle,
     running: RefCell<BTreeSet<ReplicaId>>,
+    /// Copies that have failed within [`RETRY_AFTER`]. One for the other purpose may run meanwhile.
+    paused: RefCell<BTreeSet<(ReplicaId, Purpose)>>,
     warnings: rt::LogLimit<&'static str>,
+}
+
+/// The reason for a copy.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Purpose {
+    CatchUp,
+    Repair,
 }
 
 impl Host {
@@ -77,7 +86,12 @@ impl Host {
         let warnings = rt::LogLimit::new(WARNINGS_MAX, |about, count| {
             tracing::warn!(about, count, "further warnings of replication were not logged");
         });
-        let copies = Copies { throttle: Throttle::new(&config), running: RefCell::default(), warnings };
+        let copies = Copies {
+            throttle: Throttle::new(&config),
+            running: RefCell::default(),
+            paused: RefCell::default(),
+            warnings,
+        };
         let links = Links::new(node, config, network, Rc::new(on_space));
         let timer = rt::spawn(TaskClass::Raft, run_timers(replicas.clone(), links.clone()));
         Host { links, replicas, copies: Rc::new(copies), timer: RefCell::new(Some(timer)) }
@@ -129,7 +143,9 @@ impl Host {
         let Some(replica) = self.replicas.get(row.to) else { return false };
         let (sender, term) = (row.from, row.term);
         if matches!(row.body, RowBody::Behind) && replica.follows(sender, term) {
-            self.copies.start(replica, async move |replica, throttle| catch_up(replica, sender, term, throttle).await);
+            self.copies.start(replica, Purpose::CatchUp, async move |replica, throttle| {
+                catch_up(replica, sender, term, throttle).await
+            });
         } else if replica.consensus().on_row(now, from, row) {
             replica.refresh();
         }
@@ -153,7 +169,7 @@ impl Host {
         loop {
             storage.damage_noted().until(|| (!storage.damages().is_empty()).then_some(())).await;
             let damaged = self.replicas.all().into_iter().filter(|replica| !replica.log().known_damage().is_empty());
-            damaged.for_each(|replica| self.copies.start(replica, repair));
+            damaged.for_each(|replica| self.copies.start(replica, Purpose::Repair, repair));
             rt::sleep_coarse(RETRY_AFTER).await;
         }
     }
@@ -236,23 +252,27 @@ impl Copies {
     fn start(
         self: &Rc<Self>,
         replica: Rc<Replica>,
+        purpose: Purpose,
         copy: impl AsyncFnOnce(&Replica, &Throttle) -> Result<(), CopyError> + 'static,
     ) {
         let (id, this) = (replica.log().id(), self.clone());
-        if !self.running.borrow_mut().insert(id.replica) {
+        if self.paused.borrow().contains(&(id.replica, purpose)) || !self.running.borrow_mut().insert(id.replica) {
             return;
         }
         let run = async move {
-            match copy(&replica, &this.throttle).await {
+            let result = copy(&replica, &this.throttle).await;
+            this.running.borrow_mut().remove(&id.replica);
+            match result {
                 Err(error) if !matches!(error, CopyError::Outdated) && replica.role() != Role::Offline => {
                     if this.warnings.admits("copies") {
                         tracing::warn!(partition = %id.topic, %error, "records cannot be copied from another broker yet");
                     }
+                    this.paused.borrow_mut().insert((id.replica, purpose));
                     rt::sleep_coarse(RETRY_AFTER).await;
+                    this.paused.borrow_mut().remove(&(id.replica, purpose));
                 }
                 _ => {}
             }
-            this.running.borrow_mut().remove(&id.replica);
         };
         rt::spawn(TaskClass::Recovery, run).detach();
     }

@@ -43,6 +43,9 @@ const RIVAL: Voter = Voter { node: NodeId(-1), replica: ReplicaId(u64::MAX) };
 /// repeats in each round that it is busy, and one of these rows may be late.
 const BUSY_ROUNDS: u64 = 2;
 
+/// Stands for the index of a log start that was taken over from another replica, without an entry.
+const ADOPTED: Index = Index(-1);
+
 /// Whether the core takes events.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Mode {
@@ -107,7 +110,7 @@ impl Consensus {
 
     fn note_stored_controls(&self) {
         self.add_routes(&self.founders);
-        self.starts.take();
+        self.starts.borrow_mut().retain(|(index, _)| *index == ADOPTED);
         for (index, control) in stored::controls(&self.log) {
             self.note_control(index, &control);
         }
@@ -310,7 +313,7 @@ impl Consensus {
 
     /// Takes over the log start of another replica, once this log has reached it.
     pub(crate) fn adopt_start(&self, offset: Offset) {
-        self.starts.borrow_mut().push((Index(-1), offset));
+        self.starts.borrow_mut().push((ADOPTED, offset));
     }
 
     /// Returns the latest log start that has become valid, now that the entries up to `committed`

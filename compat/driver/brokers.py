@@ -17,6 +17,8 @@ import typing
 from . import tools
 
 READY_SECONDS = 60
+#: Ports that `free_port` has returned. Their brokers may not listen yet.
+_PROMISED: set[int] = set()
 
 
 def choose(options: argparse.Namespace, suite: typing.Any, out: typing.TextIO) -> typing.ContextManager["Broker"]:
@@ -44,6 +46,10 @@ class Broker:
 
     def __init__(self, address: str):
         self.address = address
+
+    @property
+    def host(self) -> str:
+        return self.address.rsplit(":", 1)[0]
 
     @property
     def port(self) -> int:
@@ -83,7 +89,7 @@ class Process(Broker):
         while time.monotonic() < deadline:
             if self.child.poll() is not None:
                 raise tools.Failed(f"the broker ended with {self.child.returncode} at its start; see {self.log}")
-            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.port), 1):
+            with contextlib.suppress(OSError), socket.create_connection((self.host, self.port), 1):
                 return
             time.sleep(0.005)
         raise tools.Failed(f"the broker did not listen within {READY_SECONDS} s; see {self.log}")
@@ -137,14 +143,15 @@ class Ailurus(Process):
             *("--mode", self.mode),
             *("--data-dir", str(self.folder / "data")),
             *("--kafka-addr", self.address),
-            *("--admin-addr", f"127.0.0.1:{self.admin_port}"),
+            *("--admin-addr", f"{self.host}:{self.admin_port}"),
             *("--shards", str(self.shards if shards is None else shards)),
             *settings,
         ]
 
 
 class Kafka(Process):
-    """Apache Kafka, one node, KRaft."""
+    """Apache Kafka with KRaft. `controllers` has the addresses of all voters, if there are several.
+    """
 
     # The JVM exits with 128 + SIGTERM after an orderly shutdown.
     GOOD_ENDS = (0, 143)
@@ -153,8 +160,9 @@ class Kafka(Process):
     #: Settings for a small broker, which is sufficient for the suites.
     jvm: typing.ClassVar[list[str]] = ["-Xmx1g", "-XX:+UseSerialGC"]
 
-    def __init__(self, suite: typing.Any, out: typing.TextIO):
+    def __init__(self, suite: typing.Any, out: typing.TextIO, id: int = 1, controllers: dict[int, str] | None = None):
         super().__init__(suite.name)
+        self.id, self.controllers = id, controllers or {id: f"127.0.0.1:{free_port()}"}
         jars = tools.CACHE / "oracle"
         self.java = ["java", *self.jvm, "-cp", f"{jars}/*"]
         self.properties = self.folder / "server.properties"
@@ -171,11 +179,11 @@ class Kafka(Process):
         return [*self.java, "kafka.Kafka", str(self.properties)]
 
     def _properties(self, settings: dict[str, str]) -> str:
-        controller = f"127.0.0.1:{free_port()}"
+        controller = self.controllers[self.id]
         values = {
             "process.roles": "broker,controller",
-            "node.id": "1",
-            "controller.quorum.voters": f"1@{controller}",
+            "node.id": str(self.id),
+            "controller.quorum.voters": ",".join(f"{id}@{address}" for id, address in self.controllers.items()),
             "listeners": f"PLAINTEXT://{self.address},CONTROLLER://{controller}",
             "advertised.listeners": f"PLAINTEXT://{self.address}",
             "controller.listener.names": "CONTROLLER",
@@ -227,8 +235,11 @@ def free_port(count: int = 1) -> int:
     """
     while True:
         first = random.randrange(20_000, 32_000)
+        if not _PROMISED.isdisjoint(range(first, first + count)):
+            continue
         with contextlib.suppress(OSError):
             for port in range(first, first + count):
                 with socket.socket() as probe:
                     probe.bind(("127.0.0.1", port))
+            _PROMISED.update(range(first, first + count))
             return first

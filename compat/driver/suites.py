@@ -192,6 +192,40 @@ class CrashShardsSuite(CrashSuite):
     shards = (4, 1, 3, 2)
 
 
+class FaultsSuite(Suite):
+    """A cluster that fails under real clients: compat/faults."""
+
+    owns_broker = True
+    rounds, rounds_full = 20, 500
+
+    def prepare(self, out: typing.TextIO) -> None:
+        for program, package in [("ip", "iproute2"), ("nft", "nftables"), ("faketime", "faketime"), ("go", "golang")]:
+            tools.need_program(out, program, package)
+        tools.python(out)
+        tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
+        tools.run(out, "go", "build", "-o", tools.CACHE / "franz-load", "./load", cwd=tools.COMPAT / "franz")
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        folder, rounds = tools.COMPAT / "faults", self.rounds_full if options.full else self.rounds
+        tools.run(out, sys.executable, "-m", "unittest", "discover", folder)
+        words = [broker.program, "--brokers", max(3, options.brokers), "--rounds", rounds]
+        words += ["--seed", options.seed] if options.seed is not None else []
+        tools.run(out, "unshare", "--net", "--mount", tools.python(out), "-u", folder / "faults.py", *words, timeout=30 * rounds)
+
+
+class StreamsSuite(Suite):
+    """The smoke test of Kafka Streams: compat/streams."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        tools.python(out)
+        tools.maven(out, tools.COMPAT / "streams", tools.CACHE / "streams")
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        tools.run(out, tools.python(out), "-u", tools.COMPAT / "streams" / "smoke.py", broker.program, timeout=900)
+
+
 class SmallSuite(Suite):
     """A broker with little memory: compat/small."""
 
@@ -229,6 +263,8 @@ def _all() -> list[Suite]:
         MetricsSuite("metrics", "promtool on /metrics and on the alert rules"),
         CrashSuite("crash", "kill -9 under producers and a group; nothing acknowledged is lost"),
         CrashShardsSuite("crash-shards", "the same, with another number of shards after each kill"),
+        FaultsSuite("faults", "a cluster is killed, paused, cut and emptied under three clients (Linux, as root)"),
+        StreamsSuite("streams", "the smoke test of Kafka Streams while the brokers of a cluster are killed"),
         SmallSuite("small", "a broker in a memory group of 256 MiB under heavy and hostile load (Linux, as root)", {}),
         LibrdkafkaSuite(
             "librdkafka",

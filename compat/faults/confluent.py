@@ -1,0 +1,41 @@
+"""An idempotent producer and a member of a group, with librdkafka: `confluent.py BROKERS TOPIC`.
+
+Prints the events of Kafka's VerifiableProducer and VerifiableConsumer. Produces for two hours at
+most.
+"""
+
+import json
+import sys
+import time
+
+from confluent_kafka import Consumer, Producer
+
+
+def say(name: str, error: object, record: object) -> None:
+    if error:
+        event = {"name": "producer_send_error", "message": str(error)}
+    else:
+        event = {"name": name, "partition": record.partition(), "offset": record.offset(), "value": record.value().decode()}
+    print(json.dumps(event), flush=True)
+
+
+def main(bootstrap: str, topic: str) -> None:
+    shared = {"bootstrap.servers": bootstrap, "reconnect.backoff.max.ms": 1000}
+    producer = Producer(shared | {"enable.idempotence": True})
+    consumer = Consumer(shared | {"group.id": "confluent", "auto.offset.reset": "earliest", "session.timeout.ms": 10_000})
+    consumer.subscribe([topic])
+    for number in range(720_000):
+        value = f"1.{number}"
+        delivered = lambda error, record: say("producer_send_success", error, record)
+        producer.produce(topic, value, key=value, headers={"padding": bytes(4000)}, on_delivery=delivered)
+        producer.poll(0)
+        for record in consumer.consume(1000, 0):
+            if record.error():
+                print(record.error(), file=sys.stderr)
+            else:
+                say("record_data", None, record)
+        time.sleep(0.01)  # the pace of the load
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

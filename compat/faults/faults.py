@@ -1,0 +1,209 @@
+"""Lets the brokers of a cluster fail while real clients write and read, and checks the history.
+
+Each round is one fault. All producers must go on *during* a fault that leaves a majority, and all
+replicas must be in sync after it. No producer may give up a record. Started by `compat/run faults`,
+in namespaces of its own.
+"""
+
+import argparse
+import pathlib
+import random
+import shutil
+import signal
+import sys
+import time
+import urllib.request
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+
+from confluent_kafka import Consumer, Producer, TopicPartition  # noqa: E402
+
+import clients  # noqa: E402
+import history  # noqa: E402
+import machines  # noqa: E402
+from driver import cluster as clusters, observe, tools  # noqa: E402
+
+TOPIC, PARTITIONS = "faults", 6
+#: A topic whose records get the time of their leader.
+CLOCKS = "clocks"
+#: Small files and tails, so that a broker that was away must copy segments.
+SETTINGS = {
+    "offsets.topic.num.partitions": "4",
+    "journal.file.bytes": str(1 << 20),
+    "journal.max.bytes": str(4 << 20),
+    "storage.tail.max.bytes": str(2 << 20),
+    "log.segment.bytes": str(1 << 20),
+}
+
+
+class Rounds:
+    """The faults. Each method gets the id of a random broker."""
+
+    def __init__(self, cluster: clusters.Cluster, hosts: dict[int, machines.Machine], load: list[clients.Client]):
+        self.cluster, self.brokers, self.machines, self.clients = cluster, cluster.members, hosts, load
+
+    def kill(self, id: int) -> None:
+        """Each broker leads some partitions and follows others."""
+        self.brokers[id].kill()
+        self.until_written()
+        self.cluster.start([id])
+
+    def kill_controller(self, _: int) -> None:
+        self.kill(observe.until("a controller", lambda: next(filter(self.is_controller, self.brokers), None)))
+
+    def kill_all(self, _: int) -> None:
+        for broker in self.brokers.values():
+            broker.child.kill()
+        for broker in self.brokers.values():
+            broker.child.wait()
+            broker.shards = broker.shards % 3 + 1
+        self.cluster.start(self.brokers)
+
+    def pause(self, id: int) -> None:
+        self.brokers[id].child.send_signal(signal.SIGSTOP)
+        time.sleep(10)  # the fault itself
+        self.brokers[id].child.send_signal(signal.SIGCONT)
+
+    def cut(self, id: int, hooks: tuple[str, ...] = ("input", "output")) -> None:
+        with self.machines[id].dropping(hooks):
+            self.until_left_out(id)
+            self.until_written()
+
+    def cut_one_way(self, id: int) -> None:
+        self.cut(id, (random.choice(["input", "output"]),))
+
+    def slow_link(self, id: int) -> None:
+        with self.machines[id].dropping(["input"], "limit rate over 100 kbytes/second"):
+            time.sleep(3)  # the fault itself
+            self.until_written()
+
+    def full_disk(self, id: int) -> None:
+        with self.machines[id].full_disk():
+            self.until_left_out(id)
+            self.until_written()
+
+    def clock_jump(self, id: int) -> None:
+        # Brokers refuse records that are more than an hour ahead of their clocks.
+        seconds = random.choice([-1800, 1800])
+        self.machines[id].shift_clock(seconds)
+        observe.until("a leader has the new time", lambda: any(abs(shift - seconds) < 60 for shift in self.clock_shifts()))
+        self.until_written()
+        self.machines[id].shift_clock(0)
+
+    def empty_disk(self, id: int) -> None:
+        self.brokers[id].kill()
+        shutil.rmtree(self.brokers[id].folder / "data")
+        self.cluster.start([id])
+
+    def rolling_restart(self, _: int) -> None:
+        for id, broker in self.brokers.items():
+            broker.stop()
+            self.cluster.start([id])
+            self.until_whole()
+
+    ALL = [kill, kill_controller, kill_all, pause, cut, cut_one_way, slow_link, full_disk, clock_jump, empty_disk, rolling_restart]
+
+    def is_controller(self, id: int) -> bool:
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with direct.open(f"http://{machines.host(id)}:{self.brokers[id].admin_port}/metrics") as metrics:
+            return any(b"activecontroller" in line.replace(b"_", b"") and line.endswith(b" 1\n") for line in metrics)
+
+    def clock_shifts(self) -> list[float]:
+        """Returns by how many seconds the clocks of the leaders are ahead."""
+        shifts: list[float] = []
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap})
+        note = lambda _, record: shifts.append(record.timestamp()[1] / 1000 - time.time())
+        for partition in range(len(self.brokers)):
+            producer.produce(CLOCKS, b"", partition=partition, on_delivery=note)
+        producer.flush(10)
+        return shifts
+
+    def until_left_out(self, id: int) -> None:
+        is_left_out = lambda: all(each.leader > 0 and id not in each.isrs for each in observe.partitions(self.cluster, TOPIC).values())
+        observe.until(f"all partitions go on without broker {id}", is_left_out)
+
+    def until_whole(self) -> None:
+        observe.until("all replicas are in sync", lambda: observe.is_whole(self.cluster, TOPIC))
+
+    def until_written(self) -> None:
+        """Waits until each producer has written to each partition: more records than the few whose
+        acknowledgements may have been on their way.
+        """
+        writers = [client for client in self.clients if client.writes]
+        before = {(client, partition): len(client.acknowledged[partition]) for client in writers for partition in range(PARTITIONS)}
+        for (client, partition), count in before.items():
+            has_written = lambda: client.check() or len(client.acknowledged[partition]) > count + 3
+            observe.until(f"{client.name} writes to partition {partition}", has_written)
+
+    def until_read(self) -> None:
+        """Waits until each consumer has read everything that was acknowledged so far."""
+        for partition in range(PARTITIONS):
+            last = max(client.acknowledged[partition][-1][0] for client in self.clients if client.writes)
+            for client in (client for client in self.clients if client.reads):
+                has_read = lambda: client.check() or any(offset >= last for offset, _ in client.read[partition][-1:])
+                observe.until(f"{client.name} reads partition {partition}", has_read)
+
+    def play(self, count: int) -> None:
+        """Plays `count` rounds. Each fault occurs once before any occurs again."""
+        order = [fault for _ in range(count) for fault in random.sample(self.ALL, len(self.ALL))][:count]
+        self.until_written()
+        self.until_read()
+        for number, fault in enumerate(order, 1):
+            id = random.choice(list(self.brokers))
+            print(f"{time.strftime('%H:%M:%S')} round {number}: {fault.__name__}, broker {id}", flush=True)
+            fault(self, id)
+            self.until_whole()
+            self.until_written()
+        self.until_read()
+
+
+def read_log(bootstrap: str, partition: int) -> list[history.Seen]:
+    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "judge", "enable.auto.commit": False})
+    start, log = TopicPartition(TOPIC, partition, 0), []
+    _, end = observe.until("the end of the log", lambda: consumer.get_watermark_offsets(start, 5))
+    consumer.assign([start])
+
+    def has_all() -> bool:
+        log.extend((record.offset(), record.value().decode()) for record in consumer.consume(100_000, 0.1) if not record.error())
+        return bool(log) and log[-1][0] >= end - 1
+
+    observe.until(f"partition {partition} is read", has_all)
+    return log
+
+
+def judge(bootstrap: str, load: list[clients.Client]) -> None:
+    for partition in range(PARTITIONS):
+        log = read_log(bootstrap, partition)
+        acknowledged = [seen for client in load for seen in client.acknowledged[partition]]
+        for violation in history.violations(log, acknowledged, {client.name: client.read[partition] for client in load}):
+            raise tools.Failed(f"partition {partition}: {violation}")
+        print(f"partition {partition}: {len(log)} records, {len(acknowledged)} acknowledged, no violation")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program", type=pathlib.Path)
+    parser.add_argument("--brokers", type=int, required=True)
+    parser.add_argument("--rounds", type=int, required=True)
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    options = parser.parse_args()
+    print("seed", options.seed)
+    random.seed(options.seed)
+    machines.create_bridge()
+    addresses = [machines.host(id) for id in range(1, options.brokers + 1)]
+    cluster = clusters.of_ailurus(options.program, clusters.Wish("faults", SETTINGS), addresses, 2, sys.stdout)
+    hosts = {id: machines.Machine(id, broker) for id, broker in cluster.members.items()}
+    try:
+        with clusters.started(cluster):
+            observe.create(cluster, TOPIC, PARTITIONS)
+            observe.create(cluster, CLOCKS, options.brokers, {"message.timestamp.type": "LogAppendTime"})
+            with clients.running(cluster.bootstrap, TOPIC) as load:
+                Rounds(cluster, hosts, load).play(options.rounds)
+            judge(cluster.bootstrap, load)
+    finally:
+        for machine in hosts.values():
+            machine.remove()
+
+
+if __name__ == "__main__":
+    main()

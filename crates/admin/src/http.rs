@@ -33,7 +33,9 @@ pub enum Need {
     Nothing,
     /// All metrics.
     Metrics,
-    /// Whether every shard responds.
+    /// Whether every shard responds, or the broker still starts.
+    Liveness,
+    /// Whether the broker serves clients.
     Health,
 }
 
@@ -44,7 +46,7 @@ pub enum Facts {
     Nothing,
     /// The data for [`Need::Metrics`].
     Metrics(Result<Vec<Family>, String>),
-    /// The data for [`Need::Health`]: the number of shards that responded.
+    /// The data for [`Need::Liveness`] and [`Need::Health`]: the number of shards that responded.
     Health(Result<u16, String>),
 }
 
@@ -60,6 +62,7 @@ pub fn need(request: Request<'_>) -> Need {
     match (request.method, request.path) {
         ("GET" | "HEAD", "/metrics") => Need::Metrics,
         ("GET" | "HEAD", "/healthz") => Need::Health,
+        ("GET" | "HEAD", "/livez") => Need::Liveness,
         _ => Need::Nothing,
     }
 }
@@ -92,7 +95,7 @@ fn unavailable(content_type: &'static str, body: String) -> Response {
 fn answer_unaided(request: Request<'_>) -> Response {
     match (request.method, request.path) {
         ("GET" | "HEAD", "/") => Response { status: 200, content_type: HTML, body: INDEX.to_owned() },
-        (_, "/" | "/metrics" | "/healthz") => {
+        (_, "/" | "/metrics" | "/healthz" | "/livez") => {
             Response { status: 405, content_type: PLAIN, body: "Only GET and HEAD are served here.\n".to_owned() }
         }
         _ => Response { status: 404, content_type: PLAIN, body: "Not found. Try /metrics or /healthz.\n".to_owned() },

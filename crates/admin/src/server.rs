@@ -11,7 +11,7 @@ use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -83,6 +83,7 @@ pub enum AdminError {
 /// The running server. Dropping it stops the server without waiting for it to end.
 pub struct Admin {
     addr: SocketAddr,
+    shared: Arc<Shared>,
     stop: oneshot::Sender<()>,
     thread: std::thread::JoinHandle<()>,
 }
@@ -109,16 +110,24 @@ impl Bound {
 impl Admin {
     /// Starts the server on its own thread. Blocks until the server is ready, so it must be called
     /// at startup, before the shard has other work.
-    pub fn start(bound: Bound, sources: Sources) -> Result<Admin, AdminError> {
+    pub fn start(bound: Bound) -> Result<Admin, AdminError> {
         let (stop, stopped) = oneshot::channel();
         let (tell, told) = std::sync::mpsc::sync_channel(1);
         let Bound { listener, addr } = bound;
-        let thread = ailurus_rt::start_thread("admin", move || serve_thread(listener, sources, stopped, &tell))
+        let shared = Arc::new(Shared { sources: OnceLock::new(), gathering: Mutex::new(()) });
+        let for_thread = shared.clone();
+        let thread = ailurus_rt::start_thread("admin", move || serve_thread(listener, for_thread, stopped, &tell))
             .map_err(AdminError::Thread)?;
         #[allow(clippy::disallowed_methods, reason = "for as long as a thread takes to start, before there is work")]
         let told = told.recv();
         told.expect("the thread reports before it ends").map_err(AdminError::Thread)?;
-        Ok(Admin { addr, stop, thread })
+        Ok(Admin { addr, shared, stop, thread })
+    }
+
+    /// Gives the server its data sources, once the broker has started. Until then, only the
+    /// liveness probe succeeds.
+    pub fn attach(&self, sources: Sources) {
+        assert!(self.shared.sources.set(sources).is_ok(), "a broker starts once");
     }
 
     /// Returns the listening address, with the actual port if port 0 was requested.
@@ -139,7 +148,7 @@ impl Admin {
 
 type Told = std::sync::mpsc::SyncSender<io::Result<()>>;
 
-fn serve_thread(listener: std::net::TcpListener, sources: Sources, stopped: oneshot::Receiver<()>, tell: &Told) {
+fn serve_thread(listener: std::net::TcpListener, shared: Arc<Shared>, stopped: oneshot::Receiver<()>, tell: &Told) {
     let report = |outcome| tell.send(outcome).expect("the starter waits for this");
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
@@ -149,7 +158,7 @@ fn serve_thread(listener: std::net::TcpListener, sources: Sources, stopped: ones
         match TcpListener::from_std(listener) {
             Ok(listener) => {
                 report(Ok(()));
-                serve(listener, sources, stopped).await;
+                serve(listener, shared, stopped).await;
             }
             Err(error) => report(Err(error)),
         }
@@ -158,14 +167,14 @@ fn serve_thread(listener: std::net::TcpListener, sources: Sources, stopped: ones
 
 /// State shared by all connections.
 struct Shared {
-    sources: Sources,
+    /// Empty while the broker starts.
+    sources: OnceLock<Sources>,
     /// Held while metrics are gathered and converted to text. With many topics this takes
     /// megabytes, so it is done for one request at a time.
     gathering: Mutex<()>,
 }
 
-async fn serve(listener: TcpListener, sources: Sources, mut stopped: oneshot::Receiver<()>) {
-    let shared = Arc::new(Shared { sources, gathering: Mutex::new(()) });
+async fn serve(listener: TcpListener, shared: Arc<Shared>, mut stopped: oneshot::Receiver<()>) {
     let mut connections = Connections::default();
     loop {
         let mut accept = std::pin::pin!(listener.accept());
@@ -237,15 +246,28 @@ async fn handle(shared: &Shared, request: hyper::Request<Incoming>) -> hyper::Re
     let request = Request { method: request.method().as_str(), path: request.uri().path(), accept };
     let need = need(request);
     let _gathering = if need == Need::Metrics { Some(shared.gathering.lock().await) } else { None };
-    let facts = gather(&shared.sources, need).await;
+    let facts = match shared.sources.get() {
+        Some(sources) => gather(sources, need).await,
+        None => while_starting(need),
+    };
     into_http(answer(request, facts))
+}
+
+fn while_starting(need: Need) -> Facts {
+    let why = "the broker is starting; if it waits for other brokers, its log says so".to_owned();
+    match need {
+        Need::Nothing => Facts::Nothing,
+        Need::Metrics => Facts::Metrics(Err(why)),
+        Need::Liveness => Facts::Health(Ok(0)),
+        Need::Health => Facts::Health(Err(why)),
+    }
 }
 
 async fn gather(sources: &Sources, need: Need) -> Facts {
     match need {
         Need::Nothing => Facts::Nothing,
         Need::Metrics => Facts::Metrics(in_time("metrics", gather_metrics(sources)).await),
-        Need::Health => Facts::Health(in_time("health", (sources.health)()).await),
+        Need::Liveness | Need::Health => Facts::Health(in_time("health", (sources.health)()).await),
     }
 }
 
@@ -291,7 +313,9 @@ mod tests {
     fn start_with(source: Source, health: Health) -> Admin {
         let metrics = vec![("test", source)];
         let bound = Bound::bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        Admin::start(bound, Sources { metrics, health }).unwrap()
+        let admin = Admin::start(bound).unwrap();
+        admin.attach(Sources { metrics, health });
+        admin
     }
 
     fn get(addr: SocketAddr, path: &str) -> String {

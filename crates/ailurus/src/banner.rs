@@ -53,6 +53,10 @@ pub(crate) struct Banner {
     pub(crate) nodes: Vec<(i32, String)>,
     pub(crate) admin: Option<String>,
     pub(crate) cluster: String,
+    /// The address to which other brokers connect.
+    pub(crate) cluster_addr: String,
+    /// Whether only this machine can reach the cluster port.
+    pub(crate) cluster_on_loopback: bool,
     pub(crate) node: i32,
     pub(crate) shards: u16,
     pub(crate) backend: String,
@@ -77,7 +81,7 @@ impl Banner {
             "version": env!("CARGO_PKG_VERSION"), "mode": if self.mode == Mode::Dev { "dev" } else { "production" },
             "kafka": self.kafka, "advertised": self.advertised, "nodes": nodes, "admin": self.admin, "cluster": self.cluster,
             "node": self.node, "shards": self.shards, "io": self.backend, "files": self.files.words(), "memory": self.memory.limit(),
-            "memory_parts": parts,
+            "memory_parts": parts, "cluster_addr": self.cluster_addr,
             "data": self.data_dir, "started_in_ms": self.started_in.as_millis() as u64,
         })
     }
@@ -102,6 +106,8 @@ impl Banner {
             None => line("admin", "off"),
         }
         line("cluster", &format!("{}, node {}", self.cluster, self.node));
+        let reach = if self.cluster_on_loopback { "loopback only" } else { "keep it in a private network" };
+        line("peers", &format!("{} for other brokers, not authenticated, {reach}", self.cluster_addr));
         line("shards", &self.shards.to_string());
         line("I/O", &self.backend);
         line("files", self.files.words());
@@ -147,6 +153,8 @@ mod tests {
             nodes: Vec::new(),
             admin: Some("127.0.0.1:9644".into()),
             cluster: "abc".into(),
+            cluster_addr: "127.0.0.1:7092".into(),
+            cluster_on_loopback: true,
             node: 1,
             shards: 2,
             backend: "io_uring".into(),
@@ -166,6 +174,7 @@ Ailurus {} is running in dev mode, started in 34 ms
   kafka     127.0.0.1:9092
   admin     http://127.0.0.1:9644/metrics and /healthz
   cluster   abc, node 1
+  peers     127.0.0.1:7092 for other brokers, not authenticated, loopback only
   shards    2
   I/O       io_uring
   files     direct

@@ -1,12 +1,9 @@
-//! Starts the parts of the broker in order: data directory and storage, cluster, coordinator, Kafka
-//! API, admin HTTP server. Stops them in reverse order. Also defines the errors that prevent a
-//! start, each with its exit code.
+//! Starts the parts of the broker in order: admin HTTP server, data directory and storage, cluster,
+//! coordinator, Kafka API. A stop hands the leaderships over first.
 
-use std::fmt;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,166 +11,33 @@ use ailurus_admin::{Admin, AdminError, Bound};
 use ailurus_client::address;
 use ailurus_client::error::plain;
 use ailurus_cluster::brokers::{self, Listener};
-use ailurus_cluster::identity::IdentityError;
-use ailurus_cluster::node::{self, StartError};
-use ailurus_cluster::{ClientLimits, Cluster, ClusterOptions};
+use ailurus_cluster::node;
+use ailurus_cluster::{ClientLimits, Cluster, ClusterOptions, Rescue};
 use ailurus_coordinator::Groups;
 use ailurus_kafka::nodes::why_not_direct;
 use ailurus_kafka::{Endpoint, KafkaServer, Nodes};
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, Layer};
-use ailurus_storage::{StorageConfig, StorageError};
+use ailurus_storage::StorageConfig;
 
 use crate::access;
+use crate::addresses::{PORT_WAIT, bind, first_address, is_nowhere, outward_address, until_resolved};
 use crate::banner::{Banner, Files, Mode};
+use crate::broken::{Broken, cannot_listen};
 use crate::memory::{MemoryPlan, Part};
-use crate::metrics;
+use crate::{metrics, peering};
 
 /// Time that connections have to end when the broker stops.
 const GOODBYE: Duration = Duration::from_secs(3);
 
-/// Time that a start waits for its port to become free. After a killed process has ended, the
-/// kernel still has to release its io_uring instances, and its listening socket stays open until
-/// then. A broker that is restarted immediately would find its own port in use. The release waits
-/// for the disk, so on a busy disk it takes more than a second.
-const PORT_WAIT: Duration = Duration::from_secs(5);
+/// Time for which clients are still served after the leaderships were handed over. Their next
+/// request tells them the new leader, which is faster and safer than a closed connection.
+const REDIRECT_TIME: Duration = Duration::from_millis(500);
 
 /// Open files reserved for uses other than client connections and segments: journals, io_uring
 /// instances, checkpoints, the admin listener.
 const FILES_KEPT: usize = 256;
-
-/// The reason why the broker cannot start or serve.
-#[derive(Debug)]
-pub(crate) struct Broken {
-    fatal: rt::Fatal,
-    sentence: String,
-    hint: Option<String>,
-}
-
-impl Broken {
-    pub(crate) fn new(fatal: rt::Fatal, sentence: impl fmt::Display) -> Self {
-        Broken { fatal, sentence: sentence.to_string(), hint: None }
-    }
-
-    pub(crate) fn settings(sentence: impl fmt::Display) -> Self {
-        Broken::new(rt::Fatal::Config, sentence)
-    }
-
-    pub(crate) fn hint(mut self, hint: impl fmt::Display) -> Self {
-        self.hint = Some(hint.to_string());
-        self
-    }
-
-    pub(crate) fn exit_code(&self) -> ExitCode {
-        ExitCode::from(self.fatal as u8)
-    }
-}
-
-impl fmt::Display for Broken {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "error: {}", self.sentence)?;
-        match &self.hint {
-            Some(hint) => write!(f, "\n hint: {hint}"),
-            None => Ok(()),
-        }
-    }
-}
-
-impl From<StorageError> for Broken {
-    fn from(error: StorageError) -> Self {
-        match &error {
-            StorageError::NoSpaceToMove { found, .. } => Broken::new(rt::Fatal::DiskFull, &error).hint(format!(
-                "free some disk space, or start with --shards {found} as before, which needs no space; no data was lost"
-            )),
-            error if error.is_full() => Broken::new(rt::Fatal::DiskFull, error)
-                .hint("free some space on the disk of the data directory; no data was lost"),
-            StorageError::InUse(_) => Broken::new(rt::Fatal::DataDirInUse, &error)
-                .hint("stop the other broker, or choose another directory with --data-dir"),
-            StorageError::Version { .. } => Broken::new(rt::Fatal::DataDirVersion, &error)
-                .hint("use the version of Ailurus that wrote it, or choose another directory with --data-dir"),
-            StorageError::Corrupt { path, .. } if path.ends_with("ailurus.version") => {
-                Broken::new(rt::Fatal::DataDirCorrupt, &error).hint(format!(
-                    "nothing was changed; if this version of Ailurus wrote the directory, `echo 3 > {}` repairs it",
-                    path.display()
-                ))
-            }
-            StorageError::Corrupt { .. } => Broken::new(rt::Fatal::DataDirCorrupt, &error)
-                .hint("nothing was changed; make a copy of the directory before you try to repair it"),
-            StorageError::Io { source, .. } => refused(&error, source),
-            _ => Broken::new(rt::Fatal::System, &error),
-        }
-    }
-}
-
-/// Adds a hint to an operating system error that concerns the data directory.
-fn refused(error: &dyn fmt::Display, source: &io::Error) -> Broken {
-    match source.kind() {
-        io::ErrorKind::PermissionDenied => Broken::new(rt::Fatal::System, error)
-            .hint("the user that runs the broker needs read and write access to the whole data directory"),
-        io::ErrorKind::ReadOnlyFilesystem => {
-            Broken::new(rt::Fatal::System, error).hint("mount the file system of the data directory with write access")
-        }
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Broken::new(rt::Fatal::DiskFull, error)
-            .hint("free some space on the disk of the data directory; no data was lost"),
-        io::ErrorKind::IsADirectory | io::ErrorKind::NotADirectory => Broken::new(rt::Fatal::DataDirCorrupt, error)
-            .hint(
-                "the data directory contains a directory instead of a file, or a file instead of a directory; \
-            restore a backup",
-            ),
-        _ => Broken::new(rt::Fatal::DiskFailed, error).hint("`ailurus doctor --data-dir DIR` tests the disk"),
-    }
-}
-
-impl From<StartError> for Broken {
-    fn from(error: StartError) -> Self {
-        match error {
-            StartError::Storage(error) => error.into(),
-            StartError::Identity(error) => identity(&error),
-            StartError::HistoryMissing => Broken::new(rt::Fatal::DataDirCorrupt, error)
-                .hint("nothing was changed; restore a backup of the whole directory"),
-            StartError::Unavailable => Broken::new(rt::Fatal::DiskFailed, error),
-            error => Broken::new(rt::Fatal::DataDirCorrupt, error),
-        }
-    }
-}
-
-fn identity(error: &IdentityError) -> Broken {
-    match error {
-        IdentityError::OtherNode { .. } => {
-            Broken::settings(error).hint("remove the setting node.id, or use the directory of that node")
-        }
-        IdentityError::Missing => Broken::new(rt::Fatal::DataDirCorrupt, error)
-            .hint("nothing was changed; put the file back, or restore a backup of the whole directory"),
-        IdentityError::Damaged(_) => Broken::new(rt::Fatal::DataDirCorrupt, error).hint(
-            "nothing was changed; restore the file from a backup, or write its three lines again: `version = 1`, \
-             `cluster.id = ...` as clients know it, `node.id = ...`",
-        ),
-        IdentityError::Version(_) => Broken::new(rt::Fatal::DataDirVersion, error)
-            .hint("use the version of Ailurus that wrote it, or choose another directory with --data-dir"),
-        IdentityError::Io(source) => refused(error, source),
-    }
-}
-
-impl From<AdminError> for Broken {
-    fn from(error: AdminError) -> Self {
-        match &error {
-            AdminError::Bind(addr, source) => cannot_listen(*addr, source, "--admin-addr"),
-            AdminError::Thread(_) => Broken::new(rt::Fatal::System, &error),
-        }
-    }
-}
-
-fn cannot_listen(addr: SocketAddr, error: &io::Error, flag: &str) -> Broken {
-    match error.kind() {
-        io::ErrorKind::AddrInUse => {
-            Broken::new(rt::Fatal::PortTaken, format!("another process already listens on {addr}"))
-                .hint(format!("stop it, or choose another address with {flag}"))
-        }
-        _ => Broken::new(rt::Fatal::System, format!("cannot listen on {addr}: {}", plain(error)))
-            .hint(format!("{flag} must be an address of this machine")),
-    }
-}
 
 /// The checked input for starting a broker.
 #[derive(Clone)]
@@ -196,23 +60,34 @@ pub(crate) struct Broker {
     admin: Option<Admin>,
     data_dir: PathBuf,
     files: Files,
+    /// The address on which the broker listens for other brokers.
+    cluster_ip: IpAddr,
 }
 
-/// Starts all parts of the broker. Runs on shard 0. The ports are reserved first, so that a wrong
-/// or used address is reported before the data directory is changed. Clients can connect only after
-/// everything else has started, because some of them treat a connection that ends without an answer
-/// as a different protocol.
-pub(crate) async fn up(plan: &Plan) -> Result<Broker, Broken> {
+/// A broker that has its ports and has not opened its data directory yet.
+pub(crate) struct Prepared {
+    pub(crate) options: ClusterOptions,
+    listeners: Vec<rt::Listener>,
+    advertised: Vec<Endpoint>,
+    admin: Option<Admin>,
+    cluster_ip: IpAddr,
+}
+
+/// Reserves the ports, so that a wrong or used address is reported before the data directory is
+/// changed. From here on, the admin server answers the liveness probe.
+pub(crate) async fn prepare(plan: &Plan, rescue: Rescue) -> Result<Prepared, Broken> {
     let config = &plan.config;
     if config.shard_direct {
         have_ids(NodeId(config.node_id), rt::shard_count())?;
     }
     let listeners = listen(config, &plan.memory).await?;
-    let mut advertised = advertised(config, plan.mode, &listeners)?;
+    let advertised = advertised(config, plan.mode, &listeners)?;
     let admin = match &config.admin_listener {
-        Some(addr) => Some(listen_admin(addr).await?),
+        Some(addr) => Some(Admin::start(listen_admin(addr).await?)?),
         None => None,
     };
+    let peering = peering::prepare(config, listeners[0].local_addr(), rescue).await?;
+    let cluster_ip = peering.listen.ip();
     let data_dir = data_dir(config).await?;
     let mut settings = (*plan.settings).clone();
     // DescribeConfigs must return the advertised address. In shard-direct mode, the `kafka` crate
@@ -223,9 +98,18 @@ pub(crate) async fn up(plan: &Plan) -> Result<Broker, Broken> {
         settings: Arc::new(settings),
         storage: storage(plan, &data_dir),
         limits: limits(&plan.memory),
-        peering: None,
+        peering: Some(peering),
         endpoints: registered(config, &advertised),
     };
+    Ok(Prepared { options, listeners, advertised, admin, cluster_ip })
+}
+
+/// Starts all parts of the broker. Runs on shard 0. Clients can connect only after everything else
+/// has started, because some of them treat a connection that ends without an answer as a different
+/// protocol.
+pub(crate) async fn up(plan: &Plan) -> Result<Broker, Broken> {
+    let Prepared { options, listeners, mut advertised, admin, cluster_ip } = prepare(plan, Rescue::No).await?;
+    let (config, data_dir) = (&plan.config, options.storage.dir.clone());
     let cluster = node::start(options).await?;
     let broker = cluster.local().node();
     let nodes = match config.shard_direct {
@@ -248,15 +132,10 @@ pub(crate) async fn up(plan: &Plan) -> Result<Broker, Broken> {
     }
     let kafka = KafkaServer::start(cluster, groups, listeners, nodes).await;
     let files = files(config, &data_dir).await;
-    let broker = Broker { cluster, groups, kafka, admin: None, data_dir, files };
-    let Some(bound) = admin else { return Ok(broker) };
-    match Admin::start(bound, metrics::sources(cluster, broker.kafka.shards())) {
-        Ok(admin) => Ok(Broker { admin: Some(admin), ..broker }),
-        Err(error) => {
-            broker.down().await;
-            Err(error.into())
-        }
+    if let Some(admin) = &admin {
+        admin.attach(metrics::sources(cluster, kafka.shards()));
     }
+    Ok(Broker { cluster, groups, kafka, admin, data_dir, files, cluster_ip })
 }
 
 /// Checks that each shard of this broker can have its own node id.
@@ -271,6 +150,7 @@ impl Broker {
         // Start flushing the records that `write.caching` acknowledged from memory before waiting
         // for clients and scrapes. A second signal in that time would otherwise lose them.
         node::hasten(self.cluster);
+        self.hand_over().await;
         if let Some(admin) = self.admin {
             // Stopping the admin server blocks, and may wait for a scrape that needs this shard. So
             // it must not run on the shard.
@@ -281,12 +161,22 @@ impl Broker {
         node::stop(self.cluster).await;
     }
 
+    async fn hand_over(&self) {
+        if self.cluster.local().state().nodes().len() > 1 {
+            node::hand_over(self.cluster).await;
+            rt::sleep(REDIRECT_TIME).await;
+        }
+    }
+
     pub(crate) fn banner(&self, plan: &Plan) -> Banner {
         let cluster = self.cluster.local();
         let program = std::env::args_os().next().unwrap_or_else(|| "ailurus".into()).to_string_lossy().into_owned();
         let nodes = self.kafka.nodes();
         let told: Vec<(i32, String)> = nodes.all().map(|(id, endpoint)| (id, endpoint.to_string())).collect();
+        let address = cluster.state().broker(cluster.node()).and_then(|own| own.address.clone());
         Banner {
+            cluster_addr: address.expect("the start has registered the address").to_string(),
+            cluster_on_loopback: self.cluster_ip.is_loopback(),
             mode: plan.mode,
             program,
             kafka: self.kafka.local_addrs()[0].to_string(),
@@ -316,11 +206,12 @@ async fn listen(config: &BrokerConfig, memory: &MemoryPlan) -> Result<Vec<rt::Li
     }
     let addr = match &endpoint.host[..] {
         "" => everywhere(endpoint.port),
+        host if config.cluster_listener.is_some() => until_resolved("listeners", host, endpoint.port).await,
         host => first_address("listeners", host, endpoint.port).await?,
     };
-    let bound = match bind(addr).await {
+    let bound = match bind(addr, PORT_WAIT).await {
         Err(error) if endpoint.host.is_empty() && error.kind() != io::ErrorKind::AddrInUse => {
-            bind(everywhere_without_ipv6(endpoint.port)).await
+            bind(everywhere_without_ipv6(endpoint.port), PORT_WAIT).await
         }
         bound => bound,
     };
@@ -329,7 +220,7 @@ async fn listen(config: &BrokerConfig, memory: &MemoryPlan) -> Result<Vec<rt::Li
     let mut listeners = vec![first];
     for shard in 1..if config.shard_direct { rt::shard_count() } else { 1 } {
         let addr = SocketAddr::new(host, port_of("listeners", endpoint.port, shard)?);
-        let bound = bind(addr).await.map_err(|error| {
+        let bound = bind(addr, PORT_WAIT).await.map_err(|error| {
             let broken = cannot_listen(addr, &error, "--kafka-addr");
             broken.hint(format!(
                 "with shard.direct, each shard has its own port, starting with that of --kafka-addr; this is the port \
@@ -363,25 +254,6 @@ fn everywhere(port: u16) -> SocketAddr {
 /// Like [`everywhere`], for a kernel without IPv6.
 fn everywhere_without_ipv6(port: u16) -> SocketAddr {
     SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), port)
-}
-
-/// Reserves an address without listening on it yet. If the port is in use, waits up to
-/// [`PORT_WAIT`] for it.
-async fn bind(addr: SocketAddr) -> io::Result<rt::Listener> {
-    let deadline = rt::now() + PORT_WAIT;
-    let mut told = false;
-    loop {
-        match rt::Listener::reserve(addr).await {
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse && rt::now() < deadline => {
-                if !std::mem::replace(&mut told, true) {
-                    tracing::info!(%addr, "the port is in use; waiting, because a broker that was just killed may \
-                    still use it");
-                }
-                rt::sleep(Duration::from_millis(5)).await;
-            }
-            outcome => return outcome,
-        }
-    }
 }
 
 /// Returns the number of files that this process may have open. Each connection is a file.
@@ -438,12 +310,6 @@ fn incomplete_address(text: &str) -> Option<String> {
     }
 }
 
-async fn first_address(setting: &str, host: &str, port: u16) -> Result<SocketAddr, Broken> {
-    let found = address::resolve(host, port).await;
-    let found = found.map_err(|error| Broken::settings(format!("{setting}: {error}")))?;
-    found.first().copied().ok_or_else(|| Broken::settings(format!("{setting}: {host} has no address")))
-}
-
 /// Returns the advertised address of each listener. The default is the listening address. If that
 /// stands for all addresses, it is replaced by one that clients can connect to: localhost in dev
 /// mode, otherwise the address from which this machine reaches others.
@@ -491,23 +357,6 @@ fn host_of(config: &BrokerConfig, mode: Mode, local: SocketAddr) -> String {
         _ if !named.is_empty() => named.to_owned(),
         ip => ip.to_string(),
     }
-}
-
-/// Returns whether a host is the unspecified address (`0.0.0.0` or `::`), which clients cannot
-/// connect to.
-pub(crate) fn is_nowhere(host: &str) -> bool {
-    host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified())
-}
-
-/// Returns the address from which this machine would send to others, or 127.0.0.1 without a
-/// network. Sends nothing.
-fn outward_address() -> IpAddr {
-    #[allow(clippy::disallowed_methods, reason = "a question to the routing table, not the network; once at start")]
-    let socket = std::net::UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0));
-    // 192.0.2.1 is reserved for examples (RFC 5737).
-    let local =
-        socket.and_then(|socket| socket.connect((Ipv4Addr::new(192, 0, 2, 1), 9)).and_then(|()| socket.local_addr()));
-    local.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |local| local.ip())
 }
 
 async fn data_dir(config: &BrokerConfig) -> Result<PathBuf, Broken> {

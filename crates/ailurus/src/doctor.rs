@@ -16,7 +16,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::access;
-use crate::boot::is_nowhere;
+use crate::addresses::is_nowhere;
 use crate::fault::Fault;
 use crate::flags::{Global, hidden_connection};
 use crate::memory;

@@ -19,8 +19,10 @@
 //!   [`gather`] and [`lag`].
 
 mod access;
+mod addresses;
 mod banner;
 mod boot;
+mod broken;
 mod cli;
 mod cluster;
 mod config;
@@ -39,6 +41,7 @@ mod message;
 mod metrics;
 mod names;
 mod pages;
+mod peering;
 mod position;
 mod produce;
 mod report;

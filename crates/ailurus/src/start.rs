@@ -15,7 +15,8 @@ use ailurus_settings::{BrokerConfig, BrokerSettings, Endpoint, IoBackend, Layer,
 use clap::{Args, ValueEnum};
 
 use crate::banner::{Banner, Mode};
-use crate::boot::{self, Broken, Plan};
+use crate::boot::{self, Plan};
+use crate::broken::Broken;
 use crate::flags::{Global, hidden_connection};
 use crate::memory::{self, MemoryPlan, Part};
 use crate::report::{Output, print, tell};
@@ -27,12 +28,16 @@ const NOT_SETTINGS: &[&str] = &["AILURUS_BOOTSTRAP", "AILURUS_CONFIG", "AILURUS_
 /// Further signals within this time after the first one count as the same signal.
 const ECHO: Duration = Duration::from_millis(500);
 
+/// Heading of the flags for a cluster of several brokers.
+const CLUSTER: &str = "Cluster";
+
 /// Run a broker.
 #[derive(Clone, Debug, Args)]
 #[command(args(hidden_connection()))]
 #[command(after_help = "Examples:\n  \
     ailurus start --mode dev\n  \
     ailurus start --data-dir /var/lib/ailurus --kafka-addr 0.0.0.0:9092\n  \
+    ailurus start --node-id 1 --cluster-addr a:7092 --seeds a:7092,b:7092,c:7092\n  \
     ailurus start --config /etc/ailurus.toml --set num.partitions=4\n\n\
     The broker uses the first of these sources that contains a setting:\n  \
     --set num.partitions=4            the command line\n  \
@@ -42,7 +47,7 @@ const ECHO: Duration = Duration::from_millis(500);
     Exit codes:\n  \
     0   stopped in an orderly way\n  \
     2   wrong command line\n  \
-    64  wrong settings\n  \
+    64  wrong settings, or refused by the cluster\n  \
     65  disk failure\n  \
     66  data directory of another version\n  \
     67  data directory in use\n  \
@@ -72,6 +77,20 @@ pub(crate) struct Start {
     /// Address to serve metrics and health checks on, over HTTP (admin.listener); `off` for none.
     #[arg(long, value_name = "HOST:PORT")]
     admin_addr: Option<String>,
+    /// Id of this broker (node.id) [default: the id in the data directory, or a free one].
+    #[arg(long, value_name = "N", help_heading = CLUSTER)]
+    node_id: Option<String>,
+    /// Address to listen on for other brokers, which are not authenticated (cluster.listener)
+    /// [default: 127.0.0.1 with the Kafka port minus 2000].
+    #[arg(long, value_name = "HOST:PORT", help_heading = CLUSTER)]
+    cluster_addr: Option<String>,
+    /// Address to which other brokers connect (cluster.advertised.listener).
+    #[arg(long, value_name = "HOST:PORT", help_heading = CLUSTER)]
+    advertise_cluster_addr: Option<String>,
+    /// Cluster addresses of the brokers with which to found a cluster, or whose cluster to join
+    /// (cluster.seeds).
+    #[arg(long, value_name = "HOST:PORT,...", help_heading = CLUSTER)]
+    seeds: Option<String>,
     /// Number of shards, one per core; 0 for all CPUs that this process may use.
     #[arg(long, value_name = "N")]
     shards: Option<String>,
@@ -171,6 +190,10 @@ impl Start {
             ("--kafka-addr", "listeners", self.kafka_addr.as_ref().map(listener)),
             ("--advertise-kafka-addr", "advertised.listeners", self.advertise_kafka_addr.as_ref().map(listener)),
             ("--admin-addr", "admin.listener", self.admin_addr.as_ref().map(admin)),
+            ("--node-id", "node.id", self.node_id.clone()),
+            ("--cluster-addr", "cluster.listener", self.cluster_addr.clone()),
+            ("--advertise-cluster-addr", "cluster.advertised.listener", self.advertise_cluster_addr.clone()),
+            ("--seeds", "cluster.seeds", self.seeds.clone()),
             ("--shards", "shards", self.shards.clone()),
             ("--memory", "memory.bytes", self.memory.clone()),
         ];

@@ -77,6 +77,11 @@ impl BrokerSettings {
             let reason = format!("is {min}, which is more than group.max.session.timeout.ms ({max})");
             return Err(Invalid { name: "group.min.session.timeout.ms".into(), reason }.into());
         }
+        let (heartbeat, election) = (config.raft_heartbeat_interval_ms, config.raft_election_timeout_ms);
+        if heartbeat > election / 3 {
+            let reason = format!("is {heartbeat}, which is more than a third of raft.election.timeout.ms ({election})");
+            return Err(Invalid { name: "raft.heartbeat.interval.ms".into(), reason }.into());
+        }
         TopicOverrides::default().check_with(self).map_err(StartupError::from)
     }
 }

@@ -24,6 +24,19 @@ settings! {
     "The data directory. There is only one; to use several disks, join them in one file system."
     log_dirs: Vec<String> = "log.dirs" { default: Some("ailurus-data"), valid: NotEmpty, synonyms: &[("log.dir", 1)], example: "/var/lib/ailurus" }
 
+    "Address on which the broker listens for other brokers. They are not authenticated, so only brokers must be able to reach it. If unset, the loopback address with the port of `listeners` minus 2000, which is 7092 by default, or with any free port if that one is not available."
+    cluster_listener: Option<String> = "cluster.listener" { example: "10.0.0.1:7092" }
+    "Address to which other brokers connect. If unset, the address in `cluster.listener`."
+    cluster_advertised_listener: Option<String> = "cluster.advertised.listener" { example: "broker-1.example.net:7092" }
+    "Cluster addresses of the brokers through which an empty data directory founds or joins a cluster. Brokers that found a cluster together need the same list. Without seeds, the broker founds a cluster of one."
+    cluster_seeds: Vec<String> = "cluster.seeds" { example: "10.0.0.1:7092,10.0.0.2:7092,10.0.0.3:7092" }
+    "A follower that hears nothing from its leader for this time, or for up to twice as long, begins an election. Use the same value on all brokers."
+    raft_election_timeout_ms: i32 = "raft.election.timeout.ms" { unit: Milliseconds, default: Some("1200"), valid: Between(100, 60_000), example: "400" }
+    "Interval at which leaders send a heartbeat to their followers. It must be at most a third of `raft.election.timeout.ms`."
+    raft_heartbeat_interval_ms: i32 = "raft.heartbeat.interval.ms" { unit: Milliseconds, default: Some("150"), valid: AtLeast(10), example: "50" }
+    "Bytes per second that this broker copies from the segments of other brokers, for replicas that are new or far behind. Each shard has an equal part."
+    raft_catch_up_bytes_per_second: i64 = "raft.catch.up.bytes.per.second" { unit: Bytes, default: Some("209715200"), valid: AtLeast(1 << 20), example: "52428800" }
+
     "Number of shards, one per core. 0 uses all CPUs that this process may use. The number can be different at each start."
     shards: i32 = "shards" { default: Some("0"), valid: Between(0, 1024), example: "4" }
     "Whether each shard is bound to a CPU. This applies only if there are as many shards as CPUs and no CPU quota, because other processes use the CPUs otherwise."

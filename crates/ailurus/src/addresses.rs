@@ -1,0 +1,80 @@
+//! Resolves and reserves the addresses on which a broker listens.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use ailurus_client::address;
+use ailurus_rt as rt;
+
+use crate::broken::Broken;
+
+/// Time that a start waits for its port to become free. After a killed process has ended, the
+/// kernel still has to release its io_uring instances, and its listening socket stays open until
+/// then. A broker that is restarted immediately would find its own port in use. The release waits
+/// for the disk, so on a busy disk it takes more than a second.
+pub(crate) const PORT_WAIT: Duration = Duration::from_secs(5);
+
+/// The pause between two attempts to resolve a host name.
+const RESOLVE_PAUSE: Duration = Duration::from_millis(500);
+/// The interval at which a host name that does not resolve is logged.
+const LOG_INTERVAL: Duration = Duration::from_secs(15);
+
+/// Reserves an address without listening on it yet. If the port is in use, waits up to
+/// `time_max` for it.
+pub(crate) async fn bind(addr: SocketAddr, time_max: Duration) -> io::Result<rt::Listener> {
+    let deadline = rt::now() + time_max;
+    let mut told = false;
+    loop {
+        match rt::Listener::reserve(addr).await {
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse && rt::now() < deadline => {
+                if !std::mem::replace(&mut told, true) {
+                    tracing::info!(%addr, "the port is in use; waiting, because a broker that was just killed may \
+                    still use it");
+                }
+                rt::sleep(Duration::from_millis(5)).await;
+            }
+            outcome => return outcome,
+        }
+    }
+}
+
+/// Resolves a host name from a setting.
+pub(crate) async fn first_address(setting: &str, host: &str, port: u16) -> Result<SocketAddr, Broken> {
+    let found = address::resolve(host, port).await;
+    let found = found.map_err(|error| Broken::settings(format!("{setting}: {error}")))?;
+    found.first().copied().ok_or_else(|| Broken::settings(format!("{setting}: {host} has no address")))
+}
+
+/// Waits until a host name resolves. The name of a new machine or container may be published only
+/// after its processes have started.
+pub(crate) async fn until_resolved(setting: &str, host: &str, port: u16) -> SocketAddr {
+    let mut log_at = rt::now();
+    loop {
+        if let Ok(addr) = first_address(setting, host, port).await {
+            return addr;
+        }
+        if rt::now() >= log_at {
+            log_at = rt::now() + LOG_INTERVAL;
+            tracing::warn!(setting, host, "the start waits until this broker's host name resolves");
+        }
+        rt::sleep(RESOLVE_PAUSE).await;
+    }
+}
+
+/// Returns whether a host is the unspecified address (`0.0.0.0` or `::`), which clients cannot
+/// connect to.
+pub(crate) fn is_nowhere(host: &str) -> bool {
+    host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified())
+}
+
+/// Returns the address from which this machine would send to others, or 127.0.0.1 without a
+/// network. Sends nothing.
+pub(crate) fn outward_address() -> IpAddr {
+    #[allow(clippy::disallowed_methods, reason = "a question to the routing table, not the network; once at start")]
+    let socket = std::net::UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0));
+    // 192.0.2.1 is reserved for examples (RFC 5737).
+    let local =
+        socket.and_then(|socket| socket.connect((Ipv4Addr::new(192, 0, 2, 1), 9)).and_then(|()| socket.local_addr()));
+    local.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |local| local.ip())
+}

@@ -1,0 +1,150 @@
+//! The errors that prevent the start of a broker, each with its exit code and a hint.
+
+use std::fmt;
+use std::io;
+use std::net::SocketAddr;
+use std::process::ExitCode;
+
+use ailurus_admin::AdminError;
+use ailurus_client::error::plain;
+use ailurus_cluster::identity::IdentityError;
+use ailurus_cluster::node::StartError;
+use ailurus_rt as rt;
+use ailurus_storage::StorageError;
+
+/// The reason why the broker cannot start or serve.
+#[derive(Debug)]
+pub(crate) struct Broken {
+    fatal: rt::Fatal,
+    sentence: String,
+    hint: Option<String>,
+}
+
+impl Broken {
+    pub(crate) fn new(fatal: rt::Fatal, sentence: impl fmt::Display) -> Self {
+        Broken { fatal, sentence: sentence.to_string(), hint: None }
+    }
+
+    pub(crate) fn settings(sentence: impl fmt::Display) -> Self {
+        Broken::new(rt::Fatal::Config, sentence)
+    }
+
+    pub(crate) fn hint(mut self, hint: impl fmt::Display) -> Self {
+        self.hint = Some(hint.to_string());
+        self
+    }
+
+    pub(crate) fn exit_code(&self) -> ExitCode {
+        ExitCode::from(self.fatal as u8)
+    }
+}
+
+impl fmt::Display for Broken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "error: {}", self.sentence)?;
+        match &self.hint {
+            Some(hint) => write!(f, "\n hint: {hint}"),
+            None => Ok(()),
+        }
+    }
+}
+
+impl From<StorageError> for Broken {
+    fn from(error: StorageError) -> Self {
+        match &error {
+            StorageError::NoSpaceToMove { found, .. } => Broken::new(rt::Fatal::DiskFull, &error).hint(format!(
+                "free some disk space, or start with --shards {found} as before, which needs no space; no data was lost"
+            )),
+            error if error.is_full() => Broken::new(rt::Fatal::DiskFull, error)
+                .hint("free some space on the disk of the data directory; no data was lost"),
+            StorageError::InUse(_) => Broken::new(rt::Fatal::DataDirInUse, &error)
+                .hint("stop the other broker, or choose another directory with --data-dir"),
+            StorageError::Version { .. } => Broken::new(rt::Fatal::DataDirVersion, &error)
+                .hint("use the version of Ailurus that wrote it, or choose another directory with --data-dir"),
+            StorageError::Corrupt { path, .. } if path.ends_with("ailurus.version") => {
+                Broken::new(rt::Fatal::DataDirCorrupt, &error).hint(format!(
+                    "nothing was changed; if this version of Ailurus wrote the directory, `echo 3 > {}` repairs it",
+                    path.display()
+                ))
+            }
+            StorageError::Corrupt { .. } => Broken::new(rt::Fatal::DataDirCorrupt, &error)
+                .hint("nothing was changed; make a copy of the directory before you try to repair it"),
+            StorageError::Io { source, .. } => refused(&error, source),
+            _ => Broken::new(rt::Fatal::System, &error),
+        }
+    }
+}
+
+/// Adds a hint to an operating system error that concerns the data directory.
+fn refused(error: &dyn fmt::Display, source: &io::Error) -> Broken {
+    match source.kind() {
+        io::ErrorKind::PermissionDenied => Broken::new(rt::Fatal::System, error)
+            .hint("the user that runs the broker needs read and write access to the whole data directory"),
+        io::ErrorKind::ReadOnlyFilesystem => {
+            Broken::new(rt::Fatal::System, error).hint("mount the file system of the data directory with write access")
+        }
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Broken::new(rt::Fatal::DiskFull, error)
+            .hint("free some space on the disk of the data directory; no data was lost"),
+        io::ErrorKind::IsADirectory | io::ErrorKind::NotADirectory => Broken::new(rt::Fatal::DataDirCorrupt, error)
+            .hint(
+                "the data directory contains a directory instead of a file, or a file instead of a directory; \
+            restore a backup",
+            ),
+        _ => Broken::new(rt::Fatal::DiskFailed, error).hint("`ailurus doctor --data-dir DIR` tests the disk"),
+    }
+}
+
+impl From<StartError> for Broken {
+    fn from(error: StartError) -> Self {
+        match error {
+            StartError::Storage(error) => error.into(),
+            StartError::Identity(error) => identity(&error),
+            StartError::HistoryMissing => Broken::new(rt::Fatal::DataDirCorrupt, error)
+                .hint("nothing was changed; restore a backup of the whole directory"),
+            StartError::Unavailable => Broken::new(rt::Fatal::DiskFailed, error),
+            StartError::Listen(addr, error) => cannot_listen(addr, &error, "--cluster-addr"),
+            // The text of a refusal says what to do.
+            StartError::Refused(_) | StartError::RescuePlanned(_) => Broken::settings(error),
+            StartError::Open(_) | StartError::Lead(_) | StartError::Replay(_) => {
+                Broken::new(rt::Fatal::DataDirCorrupt, error)
+            }
+        }
+    }
+}
+
+fn identity(error: &IdentityError) -> Broken {
+    match error {
+        IdentityError::OtherNode { .. } => {
+            Broken::settings(error).hint("remove --node-id or the setting node.id, or use the directory of that node")
+        }
+        IdentityError::Missing => Broken::new(rt::Fatal::DataDirCorrupt, error)
+            .hint("nothing was changed; put the file back, or restore a backup of the whole directory"),
+        IdentityError::Damaged(_) => Broken::new(rt::Fatal::DataDirCorrupt, error).hint(
+            "nothing was changed; restore the file from a backup, or write its three lines again: `version = 1`, \
+             `cluster.id = ...` as clients know it, `node.id = ...`",
+        ),
+        IdentityError::Version(_) => Broken::new(rt::Fatal::DataDirVersion, error)
+            .hint("use the version of Ailurus that wrote it, or choose another directory with --data-dir"),
+        IdentityError::Io(source) => refused(error, source),
+    }
+}
+
+impl From<AdminError> for Broken {
+    fn from(error: AdminError) -> Self {
+        match &error {
+            AdminError::Bind(addr, source) => cannot_listen(*addr, source, "--admin-addr"),
+            AdminError::Thread(_) => Broken::new(rt::Fatal::System, &error),
+        }
+    }
+}
+
+pub(crate) fn cannot_listen(addr: SocketAddr, error: &io::Error, flag: &str) -> Broken {
+    match error.kind() {
+        io::ErrorKind::AddrInUse => {
+            Broken::new(rt::Fatal::PortTaken, format!("another process already listens on {addr}"))
+                .hint(format!("stop it, or choose another address with {flag}"))
+        }
+        _ => Broken::new(rt::Fatal::System, format!("cannot listen on {addr}: {}", plain(error)))
+            .hint(format!("{flag} must be an address of this machine")),
+    }
+}

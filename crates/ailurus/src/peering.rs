@@ -1,0 +1,91 @@
+//! Derives from the settings how a broker meets other brokers.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use ailurus_cluster::brokers::Address;
+use ailurus_cluster::{Peering, ReplicationConfig, Rescue};
+use ailurus_rt as rt;
+use ailurus_settings::BrokerConfig;
+
+use crate::addresses::{PORT_WAIT, bind, is_nowhere, outward_address, until_resolved};
+use crate::broken::{Broken, cannot_listen};
+
+/// The default cluster port is this much lower than the Kafka port. So each broker of a machine has
+/// its own, which is the same at each start and outside the ports of `shard.direct`.
+const PORT_DISTANCE: u16 = 2000;
+/// Time that a start waits for the default cluster port before it takes another one.
+const DEFAULT_PORT_WAIT: Duration = Duration::from_millis(500);
+
+/// Checks the settings of the cluster, and waits until the cluster port is free. `kafka` is the
+/// address on which the broker listens for clients.
+pub(crate) async fn prepare(config: &BrokerConfig, kafka: SocketAddr, rescue: Rescue) -> Result<Peering, Broken> {
+    let seeds = config.cluster_seeds.iter().map(|seed| reachable("cluster.seeds", seed));
+    let seeds = seeds.collect::<Result<Vec<_>, _>>()?;
+    let advertised = config.cluster_advertised_listener.as_ref();
+    let advertised = advertised.map(|text| reachable("cluster.advertised.listener", text)).transpose()?;
+    let (listen, host) = match &config.cluster_listener {
+        Some(text) => chosen_listener(parse("cluster.listener", text)?).await?,
+        None => {
+            seeds.iter().chain(&advertised).try_for_each(check_local)?;
+            let listen = default_listener(kafka.ip(), config.listeners[0].port).await;
+            (listen, listen.ip().to_string())
+        }
+    };
+    let advertised = advertised.unwrap_or(Address { host, port: listen.port() });
+    Ok(Peering { listen, advertised, seeds, replication: replication(config), rescue })
+}
+
+fn parse(setting: &str, text: &str) -> Result<Address, Broken> {
+    text.parse().map_err(|why| Broken::settings(format!("{setting}: {why}")))
+}
+
+/// Parses an address to which brokers connect.
+fn reachable(setting: &str, text: &str) -> Result<Address, Broken> {
+    let address = parse(setting, text)?;
+    if is_nowhere(&address.host) || address.port == 0 {
+        return Err(Broken::settings(format!("{setting}: brokers cannot connect to {address}"))
+            .hint("write the host and the port at which other machines reach the broker"));
+    }
+    Ok(address)
+}
+
+/// Refuses the address of another machine, whose broker could not reach a loopback address.
+fn check_local(address: &Address) -> Result<(), Broken> {
+    if address.host == "localhost" || address.host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback()) {
+        return Ok(());
+    }
+    Err(Broken::settings(format!("the settings name {address}, but this broker listens for brokers only on loopback"))
+        .hint("set --cluster-addr to an address of this machine that the other brokers can reach"))
+}
+
+/// Returns the listening address for a configured one, and the host to advertise for it.
+async fn chosen_listener(Address { host, port }: Address) -> Result<(SocketAddr, String), Broken> {
+    let listen = until_resolved("cluster.listener", &host, port).await;
+    bind(listen, PORT_WAIT).await.map_err(|error| cannot_listen(listen, &error, "--cluster-addr"))?;
+    Ok((listen, if listen.ip().is_unspecified() { outward_address().to_string() } else { host }))
+}
+
+/// Returns the default cluster port for a Kafka port. 0 means any free port.
+pub(crate) fn default_port(kafka_port: u16) -> u16 {
+    kafka_port.saturating_sub(PORT_DISTANCE)
+}
+
+/// Returns a loopback address that is free. A broker must not fail because of a port that its
+/// operator has never chosen.
+async fn default_listener(kafka_ip: IpAddr, kafka_port: u16) -> SocketAddr {
+    let ip = if kafka_ip.is_loopback() { kafka_ip } else { Ipv4Addr::LOCALHOST.into() };
+    let addr = SocketAddr::new(ip, default_port(kafka_port));
+    let Err(error) = bind(addr, DEFAULT_PORT_WAIT).await else { return addr };
+    tracing::info!(%addr, %error, "the default cluster port is not available, so a free port is used");
+    SocketAddr::new(ip, 0)
+}
+
+fn replication(config: &BrokerConfig) -> ReplicationConfig {
+    ReplicationConfig {
+        election_timeout: Duration::from_millis(config.raft_election_timeout_ms as u64),
+        round_interval: Duration::from_millis(config.raft_heartbeat_interval_ms as u64),
+        copy_bytes_per_second: config.raft_catch_up_bytes_per_second as u64 / u64::from(rt::shard_count()),
+        ..ReplicationConfig::default()
+    }
+}

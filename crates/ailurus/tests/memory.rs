@@ -35,7 +35,7 @@ fn partitions_beyond_the_limit_are_refused_and_those_that_exist_are_served() {
     let broker = Broker::start(&dir, &["--set", "max.partitions=5"]);
     broker.out(&["topic", "create", "four", "-p", "4"]);
     let (_, said) = broker.fault(&["topic", "create", "two", "-p", "2"]);
-    assert!(said.contains("this broker has 4, and max.partitions is 5"), "{said}");
+    assert!(said.contains(" has 4, and max.partitions is 5"), "{said}");
     assert!(said.contains("memory.bytes (--memory)"), "{said}");
     drop(broker);
     let broker = Broker::start(&dir, &["--set", "max.partitions=1"]);

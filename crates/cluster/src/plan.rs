@@ -59,18 +59,31 @@ impl<'a> Defaults<'a> {
         Defaults { unreachable, ..self }
     }
 
-    /// Refuses `added` more partitions of the topic `name` if they exceed the limit of this broker.
+    /// Refuses new partitions with the replicas `sets` if they give any broker too many.
+    fn check_partition_counts(&self, state: &ClusterState, name: &str, sets: &[Vec<i32>]) -> Result<(), TopicRefusal> {
+        let added = |broker: NodeId| (broker, sets.iter().filter(|set| set.contains(&broker.0)).count());
+        let mut growing = state.nodes().map(added).filter(|(_, added)| *added > 0);
+        growing.try_for_each(|(broker, added)| self.check_partition_count(state, name, broker, added))
+    }
+
+    /// Refuses `added` more replicas of the topic `name` on `broker` if they exceed the limit.
     /// The broker's own topics have a reserve in addition to `max.partitions`, so that consumer
     /// groups work no matter how many partitions users have created.
-    fn check_partition_count(&self, state: &ClusterState, name: &str, added: usize) -> Result<(), TopicRefusal> {
+    fn check_partition_count(
+        &self,
+        state: &ClusterState,
+        name: &str,
+        broker: NodeId,
+        added: usize,
+    ) -> Result<(), TopicRefusal> {
         let Some(most) = self.broker.max_partitions.map(|most| most as usize) else { return Ok(()) };
-        let users = state.users_partitions_count();
+        let users = state.users_replicas_count(broker);
         let (present, reserve) = match is_internal(name) {
             // Users may have more partitions than the limit if it was lowered. The excess does not
             // reduce the reserve.
             true => {
                 let beyond = users.saturating_sub(most);
-                (state.partitions_count() - beyond, self.broker.offsets_topic_num_partitions as usize)
+                (state.replicas_count(broker) - beyond, self.broker.offsets_topic_num_partitions as usize)
             }
             false => (users, 0),
         };
@@ -82,7 +95,7 @@ impl<'a> Defaults<'a> {
             _ => format!(", with {reserve} more for internal topics"),
         };
         let text = format!(
-            "{added} more partitions would exceed the limit: this broker has {present}, and max.partitions is \
+            "{added} more partitions would exceed the limit: broker {broker} has {present}, and max.partitions is \
              {most}{and_reserve}; unless it is set, it depends on memory.bytes (--memory)"
         );
         Err(TopicRefusal::PolicyViolation(text))
@@ -203,7 +216,7 @@ pub fn create_topic(
         let factor = sets[0].len();
         (sets, factor)
     };
-    defaults.check_partition_count(state, &topic.name, replicas.len())?;
+    defaults.check_partition_counts(state, &topic.name, &replicas)?;
     let invalid = |invalid: Invalid| TopicRefusal::InvalidConfig(invalid.to_string());
     let overrides = defaults.checked(&topic.configs).map_err(invalid)?;
     let configs = overrides.texts().clone().into_iter().collect();
@@ -246,7 +259,6 @@ pub fn create_partitions(
     }
     let added = wanted - existing;
     bound_partitions(added)?;
-    defaults.check_partition_count(state, name, added)?;
     let replicas = match assignments {
         Some(sets) if sets.len() != added => {
             let text = format!("{added} partitions are to be added, but {} assignments are given", sets.len());
@@ -259,6 +271,7 @@ pub fn create_partitions(
             choose_replicas(state, added as i32, factor as i32, defaults)?
         }
     };
+    defaults.check_partition_counts(state, name, &replicas)?;
     Ok(partitions_created(topic.id, existing, replicas, ids))
 }
 
@@ -584,7 +597,7 @@ mod tests {
         let refused = create("b", 4).expect_err("one too many");
         let TopicRefusal::PolicyViolation(why) = refused else { panic!("{refused:?}") };
         assert!(
-            why.starts_with("4 more partitions would exceed the limit: this broker has 7, and max.partitions is 10"),
+            why.starts_with("4 more partitions would exceed the limit: broker 1 has 7, and max.partitions is 10"),
             "{why}"
         );
         assert_eq!(create("b", 3), Ok(()));

@@ -94,6 +94,8 @@ pub struct ClusterState {
     folded: HashMap<String, Rc<str>>,
     /// Number of partitions of all topics.
     partitions_count: usize,
+    /// Number of replicas of partitions on each broker that has any.
+    replica_counts: BTreeMap<NodeId, usize>,
     broker_configs: BTreeMap<(Option<NodeId>, String), String>,
     /// The highest replica id that was ever given.
     last_replica: ReplicaId,
@@ -246,10 +248,15 @@ impl ClusterState {
         self.partitions_count
     }
 
-    /// Returns the number of partitions of all topics except the broker's own.
-    pub fn users_partitions_count(&self) -> usize {
-        let internal = INTERNAL_TOPICS.iter().filter_map(|name| self.topic(name));
-        self.partitions_count - internal.map(|topic| topic.partitions.len()).sum::<usize>()
+    /// Returns the number of replicas of partitions on one broker.
+    pub(crate) fn replicas_count(&self, broker: NodeId) -> usize {
+        self.replica_counts.get(&broker).copied().unwrap_or(0)
+    }
+
+    /// Like [`ClusterState::replicas_count`], without the broker's own topics.
+    pub(crate) fn users_replicas_count(&self, broker: NodeId) -> usize {
+        let internal = INTERNAL_TOPICS.iter().filter_map(|name| self.topic(name)).flat_map(|topic| &topic.partitions);
+        self.replicas_count(broker) - internal.filter(|placed| placed.replica_on(broker).is_some()).count()
     }
 
     /// Returns the settings that were altered at run time, for one broker or (`None`) for all
@@ -318,6 +325,7 @@ impl ClusterState {
             };
             state.topic_mut(TopicId(topic.id)).partitions = topic.partitions.iter().map(partition).collect();
             state.partitions_count += topic.partitions.len();
+            topic.partitions.iter().for_each(|partition| state.count_replicas(&[], &partition.replicas));
         }
         state
     }
@@ -371,6 +379,7 @@ impl ClusterState {
                 let name = self.names.remove(&TopicId(*id)).expect("only a topic that exists is deleted");
                 let topic = self.topics.remove(&name).expect("every id has its topic");
                 self.partitions_count -= topic.partitions.len();
+                topic.partitions.iter().for_each(|partition| self.count_replicas(&partition.replicas, &[]));
                 if let Some(folded) = folded(&name) {
                     self.folded.remove(&folded);
                 }
@@ -392,6 +401,13 @@ impl ClusterState {
             assert!(replica.id > self.last_replica, "replica id {} was used before", replica.id);
             self.last_replica = replica.id;
         }
+        self.count_replicas(old, new);
+    }
+
+    fn count_replicas(&mut self, removed: &[Replica], added: &[StoredReplica]) {
+        added.iter().for_each(|replica| *self.replica_counts.entry(NodeId(replica.broker)).or_default() += 1);
+        removed.iter().for_each(|replica| *self.replica_counts.entry(replica.broker).or_default() -= 1);
+        self.replica_counts.retain(|_, count| *count > 0);
     }
 
     fn create_topic(&mut self, id: TopicId, name: &str, replication_factor: Option<u16>, configs: &[(String, String)]) {

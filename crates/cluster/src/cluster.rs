@@ -5,7 +5,7 @@
 //! which sends a command through shard 0 to the controller, on whichever broker it is, and returns
 //! when this shard's view contains the result.
 
-use std::cell::{OnceCell, Ref, RefCell};
+use std::cell::{Cell, OnceCell, Ref, RefCell};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
@@ -38,6 +38,8 @@ use crate::view::View;
 
 /// Time within which other brokers must tell the positions of their replicas.
 const POSITIONS_TIME_MAX: Duration = Duration::from_secs(2);
+/// Time limit of [`Cluster::catch_up`]. It is short, because clients wait meanwhile.
+const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// One shard's part of the cluster service.
 pub struct Cluster {
@@ -51,6 +53,10 @@ pub struct Cluster {
     reconciler: Rc<Reconciler>,
     /// Held by the append that waits for memory, so that appends keep their order.
     append_turn: Rc<Semaphore>,
+    /// Held while the controller is asked for its latest state.
+    catch_up_turn: Rc<Semaphore>,
+    /// This shard has applied all changes that were committed before this time.
+    caught_up_at: Cell<rt::Instant>,
     host: Rc<Host>,
     rpc: Rc<Rpc>,
     /// The way to the controller and the lock on the data directory. Only shard 0 has them.
@@ -81,6 +87,8 @@ impl Cluster {
             view: views.local(),
             storage,
             append_turn: Semaphore::new(1),
+            catch_up_turn: Semaphore::new(1),
+            caught_up_at: Cell::new(rt::Instant::ZERO),
             host: hosts.local(),
             rpc: rpcs.local(),
             attached: OnceCell::new(),
@@ -261,6 +269,36 @@ impl Cluster {
     pub async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
         let decide = async move |cluster: Rc<Cluster>| cluster.gateway().ok_or(Unavailable)?.submit(command).await;
         self.sharded().on_async(ShardId(0), Lane::Cluster, decide).await
+    }
+
+    /// Waits until this shard has applied all changes that were committed before this call, through
+    /// whichever broker. Returns false if no controller confirms this soon. Calls that overlap
+    /// share one command.
+    pub async fn catch_up(&self) -> bool {
+        if !self.view.has_peers() {
+            return true;
+        }
+        if self.controller_id().is_none_or(|controller| self.view.unreachable().contains(&controller)) {
+            return false;
+        }
+        let called_at = rt::now();
+        let ask = async {
+            let (_turn, asked_at) = (self.catch_up_turn.acquire(1).await, rt::now());
+            if self.caught_up_at.get() <= called_at {
+                self.submit(Command::CatchUp).await?;
+                self.caught_up_at.set(asked_at);
+            }
+            Ok::<(), Unavailable>(())
+        };
+        matches!(Box::pin(rt::timeout(CATCH_UP_TIME_MAX, ask)).await, Ok(Ok(())))
+    }
+
+    /// Returns whether so many brokers are unreachable that they may carry on without this one.
+    /// This broker cannot tell whether they do, or have failed.
+    pub fn is_cut_off(&self) -> bool {
+        let (unreachable, all) = (self.view.unreachable().len(), self.state().nodes().len());
+        // Half of the brokers may have the majority of a log, unless they are a single broker.
+        2 * unreachable > all || (2 * unreachable == all && unreachable > 1 && self.controller_id().is_none())
     }
 
     /// Returns the state of the controller's log.

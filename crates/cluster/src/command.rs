@@ -42,6 +42,9 @@ pub enum Command {
     RecoverPartitions(Vec<(TopicIdPartition, NodeId)>),
     /// Let the cluster continue with the data of this broker alone.
     KeepOnly(NodeId),
+    /// Change nothing. With the reply, the broker has applied all changes that were committed
+    /// before.
+    CatchUp,
 }
 
 impl Command {
@@ -207,6 +210,7 @@ impl Decision<'_> {
                 self.stage(reserved);
                 Reply::ProducerIds(first)
             }
+            Command::CatchUp => Reply::Done,
             Command::Found(founders) => self.take(|head, _| admission::found(head, founders)),
             Command::Admit(candidate) => {
                 let broker = admission::id_for(self.head, &candidate);

@@ -18,7 +18,7 @@ use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
 
 use crate::config::GroupConfig;
-use crate::driver::SliceDriver;
+use crate::driver::{SliceDriver, is_there};
 use crate::error::GroupError;
 use crate::group_log::GroupLog;
 use crate::slice::{Slice, slice_of};
@@ -135,11 +135,8 @@ impl Coordinator {
     fn begin(&self, id: PartitionId, partition: Rc<Partition>) -> Rc<SliceDriver> {
         let group_bytes_max = self.cluster.limits().group_bytes;
         let config = Rc::new(GroupConfig { group_bytes_max, ..GroupConfig::from(&*self.cluster.settings()) });
-        let cluster = self.cluster.clone();
-        // Offsets of topics that were deleted while the slice was not loaded.
-        let gone = move |name: &str, id| !is_there(&cluster, name, id);
         let (held, events, attention) = (self.held.clone(), self.events.clone(), self.attention.clone());
-        SliceDriver::start(id, partition, config, held, events, attention, gone)
+        SliceDriver::start(id, partition, config, held, events, attention, self.cluster.clone())
     }
 
     /// Waits until this shard has applied the cluster's state up to `revision`, and so knows all
@@ -197,11 +194,6 @@ impl Coordinator {
         };
         rt::spawn(rt::TaskClass::Compaction, forget).detach();
     }
-}
-
-/// See [`Coordinator::is_there`].
-fn is_there(cluster: &Cluster, name: &str, id: TopicId) -> bool {
-    cluster.state().topic(name).is_some_and(|topic| id == TopicId::NONE || id == topic.id)
 }
 
 impl From<&BrokerConfig> for GroupConfig {

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use ailurus_base::HashMap;
 use ailurus_base::sync::{Notify, oneshot};
+use ailurus_cluster::Cluster;
 use ailurus_model::{PartitionId, TopicId};
 use ailurus_partition::Partition;
 use ailurus_replica::Receipt;
@@ -31,6 +32,8 @@ use crate::slice_log::SliceLog;
 
 /// Delay between a failed load and the next attempt.
 const LOAD_RETRY: Duration = Duration::from_secs(1);
+/// Delay before a slice asks again for a controller that confirms the deletion of topics.
+const CATCH_UP_RETRY: Duration = Duration::from_millis(100);
 
 type Parked = oneshot::Sender<(Answer, Option<Receipt>)>;
 
@@ -66,7 +69,7 @@ enum State {
 }
 
 impl SliceDriver {
-    /// Starts to load the slice. Afterwards, the offsets of topics that are `gone` are removed; see
+    /// Starts to load the slice. Afterwards, the offsets of deleted topics are removed; see
     /// [`Slice::forget_topics`].
     pub(crate) fn start(
         id: PartitionId,
@@ -75,7 +78,7 @@ impl SliceDriver {
         held: Rc<Cell<u64>>,
         events: Rc<GroupLog>,
         attention: Rc<Notify>,
-        gone: impl Fn(&str, TopicId) -> bool + 'static,
+        cluster: Rc<Cluster>,
     ) -> Rc<Self> {
         let driver = Rc::new(SliceDriver {
             id,
@@ -94,7 +97,7 @@ impl SliceDriver {
             attention,
             tasks: RefCell::default(),
         });
-        let loading = rt::spawn(rt::TaskClass::Recovery, driver.clone().load(gone));
+        let loading = rt::spawn(rt::TaskClass::Recovery, driver.clone().load(cluster));
         driver.tasks.borrow_mut().push(loading);
         driver
     }
@@ -103,6 +106,12 @@ impl SliceDriver {
     /// the term in which it leads now, and has not closed itself.
     pub(crate) fn serves(&self, partition: &Rc<Partition>) -> bool {
         self.log.is_on(partition) && !matches!(*self.state.borrow(), State::Closed)
+    }
+
+    /// Returns whether this broker still coordinates the slice, as a majority has confirmed since
+    /// this call.
+    pub(crate) async fn confirm_leadership(&self) -> bool {
+        self.log.confirm_leadership().await
     }
 
     /// Returns the number of bytes that were read from the log to load the slice.
@@ -123,7 +132,7 @@ impl SliceDriver {
         }
     }
 
-    async fn load(self: Rc<Self>, gone: impl Fn(&str, TopicId) -> bool) {
+    async fn load(self: Rc<Self>, cluster: Rc<Cluster>) {
         let began = rt::now();
         let (slice, bytes) = loop {
             let mut slice = Slice::with_held(self.config.clone(), self.held.clone());
@@ -136,6 +145,14 @@ impl SliceDriver {
                 }
             }
         };
+        // The previous coordinator may have known topics that this broker has not heard of yet.
+        // Their offsets must not be taken for those of deleted topics.
+        let gone = |name: &str, id| !is_there(&cluster, name, id);
+        if has_offsets_of(&slice, gone).await {
+            while !cluster.catch_up().await {
+                rt::sleep(CATCH_UP_RETRY).await;
+            }
+        }
         self.loaded_bytes.set(bytes);
         let groups = slice.group_ids().len();
         tracing::debug!(slice = %self.id, groups, bytes, took = ?began.elapsed(), "group state is loaded");
@@ -318,6 +335,22 @@ impl SliceDriver {
             rt::yield_if_needed().await;
         }
     }
+}
+
+/// Returns whether the topic `name` exists and has this id. [`TopicId::NONE`] matches any id.
+pub(crate) fn is_there(cluster: &Cluster, name: &str, id: TopicId) -> bool {
+    cluster.state().topic(name).is_some_and(|topic| id == TopicId::NONE || id == topic.id)
+}
+
+/// Returns whether any group of `slice` has an offset of one of the `topics`.
+async fn has_offsets_of(slice: &Slice, topics: impl Fn(&str, TopicId) -> bool) -> bool {
+    for group in slice.group_ids() {
+        if slice.has_offsets_of(&group, &topics) {
+            return true;
+        }
+        rt::yield_if_needed().await;
+    }
+    false
 }
 
 const NANOS_PER_MS: u64 = 1_000_000;

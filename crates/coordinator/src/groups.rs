@@ -5,7 +5,7 @@
 //! the request has to wait, for other members or for a commit, it waits on that shard. Dropping the
 //! future of a request leaves the request parked. The next request of the same member replaces it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use ailurus_cluster::Cluster;
@@ -316,18 +316,25 @@ async fn ask_all<T, R>(
         return items.iter().map(|_| Err(error)).collect();
     }
     let mut asked = Vec::with_capacity(items.len());
-    for (slice, item) in items {
-        let slice = part.slice(slice);
+    for (id, item) in items {
+        let slice = part.slice(id);
         let answer = match &slice {
             Some(slice) => slice.carry_out(|slice, now, effects| verb(&part, slice, &item, now, effects)).flatten(),
             None => Err(GroupError::NotCoordinator),
         };
-        asked.push((slice, answer));
+        asked.push((id, slice, answer));
     }
     let mut answers = Vec::with_capacity(asked.len());
-    for (slice, mut answer) in asked {
+    let mut confirmed = BTreeSet::new();
+    for (id, slice, mut answer) in asked {
         if let Some(slice) = slice {
             slice.until_acked(&mut answer).await;
+            // A coordinator that was replaced without knowing it would return old offsets.
+            if confirmed.contains(&id) || slice.confirm_leadership().await {
+                confirmed.insert(id);
+            } else {
+                answer = Err(GroupError::NotCoordinator);
+            }
         }
         answers.push(answer);
     }

@@ -331,6 +331,11 @@ impl Slice {
         }
     }
 
+    /// Returns whether the group has an offset of a topic for which `topics` returns true.
+    pub(crate) fn has_offsets_of(&self, group_id: &str, topics: impl Fn(&str, TopicId) -> bool) -> bool {
+        self.groups.get(group_id).is_some_and(|slot| slot.group.has_offsets_of(topics))
+    }
+
     /// Processes the deadlines that have passed, once for each group. Deadlines that this call sets
     /// to the current time are processed by the next call.
     pub fn on_time(&mut self, now: Now, effects: &mut Effects) {

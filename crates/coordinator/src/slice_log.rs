@@ -71,6 +71,12 @@ impl SliceLog {
         self.partition.is_leader() && self.partition.leader_epoch() == self.term
     }
 
+    /// Like [`SliceLog::leads`], after a majority of the replicas has confirmed it.
+    pub(crate) async fn confirm_leadership(&self) -> bool {
+        let replica = self.partition.replica();
+        (replica.voters_count() == 1 || replica.read_barrier().await.is_ok()) && self.leads()
+    }
+
     /// Appends the records in order, without waiting for their commit.
     pub(crate) fn append(&self, records: &[Record], unix_ms: i64) -> Appended {
         let mut done = Appended { count: 0, receipt: None, refused: None };
@@ -83,7 +89,9 @@ impl SliceLog {
                 }
                 AppendOutcome::Duplicate(_) => unreachable!("a coordinator is no idempotent producer"),
                 AppendOutcome::Refused(refusal) => {
-                    tracing::warn!(partition = %self.partition.id(), ?refusal, "group state could not be stored");
+                    if refusal != Refusal::NotLeader {
+                        tracing::warn!(partition = %self.partition.id(), ?refusal, "group state could not be stored");
+                    }
                     done.refused = Some(error(&refusal));
                     break;
                 }
@@ -112,6 +120,7 @@ impl SliceLog {
             let seen = self.partition.replica().moved().notified();
             let read = self.partition.read(next, LOAD_BYTES, true).await;
             let read = match read {
+                _ if !self.leads() => return Err(LoadError::Read(next, ReadError::NotLeader)),
                 Err(ReadError::Damaged { from, to }) => {
                     let partition = self.partition.id();
                     tracing::error!(%partition, %from, %to, "group state is damaged: offsets committed there are lost");

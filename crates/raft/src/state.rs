@@ -264,7 +264,7 @@ impl Raft {
     }
 
     /// Returns whether there is a leader that must not be disturbed.
-    pub(crate) fn has_leader(&self, now: u64) -> bool {
+    pub fn has_leader(&self, now: u64) -> bool {
         match self.role {
             Role::Leader(_) => true,
             _ if planted!("no protection") => false,

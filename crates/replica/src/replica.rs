@@ -9,6 +9,7 @@ use ailurus_raft::Event;
 use ailurus_rt as rt;
 use ailurus_storage::{Entry, Log, StorageError};
 
+use crate::config::now_ms;
 use crate::consensus::Consensus;
 use crate::links::Links;
 use crate::membership::Membership;
@@ -203,6 +204,23 @@ impl Replica {
     /// Returns the leader of the current term, if this replica knows it.
     pub fn leader(&self) -> Option<Voter> {
         self.consensus.locate(self.consensus.core().leader()?)
+    }
+
+    /// Returns whether this replica follows a leader that it has heard within the election timeout.
+    pub fn hears_leader(&self) -> bool {
+        self.role() == Role::Follower && self.consensus.core().has_leader(now_ms())
+    }
+
+    /// Returns the number of members that vote.
+    pub fn voters_count(&self) -> usize {
+        self.consensus.core().members().voters.len()
+    }
+
+    /// Returns the number of voters that have flushed a committed entry, as this leader knows it.
+    pub fn copies_count(&self, receipt: Receipt) -> usize {
+        let core = self.consensus.core();
+        let has_it = |voter: &&ReplicaId| core.progress(**voter).is_some_and(|(flushed, _)| flushed >= receipt.index);
+        1 + core.members().voters.iter().filter(has_it).count()
     }
 
     /// Returns the current members. They may not be committed yet.

@@ -181,6 +181,11 @@ impl Group {
         Ok(())
     }
 
+    /// Returns whether there is an offset of a topic for which `topics` returns true.
+    pub(crate) fn has_offsets_of(&self, topics: impl Fn(&str, TopicId) -> bool) -> bool {
+        self.offsets.iter().any(|(topic, kept)| kept.values().any(|kept| topics(topic, kept.stored.topic_id)))
+    }
+
     /// Writes tombstones for the offsets of topics that were `deleted`. Offsets without a topic id
     /// are removed only if their sequence number is below `before`: later ones belong to a new
     /// topic with the same name.

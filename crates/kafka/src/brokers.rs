@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use ailurus_cluster::Cluster;
 use ailurus_cluster::brokers::{BrokerRegistration, Listener};
 use ailurus_cluster::state::PartitionState;
+use ailurus_cluster::status::{PartitionStatus, Presence};
 use ailurus_model::{NodeId, ShardId, TopicIdPartition};
 use ailurus_wire::Str;
 
@@ -18,6 +19,7 @@ use crate::nodes::{Endpoint, Nodes, id_of_shard};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Node {
     pub(crate) id: i32,
+    pub(crate) broker: NodeId,
     pub(crate) host: Str,
     pub(crate) port: i32,
     pub(crate) rack: Option<Str>,
@@ -30,6 +32,16 @@ pub(crate) struct Leader {
     /// The node to which clients send their requests for the partition.
     pub(crate) node: i32,
     pub(crate) epoch: i32,
+}
+
+/// The nodes that hold the replicas of a partition, in the order of preference.
+pub(crate) struct Replicas {
+    pub(crate) leader: Option<i32>,
+    /// The epoch of the latest known leader, or -1.
+    pub(crate) epoch: i32,
+    pub(crate) all: Vec<i32>,
+    pub(crate) in_sync: Vec<i32>,
+    pub(crate) offline: Vec<i32>,
 }
 
 /// One shard's view of the brokers.
@@ -45,12 +57,12 @@ impl<'a> Brokers<'a> {
         Brokers { cluster, own }
     }
 
-    /// Returns the nodes of all brokers, ordered by id.
+    /// Returns the nodes of all brokers, alive or not, ordered by id.
     pub(crate) fn nodes(self) -> Vec<Node> {
         let rack: Option<Str> = self.cluster.settings().broker_rack.as_deref().map(Into::into);
         let node = |(id, endpoint): (i32, &Endpoint)| {
             let host = endpoint.host.as_str().into();
-            Node { id, host, port: endpoint.port.into(), rack: rack.clone() }
+            Node { id, broker: self.cluster.node(), host, port: endpoint.port.into(), rack: rack.clone() }
         };
         let mut nodes: Vec<Node> = self.own.all().map(node).collect();
         let state = self.cluster.state();
@@ -66,38 +78,77 @@ impl<'a> Brokers<'a> {
         self.nodes().into_iter().find(|node| node.id == id)
     }
 
+    /// Returns whether clients can use `broker`, as far as this broker knows.
+    pub(crate) fn is_alive(self, broker: NodeId) -> bool {
+        let presence = || self.cluster.broker_status(broker).map(|status| status.presence);
+        broker == self.cluster.node() || !matches!(presence(), Some(Presence::Starting | Presence::Unreachable))
+    }
+
+    /// Returns the node to which clients should send commands. Every broker forwards them, so this
+    /// broker stands in while there is no controller.
+    pub(crate) fn controller(self) -> i32 {
+        let controller = self.cluster.controller_id().filter(|broker| self.is_alive(*broker));
+        self.first_node(controller.unwrap_or(self.cluster.node()))
+    }
+
+    /// Returns the node of `broker` that has its replica of the controller's log.
+    pub(crate) fn first_node(self, broker: NodeId) -> i32 {
+        self.node_on(broker, ShardId(0))
+    }
+
     /// Returns the leader of `partition`, or `None` while it has none.
     pub(crate) fn leader(self, partition: TopicIdPartition) -> Option<Leader> {
-        let (broker, epoch) = self.cluster.leader(partition)?;
-        Some(Leader { broker, node: self.node_of(broker, partition)?, epoch: epoch.0 })
+        let (broker, epoch) = self.cluster.leader(partition).filter(|(broker, _)| self.is_alive(*broker))?;
+        Some(Leader { broker, node: self.node_of(broker, partition), epoch: epoch.0 })
     }
 
-    /// Returns the nodes that hold the replicas of `partition`. If the caller knows the `leader`,
-    /// its node is not looked up again.
-    pub(crate) fn replicas(
-        self,
-        partition: TopicIdPartition,
-        state: &PartitionState,
-        leader: Option<Leader>,
-    ) -> Vec<i32> {
-        let node = |broker| match leader {
-            Some(leader) if leader.broker == broker => Some(leader.node),
-            _ => self.node_of(broker, partition),
+    /// Returns the replicas of `partition`, whose desired state is `placed`.
+    pub(crate) fn replicas(self, partition: TopicIdPartition, placed: &PartitionState) -> Replicas {
+        let (status, count) = (self.cluster.status(partition), placed.replicas.len());
+        let status = status.as_deref();
+        let leader = status.and_then(PartitionStatus::leader).map(|(broker, _)| broker);
+        let mut replicas = Replicas {
+            leader: None,
+            epoch: status.map_or(-1, |status| status.epoch().0),
+            all: Vec::with_capacity(count),
+            in_sync: Vec::with_capacity(count),
+            offline: Vec::new(),
         };
-        state.brokers().filter_map(node).collect()
+        for broker in placed.brokers() {
+            let open_on = status.and_then(|status| status.shard_on(broker)).filter(|_| self.is_alive(broker));
+            let node = open_on.map_or_else(|| self.node_of(broker, partition), |shard| self.node_on(broker, shard));
+            replicas.all.push(node);
+            if open_on.is_none() {
+                replicas.offline.push(node);
+            } else if leader == Some(broker) {
+                replicas.leader = Some(node);
+                replicas.in_sync.push(node);
+            } else if status.is_some_and(|status| status.in_sync().contains(&broker)) {
+                replicas.in_sync.push(node);
+            }
+        }
+        replicas
     }
 
-    /// Returns the node of `broker` that clients ask about `partition`. Returns `None` if it is
-    /// this broker, and `partition` has no shard here.
-    fn node_of(self, broker: NodeId, partition: TopicIdPartition) -> Option<i32> {
+    /// Returns the node of `broker` that clients ask about `partition`. While the owner is not
+    /// known, this is the first node: each node of a broker serves all of its partitions.
+    pub(crate) fn node_of(self, broker: NodeId, partition: TopicIdPartition) -> i32 {
+        let owner = match broker == self.cluster.node() {
+            true => self.cluster.shard_of(partition),
+            false => self.cluster.status(partition).and_then(|status| status.shard_on(broker)),
+        };
+        self.node_on(broker, owner.unwrap_or(ShardId(0)))
+    }
+
+    /// Returns the node to which a shard of `broker` belongs.
+    fn node_on(self, broker: NodeId, shard: ShardId) -> i32 {
         if broker == self.cluster.node() {
-            return self.cluster.shard_of(partition).map(|shard| self.own.id(shard));
+            return self.own.id(shard);
         }
-        // The state does not contain which shard of another broker owns the partition. Each node of
-        // a broker serves all of its partitions.
         let state = self.cluster.state();
-        let first = state.broker(broker).and_then(|broker| registered(broker).next());
-        Some(first.map_or(broker.0, |node| node.id))
+        let endpoints = state.broker(broker).map_or(&[][..], |broker| &broker.endpoints);
+        let of_shard = endpoints.iter().find(|endpoint| endpoint.listener == Listener::Shard(shard.0));
+        of_shard.or(endpoints.first()).map_or(broker.0, |endpoint| node_id(broker, endpoint.listener))
     }
 
     /// Returns the brokers to which a set of node ids from a client belongs.
@@ -117,13 +168,18 @@ impl<'a> Brokers<'a> {
     }
 }
 
+fn node_id(broker: NodeId, listener: Listener) -> i32 {
+    match listener {
+        Listener::Broker => broker.0,
+        Listener::Shard(shard) => id_of_shard(broker, ShardId(shard)),
+    }
+}
+
 /// Returns the nodes of another broker, from its registration.
 fn registered(broker: &BrokerRegistration) -> impl Iterator<Item = Node> + '_ {
     broker.endpoints.iter().map(|endpoint| Node {
-        id: match endpoint.listener {
-            Listener::Broker => broker.broker.0,
-            Listener::Shard(shard) => id_of_shard(broker.broker, ShardId(shard)),
-        },
+        id: node_id(broker.broker, endpoint.listener),
+        broker: broker.broker,
         host: endpoint.host.as_str().into(),
         port: endpoint.port.into(),
         rack: broker.rack.as_deref().map(Into::into),

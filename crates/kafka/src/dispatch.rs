@@ -15,12 +15,33 @@ use crate::request::{Answer, Request};
 /// be decoded closes its connection.
 pub(crate) async fn answer(mut request: Request) -> Answer {
     let Some(api) = served_api(request.header()) else { return unsupported(&request) };
+    if reads_latest_state(api) {
+        request.cluster().catch_up().await;
+    }
     let answer = handle(api, &mut request).await.unwrap_or_else(|error| {
         request.log_refusal(format!("a request is malformed: {} {}: {error}", api.name(), request.version()));
         Answer::Close
     });
     request.shard().stats().count(api, rt::now() - request.received());
     answer
+}
+
+/// Returns whether requests of `api` should see a change that their client has just made through
+/// another broker. Without a controller, they are answered from the state that this broker has.
+fn reads_latest_state(api: ApiKey) -> bool {
+    matches!(
+        api,
+        ApiKey::DescribeTopicPartitions
+            | ApiKey::CreateTopics
+            | ApiKey::CreatePartitions
+            | ApiKey::DescribeConfigs
+            | ApiKey::AlterConfigs
+            | ApiKey::IncrementalAlterConfigs
+            | ApiKey::ListConfigResources
+            | ApiKey::ElectLeaders
+            | ApiKey::AlterPartitionReassignments
+            | ApiKey::OffsetDelete
+    )
 }
 
 /// Returns the API of the request if the broker serves this version of it. The message table can

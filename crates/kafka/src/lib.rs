@@ -22,7 +22,7 @@
 //!   handlers, one module for each family of APIs.
 //! - `brokers`: the nodes and leaders that responses name; `partitions`: finds partitions and asks
 //!   their leaders; `entries`: requests that name an item more than once; `errors`: Kafka's code
-//!   for each refusal.
+//!   for each refusal; `succession`: responses wait for the next leader of a partition.
 //! - [`stats`]: metrics; `refusals`: log lines about refused clients; [`in_process`]: requests
 //!   without sockets, for benchmarks.
 
@@ -45,6 +45,7 @@ mod request;
 pub mod server;
 pub mod shard;
 pub mod stats;
+mod succession;
 mod sweeper;
 #[cfg(test)]
 mod tests;

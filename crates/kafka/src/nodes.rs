@@ -8,7 +8,7 @@
 //! owns them, as without this mode.
 //!
 //! Invariants:
-//! - Responses contain the node ids of [`Nodes::all`] and no others.
+//! - Responses name this broker by the node ids of [`Nodes::all`] and no others.
 //! - A node id in a request stands for the broker behind it. The broker decides which of its shards
 //!   owns a partition.
 
@@ -96,11 +96,6 @@ impl Nodes {
         }
     }
 
-    /// Returns the node id of the controller, which runs on the first shard.
-    pub(crate) fn controller(&self) -> i32 {
-        self.id(ShardId(0))
-    }
-
     /// Returns the broker to which a node id from a client belongs. In shard-direct mode this is
     /// `None` if this broker has no such node. Otherwise a node is a broker, and the id may belong
     /// to a broker that is not known here.
@@ -118,7 +113,7 @@ impl Nodes {
     /// that it is refused.
     pub(crate) fn copies(&self, factor: i16, brokers: usize) -> i16 {
         match usize::try_from(factor) {
-            Ok(asked) if self.direct && asked > brokers && asked <= self.endpoints.len() => brokers as i16,
+            Ok(asked) if self.direct && asked > brokers && asked <= brokers * self.endpoints.len() => brokers as i16,
             _ => factor,
         }
     }
@@ -152,7 +147,7 @@ mod tests {
         let nodes = Nodes::per_shard(NodeId(7), endpoints(3));
         let shown: Vec<(i32, u16)> = nodes.all().map(|(id, endpoint)| (id, endpoint.port)).collect();
         assert_eq!(shown, [(7000, 9092), (7001, 9093), (7002, 9094)]);
-        assert_eq!((nodes.controller(), nodes.id(ShardId(1))), (7000, 7001));
+        assert_eq!((nodes.id(ShardId(0)), nodes.id(ShardId(1))), (7000, 7001));
         let named = [7, 6999, 7000, 7002, 7003, -1].map(|id| nodes.broker(id));
         assert_eq!(named, [None, None, Some(NodeId(7)), Some(NodeId(7)), None, None]);
         assert_eq!([-1, 0, 1, 2, 3, 4].map(|factor| nodes.copies(factor, 1)), [-1, 0, 1, 1, 1, 4]);
@@ -162,7 +157,7 @@ mod tests {
     fn one_node_has_the_brokers_id() {
         let nodes = Nodes::one(NodeId(7), endpoints(1).remove(0));
         assert_eq!(nodes.all().map(|(id, _)| id).collect::<Vec<_>>(), [7]);
-        assert_eq!((nodes.id(ShardId(5)), nodes.controller(), nodes.broker(9)), (7, 7, Some(NodeId(9))));
+        assert_eq!((nodes.id(ShardId(5)), nodes.broker(9)), (7, Some(NodeId(9))));
         assert_eq!([-1, 0, 1, 2].map(|factor| nodes.copies(factor, 1)), [-1, 0, 1, 2]);
     }
 

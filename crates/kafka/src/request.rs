@@ -2,6 +2,7 @@
 //! in the order of the connection's requests.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::future::poll_fn;
 use std::net::IpAddr;
 use std::pin::pin;
@@ -12,6 +13,8 @@ use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
 use ailurus_cluster::Cluster;
+use ailurus_cluster::command::{Command, Reply};
+use ailurus_cluster::controller::Unavailable;
 use ailurus_coordinator::Groups;
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::{Message, Reader, RequestHeader, Response, WireError, encode_response};
@@ -62,6 +65,8 @@ pub(crate) struct Request {
     turn: Option<oneshot::Sender<()>>,
     /// Completes when all responses before this one have been sent.
     next: oneshot::Receiver<()>,
+    /// See [`Request::close_if_cut_off`].
+    closes: Cell<bool>,
 }
 
 /// The connection's side of a request, with which the connection and the request keep the order of
@@ -100,6 +105,7 @@ impl Request {
             held: Vec::new(),
             turn: Some(turn),
             next,
+            closes: Cell::new(false),
         };
         Ok((request, Order { turn_end, earlier }))
     }
@@ -163,6 +169,22 @@ impl Request {
     /// Logs that the broker does not serve this request, or refuses what it asks for, and why.
     pub(crate) fn log_refusal(&self, reason: impl Into<Cow<'static, str>>) {
         self.shard.refusals().note(self.client_host, self.header.client_id.as_deref(), reason);
+    }
+
+    /// Returns whether this broker is cut off from the cluster. If so, the connection is closed in
+    /// place of the response. Call this if another broker may have a better answer: after an error
+    /// code, clients would ask the same broker again.
+    pub(crate) fn close_if_cut_off(&self) -> bool {
+        if !self.closes.get() && self.cluster().is_cut_off() {
+            self.log_refusal("this broker reaches no majority of the brokers, so the client must ask another one");
+            self.closes.set(true);
+        }
+        self.closes.get()
+    }
+
+    /// Sends a command to the controller, unless this broker is cut off.
+    pub(crate) async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
+        if self.close_if_cut_off() { Err(Unavailable) } else { self.cluster().submit(command).await }
     }
 
     /// Allows the connection to read its next request. Call this when the request only waits, and
@@ -236,6 +258,9 @@ impl Request {
     /// # Errors
     /// The response contains a value that this version cannot represent.
     pub(crate) fn reply<R: Response>(&mut self, response: &R) -> Result<Answer, WireError> {
+        if self.closes.get() {
+            return Ok(Answer::Close);
+        }
         let parts = encode_response(self.header.correlation_id, self.header.api_version, response)?;
         Ok(Answer::Send(parts, std::mem::take(&mut self.held)))
     }

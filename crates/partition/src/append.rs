@@ -8,7 +8,7 @@ use ailurus_settings::TopicConfig;
 use ailurus_storage::{Entry, StorageError};
 
 use crate::Partition;
-use crate::producers::{ProducerBatch, SequenceCheck};
+use crate::producers::{ProducerBatch, SequenceCheck, is_ahead};
 
 /// The origin of an append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -129,6 +129,9 @@ impl Partition {
                 }
                 SequenceCheck::OutOfOrder { expected } => {
                     let got = producer.first_sequence;
+                    if is_ahead(got, expected) && self.awaits_resends() {
+                        return AppendOutcome::Refused(Refusal::MayOvertake);
+                    }
                     return AppendOutcome::Refused(Refusal::OutOfOrderSequence { expected, got });
                 }
                 SequenceCheck::Fenced { current } => {
@@ -139,19 +142,18 @@ impl Partition {
         match self.enqueue(batch, producer, stamp_time(&config, now_ms), now_ms) {
             Ok(appended) => AppendOutcome::Appended(appended),
             Err(refusal) => {
-                if let Some(producer) = &producer {
-                    self.note_refused(producer, now_ms);
-                }
+                self.refused(batch, now_ms);
                 AppendOutcome::Refused(refusal)
             }
         }
     }
 
-    /// Records that a batch was refused before it reached this partition. Its producer will send it
+    /// Records that a batch was refused for a reason that will pass. Its producer will send it
     /// again, and later batches must not be accepted before it.
     pub fn refused(&self, batch: &VerifiedBatch, now_ms: i64) {
         if let Some(producer) = ProducerBatch::of(&batch.header) {
             self.note_refused(&producer, now_ms);
+            self.note_interruption();
         }
     }
 

@@ -4,7 +4,7 @@
 //! Invariants:
 //! - An append is checked and enqueued in one step without waiting, so the order of the calls to
 //!   [`Partition::append`] is the order of the log.
-//! - Records after the high watermark are never read.
+//! - Records after the high watermark are never read. A follower reads only committed records.
 //! - The producer state is derived from the log, except for the time at which producers are
 //!   forgotten.
 //!

@@ -2,6 +2,7 @@
 
 use std::cell::{Cell, OnceCell, Ref, RefCell, RefMut};
 use std::rc::Rc;
+use std::time::Duration;
 
 use ailurus_model::{NodeId, Offset, Term, TopicIdPartition, Voter};
 use ailurus_record::{BatchHeader, VerifiedBatch};
@@ -12,6 +13,9 @@ use ailurus_storage::{Log, StorageError};
 
 use crate::producer_budget::{ProducerBudget, Share};
 use crate::producers::{self, ProducerBatch, ProducerView, Producers};
+
+/// Time within which producers send a batch again that was refused, or lost with a leader.
+const RESEND_TIME: Duration = Duration::from_secs(10);
 
 /// The reason why a partition could not be opened: its log could not be read to rebuild the
 /// producer state.
@@ -53,12 +57,18 @@ struct ProducerState {
     producers: Rc<RefCell<Producers>>,
     /// The part of the shard's budget that `producers` takes.
     share: OnceCell<Rc<Share>>,
+    /// When batches of producers may last have been refused, or lost with a leader.
+    interrupted_at: Cell<Option<rt::Instant>>,
 }
 
 impl ProducerState {
     /// Connects `producers` with the checkpoints, the compaction and the copies of `log`.
     fn attach(producers: Producers, log: &Log) -> Rc<ProducerState> {
-        let state = Rc::new(ProducerState { producers: Rc::new(RefCell::new(producers)), share: OnceCell::new() });
+        let state = Rc::new(ProducerState {
+            producers: Rc::new(RefCell::new(producers)),
+            share: OnceCell::new(),
+            interrupted_at: Cell::new(None),
+        });
         let source = state.producers.clone();
         log.set_state_source(Rc::new(move |committed| producers::encode(&source.borrow(), committed).into()));
         let source = state.producers.clone();
@@ -95,6 +105,7 @@ impl Observer for ProducerState {
     fn on_elected(&self, may_have_lost: bool) {
         let mut producers = self.producers.borrow_mut();
         producers.forget_refused();
+        self.interrupted_at.set((!producers.is_empty()).then(rt::now));
         if may_have_lost {
             producers.note_loss();
         }
@@ -294,6 +305,17 @@ impl Partition {
     /// notified.
     pub fn close(&self) {
         self.replica.close();
+    }
+
+    /// Records that a batch was refused through no fault of its producer.
+    pub(crate) fn note_interruption(&self) {
+        self.state.interrupted_at.set(Some(rt::now()));
+    }
+
+    /// Returns whether replication may be the reason for a gap in a producer's sequence: the
+    /// missing batch went to another leader, or was refused, and is about to be sent again.
+    pub(crate) fn awaits_resends(&self) -> bool {
+        self.replica.voters_count() > 1 && self.state.interrupted_at.get().is_some_and(|at| at.elapsed() < RESEND_TIME)
     }
 
     pub(crate) fn producers(&self) -> Ref<'_, Producers> {

@@ -190,7 +190,7 @@ impl ProducerBatch {
 
 /// Returns whether `sequence` is after `expected`. Because sequence numbers wrap, this is the case
 /// if it is at most half of their range ahead.
-fn is_ahead(sequence: i32, expected: i32) -> bool {
+pub(crate) fn is_ahead(sequence: i32, expected: i32) -> bool {
     let ahead = (i64::from(sequence) - i64::from(expected)).rem_euclid(i64::from(i32::MAX) + 1);
     (1..=i64::from(i32::MAX / 2)).contains(&ahead)
 }

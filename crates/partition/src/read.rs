@@ -24,7 +24,7 @@ pub struct Read {
 pub enum ReadError {
     /// OFFSET_OUT_OF_RANGE: the offset is below the log start or above the log's end.
     OutOfRange,
-    /// NOT_LEADER_OR_FOLLOWER: this replica is not the leader.
+    /// NOT_LEADER_OR_FOLLOWER: this replica is not the leader, and cannot answer in its place.
     NotLeader,
     /// CORRUPT_MESSAGE: the next record cannot be read, because its bytes are not those that were
     /// written.
@@ -53,14 +53,16 @@ impl Partition {
     /// Reads whole batches from `from` on, up to the high watermark and up to `max_bytes`. With
     /// `at_least_one`, the first batch is returned even if it is larger.
     ///
+    /// On a follower, the end of its committed records takes the place of the high watermark.
+    ///
     /// # Errors
     /// [`ReadError`].
     pub async fn read(&self, from: Offset, max_bytes: usize, at_least_one: bool) -> Result<Read, ReadError> {
-        let (log_start, high_watermark) = (self.log_start(), self.readable_end()?);
+        let (log_start, high_watermark) = (self.log_start(), self.fetchable_end().ok_or(ReadError::NotLeader)?);
         // Offsets between the high watermark and the log's end are valid, but there is nothing to
         // read yet.
         if from < log_start || from > self.replica().next_offset() {
-            return Err(ReadError::OutOfRange);
+            return Err(self.read_error(&storage::ReadError::OutOfRange));
         }
         let mut read = Read { batches: Vec::new(), bytes: 0, high_watermark, log_start };
         if from >= high_watermark || (max_bytes == 0 && !at_least_one) {
@@ -97,7 +99,7 @@ impl Partition {
     /// Returns the approximate number of bytes that a read from `from` would return. It is precise
     /// enough to decide whether a fetch waits.
     pub fn readable_bytes(&self, from: Offset) -> u64 {
-        match self.high_watermark() {
+        match self.fetchable_end() {
             Some(high_watermark) if from < high_watermark => self.replica().log().bytes_between(from, high_watermark),
             _ => 0,
         }
@@ -122,12 +124,22 @@ impl Partition {
         Ok(found.map_err(|error| self.read_error(&error))?.map(at))
     }
 
+    /// Returns the offset up to which consumers may fetch from this replica. A follower that hears
+    /// no leader has none, because it would present old records as the latest ones.
+    fn fetchable_end(&self) -> Option<Offset> {
+        self.high_watermark().or_else(|| self.replica().hears_leader().then(|| self.replica().committed_end()))
+    }
+
     fn readable_end(&self) -> Result<Offset, ReadError> {
         self.high_watermark().ok_or(ReadError::NotLeader)
     }
 
     fn read_error(&self, error: &storage::ReadError) -> ReadError {
         match error {
+            // The leader may have the records.
+            storage::ReadError::OutOfRange | storage::ReadError::Damaged(_) if !self.is_leader() => {
+                ReadError::NotLeader
+            }
             storage::ReadError::OutOfRange => ReadError::OutOfRange,
             // Not logged here: the cluster logs each damaged range once, with the topic's name.
             storage::ReadError::Damaged(damage) => ReadError::Damaged { from: damage.from, to: damage.to },

@@ -85,7 +85,6 @@ const REFUSED: &[(&str, &str)] = &[
     ("alter.config.policy.", JAVA),
     ("client.quota.callback.", JAVA),
     ("create.topic.policy.", JAVA),
-    ("replica.selector.class", JAVA),
 ];
 
 /// A property of the file, with its continuation lines joined.

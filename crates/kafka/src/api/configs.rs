@@ -1,9 +1,9 @@
 //! Handles DescribeConfigs, ListConfigResources, AlterConfigs and IncrementalAlterConfigs. The
 //! `settings` crate defines the settings and checks changes. The controller stores the changes.
 
-use ailurus_cluster::Cluster;
 use ailurus_cluster::command::{Command, ConfigChange, ConfigRefusal, ConfigResource, HowToAlter, Reply};
 use ailurus_cluster::plan::check_name;
+use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_settings::{Alteration, BrokerSettings, ConfigEntry, ConfigSynonym, Layer, Operation};
 use ailurus_wire::alter_configs::{self, AlterConfigsRequest, AlterConfigsResponse};
@@ -31,7 +31,8 @@ const CLIENT_METRICS: i8 = 16;
 const GROUP: i8 = 32;
 
 /// Returns the resource to which a request refers.
-fn resource(cluster: &Cluster, nodes: &Nodes, kind: i8, name: &str) -> Result<ConfigResource, Explained> {
+fn resource(shard: &KafkaShard, kind: i8, name: &str) -> Result<ConfigResource, Explained> {
+    let cluster = shard.cluster();
     match kind {
         TOPIC => match check_name(name) {
             Ok(()) if cluster.state().topic(name).is_some() => Ok(ConfigResource::Topic(name.to_string())),
@@ -39,15 +40,9 @@ fn resource(cluster: &Cluster, nodes: &Nodes, kind: i8, name: &str) -> Result<Co
             Err(why) => Err((ErrorCode::InvalidTopicException, why)),
         },
         BROKER if name.is_empty() => Ok(ConfigResource::Broker(None)),
-        BROKER => match node_id(name).map(|id| nodes.broker(id)) {
-            Some(Some(broker)) if broker == cluster.node() => Ok(ConfigResource::Broker(Some(broker))),
-            Some(_) => {
-                let this = nodes.id(rt::this_shard());
-                Err((
-                    ErrorCode::InvalidRequest,
-                    format!("this is broker {this}; only broker {name} can answer this request"),
-                ))
-            }
+        BROKER => match node_id(name).map(|id| shard.brokers().behind(&[id]).map(|brokers| NodeId(brokers[0]))) {
+            Some(Ok(broker)) if cluster.state().broker(broker).is_some() => Ok(ConfigResource::Broker(Some(broker))),
+            Some(_) => Err(ask_other(shard, name)),
             None => Err((ErrorCode::InvalidRequest, format!("'{name}' is no broker id"))),
         },
         BROKER_LOGGER | CLIENT_METRICS | GROUP => Err((
@@ -56,6 +51,20 @@ fn resource(cluster: &Cluster, nodes: &Nodes, kind: i8, name: &str) -> Result<Co
         )),
         _ => Err((ErrorCode::InvalidRequest, format!("unknown resource type {kind}"))),
     }
+}
+
+/// Like [`resource`], but refuses other brokers, as Kafka does. Only they know the settings with
+/// which they were started.
+fn describable(shard: &KafkaShard, kind: i8, name: &str) -> Result<ConfigResource, Explained> {
+    match resource(shard, kind, name)? {
+        ConfigResource::Broker(Some(broker)) if broker != shard.cluster().node() => Err(ask_other(shard, name)),
+        resource => Ok(resource),
+    }
+}
+
+fn ask_other(shard: &KafkaShard, name: &str) -> Explained {
+    let this = shard.nodes().id(rt::this_shard());
+    (ErrorCode::InvalidRequest, format!("this is broker {this}; only broker {name} can answer this request"))
 }
 
 /// Returns a name, for error messages, of a resource type that has settings in Kafka but not in
@@ -81,7 +90,7 @@ pub(crate) async fn describe_configs(request: &mut Request, body: DescribeConfig
         let described = match wanted.resource_type {
             // As in Kafka, such a resource is described whether it exists or not.
             BROKER_LOGGER | CLIENT_METRICS | GROUP if !wanted.resource_name.is_empty() => Ok(Vec::new()),
-            kind => resource(shard.cluster(), shard.nodes(), kind, &wanted.resource_name)
+            kind => describable(&shard, kind, &wanted.resource_name)
                 .map(|resource| entries(&shard, &resource, &wanted.resource_name, &wanted.configuration_keys)),
         };
         let mut result = DescribeConfigsResult {
@@ -193,14 +202,14 @@ struct Wanted {
 
 impl Wanted {
     fn new(shard: &KafkaShard, kind: i8, name: Str, how: Result<HowToAlter, Explained>) -> Self {
-        let resource = resource(shard.cluster(), shard.nodes(), kind, &name);
+        let resource = resource(shard, kind, &name);
         let change = resource.and_then(|resource| Ok(ConfigChange { resource, how: how? }));
         Wanted { kind, name, change }
     }
 }
 
 /// Applies all valid changes. Returns the result for each resource, in order.
-async fn alter(cluster: &Cluster, wanted: &[Wanted], validate_only: bool) -> Vec<Result<(), Explained>> {
+async fn alter(request: &Request, wanted: &[Wanted], validate_only: bool) -> Vec<Result<(), Explained>> {
     let twice = repeated(wanted.iter().map(|wanted| (wanted.kind, &wanted.name)));
     let mut results: Vec<Result<(), Explained>> = Vec::new();
     let mut changes = Vec::new();
@@ -220,11 +229,11 @@ async fn alter(cluster: &Cluster, wanted: &[Wanted], validate_only: bool) -> Vec
     let places: Vec<usize> = changes.iter().map(|(place, _)| *place).collect();
     let changes: Vec<ConfigChange> = changes.into_iter().map(|(_, change)| change).collect();
     let outcomes: Vec<Result<(), ConfigRefusal>> = if validate_only {
-        changes.into_iter().map(|change| cluster.check_alter(change)).collect()
+        changes.into_iter().map(|change| request.cluster().check_alter(change)).collect()
     } else if changes.is_empty() {
         Vec::new()
     } else {
-        match cluster.submit(Command::AlterConfigs(changes)).await {
+        match request.submit(Command::AlterConfigs(changes)).await {
             Ok(Reply::Configs(outcomes)) => outcomes,
             _ => vec![Err(ConfigRefusal::Unavailable); places.len()],
         }
@@ -252,7 +261,7 @@ pub(crate) async fn alter_configs(request: &mut Request, body: AlterConfigsReque
         Wanted::new(&shard, resource.resource_type, resource.resource_name, Ok(how))
     };
     let wanted: Vec<Wanted> = body.resources.into_iter().map(wanted).collect();
-    let results = alter(shard.cluster(), &wanted, body.validate_only).await;
+    let results = alter(request, &wanted, body.validate_only).await;
     let response = |(wanted, result): (Wanted, _)| {
         let (error_code, error_message) = told(result);
         alter_configs::AlterConfigsResourceResponse {
@@ -276,7 +285,7 @@ pub(crate) async fn incremental_alter_configs(
         Wanted::new(&shard, resource.resource_type, resource.resource_name, how)
     };
     let wanted: Vec<Wanted> = body.resources.into_iter().map(wanted).collect();
-    let results = alter(shard.cluster(), &wanted, body.validate_only).await;
+    let results = alter(request, &wanted, body.validate_only).await;
     let response = |(wanted, result): (Wanted, _)| {
         let (error_code, error_message) = told(result);
         incremental_alter_configs::AlterConfigsResourceResponse {

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::TopicRefusal;
-use ailurus_cluster::{Cluster, OFFSETS_TOPIC};
 use ailurus_rt as rt;
 use ailurus_wire::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 use ailurus_wire::{ErrorCode, Str};
@@ -30,6 +30,9 @@ pub(crate) async fn find_coordinator(request: &mut Request, body: FindCoordinato
     let there = request.cluster().state().topic(OFFSETS_TOPIC).is_some();
     let deadline = rt::now() + if there { FIND_TIME_THERE } else { FIND_TIME };
     let mut found = Vec::new();
+    if body.key_type == GROUP && !there && !keys.is_empty() {
+        create_offsets_topic(request).await;
+    }
     for key in keys {
         found.push(find(request, body.key_type, key, deadline).await);
     }
@@ -67,13 +70,16 @@ async fn find(request: &Request, key_type: i8, key: Str, deadline: rt::Instant) 
         _ => return refused(ErrorCode::InvalidRequest),
     }
     let (cluster, groups) = (request.cluster(), request.groups());
-    if !has_offsets_topic(cluster).await {
+    if cluster.state().topic(OFFSETS_TOPIC).is_none() {
         return refused(ErrorCode::CoordinatorNotAvailable);
     }
     // Only the partition that belongs to this group matters. An offline partition of another group
     // must not delay this one.
     let brokers = request.brokers();
     let leader = || groups.partition_of(&key).and_then(|partition| brokers.leader(partition));
+    if leader().is_none() && request.close_if_cut_off() {
+        return refused(ErrorCode::CoordinatorNotAvailable);
+    }
     let Ok(leader) = rt::timeout(deadline - rt::now(), cluster.changed().until(leader)).await else {
         return refused(ErrorCode::CoordinatorNotAvailable);
     };
@@ -84,25 +90,16 @@ async fn find(request: &Request, key_type: i8, key: Str, deadline: rt::Instant) 
     }
 }
 
-/// Creates `__consumer_offsets` if it does not exist. Returns whether it exists now.
-async fn has_offsets_topic(cluster: &Cluster) -> bool {
-    if cluster.state().topic(OFFSETS_TOPIC).is_some() {
-        return true;
-    }
-    let refusal = match cluster.submit(Command::CreateTopics(vec![cluster.offsets_topic()])).await {
-        Ok(Reply::Topics(results)) => results.into_iter().find_map(Result::err),
-        Ok(_) | Err(_) => Some(TopicRefusal::Unavailable),
-    };
-    match refusal {
-        // Another request may have created the topic in the meantime. That is a success, too.
-        None | Some(TopicRefusal::Exists) => true,
-        Some(refusal) => {
-            tracing::error!(
-                topic = OFFSETS_TOPIC,
-                ?refusal,
-                "consumer groups cannot be used: the topic for their offsets could not be created"
-            );
-            false
-        }
+async fn create_offsets_topic(request: &Request) {
+    let command = Command::CreateTopics(vec![request.cluster().offsets_topic()]);
+    // Without a controller, the client is told to ask again.
+    let Ok(Reply::Topics(results)) = request.submit(command).await else { return };
+    // Another request may have created the topic in the meantime.
+    if let Some(refusal) = results.into_iter().find_map(Result::err).filter(|it| *it != TopicRefusal::Exists) {
+        tracing::error!(
+            topic = OFFSETS_TOPIC,
+            ?refusal,
+            "consumer groups cannot be used: the topic for their offsets could not be created"
+        );
     }
 }

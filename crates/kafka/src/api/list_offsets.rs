@@ -55,7 +55,7 @@ pub(crate) async fn list_offsets(request: &mut Request, body: ListOffsetsRequest
             rt::yield_if_needed().await;
         }
     }
-    let mut found = enqueued(request, ask_leaders(&cluster, wanted, None, locate)).await.into_iter();
+    let mut found = enqueued(request, ask_leaders(&cluster, wanted, None, confirm_and_locate)).await.into_iter();
     let mut response = ListOffsetsResponse::default();
     for topic in body.topics {
         let partitions = topic.partitions.iter().zip(&mut found);
@@ -97,6 +97,24 @@ fn check_time(timestamp: i64, version: i16) -> Result<(), ErrorCode> {
     match version < special_from || timestamp < EARLIEST_PENDING_UPLOAD {
         true => Err(ErrorCode::UnsupportedVersion),
         false => Ok(()),
+    }
+}
+
+/// Like [`locate`], after a majority has confirmed the leader. A leader that was replaced without
+/// knowing it would report an old end as the latest one. The confirmation begins at once, so that
+/// all partitions of a request share one round trip.
+fn confirm_and_locate(
+    partition: Rc<Partition>,
+    wanted: (i64, i32),
+) -> impl Future<Output = Result<Option<OffsetAt>, ErrorCode>> {
+    let replica = partition.replica().clone();
+    let barrier = (replica.voters_count() > 1)
+        .then(|| rt::spawn(rt::TaskClass::Kafka, async move { replica.read_barrier().await }));
+    async move {
+        if let Some(barrier) = barrier {
+            barrier.await.map_err(|_| ErrorCode::NotLeaderOrFollower)?;
+        }
+        locate(partition, wanted).await
     }
 }
 

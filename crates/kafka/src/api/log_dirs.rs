@@ -103,6 +103,7 @@ pub(crate) async fn alter_replica_log_dirs(
             for partition in topic.partitions {
                 let error_code = match partitions::find(cluster, &topic.name, partition) {
                     Err(error) => error,
+                    Ok(target) if cluster.shard_of(target).is_none() => ErrorCode::ReplicaNotAvailable,
                     Ok(_) if is_ours => ErrorCode::None,
                     Ok(_) => ErrorCode::LogDirNotFound,
                 };

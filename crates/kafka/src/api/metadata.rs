@@ -8,7 +8,7 @@ use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::{NewTopic, TopicRefusal, bound_partitions, check_name};
 use ailurus_cluster::state::{PartitionState, Topic};
 use ailurus_cluster::{Cluster, OFFSETS_TOPIC};
-use ailurus_model::TopicIdPartition;
+use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_wire::describe_cluster::{DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse};
 use ailurus_wire::describe_topic_partitions::{
     Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, DescribeTopicPartitionsResponsePartition,
@@ -26,6 +26,7 @@ use crate::entries::once;
 use crate::errors;
 use crate::request::Request;
 use crate::shard::KafkaShard;
+use crate::succession::until_succeeded;
 
 /// Longest time that a Metadata request waits for a topic that it created by naming it.
 const AUTO_CREATE_TIME: Duration = Duration::from_secs(5);
@@ -58,22 +59,24 @@ enum Wanted {
 }
 
 pub(crate) async fn metadata(request: &mut Request, body: MetadataRequest) -> MetadataResponse {
-    let (shard, cluster) = (request.shard().clone(), request.cluster().clone());
-    let brokers = shard.brokers();
+    let create = body.allow_auto_topic_creation || request.version() < 4;
     let topics = match wanted(request.version(), &body) {
         Err(error) => vec![MetadataResponseTopic { error_code: error, ..Default::default() }],
-        Ok(None) => cluster.state().topics().map(|topic| describe(brokers, topic)).collect(),
-        Ok(Some(wanted)) => {
-            let create = body.allow_auto_topic_creation || request.version() < 4;
-            let missing = auto_create(request, &wanted, create).await;
-            wanted.iter().map(|wanted| describe_wanted(&cluster, brokers, wanted, &missing)).collect()
-        }
+        Ok(wanted) => describe_topics(request, wanted.as_deref(), create).await,
     };
+    let (cluster, brokers) = (request.cluster(), request.brokers());
+    let (mut nodes, mut controller_id) = (brokers.nodes(), brokers.controller());
+    if cluster.is_cut_off() {
+        // The client may well reach the other brokers, and only they can have a controller.
+        controller_id = nodes.iter().find(|node| !brokers.is_alive(node.broker)).map_or(controller_id, |node| node.id);
+    } else {
+        nodes.retain(|node| brokers.is_alive(node.broker));
+    }
     let operations = |asked: bool, all: i32| if asked { all } else { i32::MIN };
     let mut response = MetadataResponse {
-        brokers: brokers.nodes().into_iter().map(broker).collect(),
+        brokers: nodes.into_iter().map(broker).collect(),
         cluster_id: Some(cluster.cluster_id().into()),
-        controller_id: request.nodes().controller(),
+        controller_id,
         topics,
         cluster_authorized_operations: operations(body.include_cluster_authorized_operations, CLUSTER_OPERATIONS),
         ..Default::default()
@@ -82,6 +85,39 @@ pub(crate) async fn metadata(request: &mut Request, body: MetadataRequest) -> Me
         topic.topic_authorized_operations = operations(body.include_topic_authorized_operations, TOPIC_OPERATIONS);
     }
     response
+}
+
+/// Describes the `wanted` topics, or all topics.
+async fn describe_topics(request: &Request, wanted: Option<&[Wanted]>, create: bool) -> Vec<MetadataResponseTopic> {
+    let (cluster, brokers) = (request.cluster(), request.brokers());
+    let is_alone = cluster.state().nodes().len() == 1;
+    let is_unknown = |wanted: &Wanted| match wanted {
+        Wanted::Name(name) => cluster.state().topic(name).is_none(),
+        Wanted::Id(id) => cluster.state().topic_by_id(*id).is_none(),
+    };
+    // A topic may just have been created through another broker.
+    if !is_alone && wanted.is_none_or(|wanted| wanted.iter().any(is_unknown)) && !cluster.catch_up().await {
+        request.close_if_cut_off();
+    }
+    let missing = auto_create(request, wanted.unwrap_or_default(), create).await;
+    let describe_all = || match wanted {
+        None => cluster.state().topics().map(|topic| describe(brokers, topic)).collect(),
+        Some(wanted) => wanted.iter().map(|wanted| describe_wanted(cluster, brokers, wanted, &missing)).collect(),
+    };
+    let topics: Vec<_> = describe_all();
+    if is_alone {
+        return topics;
+    }
+    let leaderless: Vec<_> = topics.iter().flat_map(without_leader).collect();
+    if !leaderless.is_empty() && !request.close_if_cut_off() && until_succeeded(cluster, leaderless).await {
+        return describe_all();
+    }
+    topics
+}
+
+fn without_leader(topic: &MetadataResponseTopic) -> impl Iterator<Item = TopicIdPartition> + '_ {
+    let leaderless = topic.partitions.iter().filter(|partition| partition.leader_id < 0);
+    leaderless.map(|it| TopicIdPartition { topic: topic.topic_id, partition: PartitionId(it.partition_index) })
 }
 
 /// Returns the topics that the request names, or `None` for all topics. An empty list means all
@@ -130,15 +166,18 @@ async fn auto_create(request: &Request, wanted: &[Wanted], allowed: bool) -> Has
         errors.extend(legal.into_iter().map(|name| (name, ErrorCode::UnknownTopicOrPartition)));
         return errors;
     }
-    let results = match cluster.submit(Command::CreateTopics(topics)).await {
+    let results = match request.submit(Command::CreateTopics(topics)).await {
         Ok(Reply::Topics(results)) => results,
         _ => legal.iter().map(|_| Err(TopicRefusal::Unavailable)).collect(),
     };
+    let deadline = ailurus_rt::now() + AUTO_CREATE_TIME;
     for (name, result) in legal.iter().zip(results) {
         match result {
             Ok(_) | Err(TopicRefusal::Exists) => {
-                cluster.until_led(name, AUTO_CREATE_TIME).await;
+                cluster.until_led(name, deadline - ailurus_rt::now()).await;
             }
+            // Clients ask again after this error.
+            Err(TopicRefusal::Unavailable) => _ = errors.insert(name.clone(), ErrorCode::LeaderNotAvailable),
             Err(refusal) => _ = errors.insert(name.clone(), errors::of_topic(&refusal).0),
         }
     }
@@ -193,26 +232,15 @@ fn describe(brokers: Brokers<'_>, topic: &Topic) -> MetadataResponseTopic {
 }
 
 fn describe_partition(brokers: Brokers<'_>, id: TopicIdPartition, state: &PartitionState) -> MetadataResponsePartition {
-    let leader = brokers.leader(id);
-    let replica_nodes = brokers.replicas(id, state, leader);
-    let blank = MetadataResponsePartition { partition_index: id.partition.0, ..Default::default() };
-    match leader {
-        Some(leader) => MetadataResponsePartition {
-            leader_id: leader.node,
-            leader_epoch: leader.epoch,
-            // The leader is the only replica that is known to be in sync.
-            isr_nodes: vec![leader.node],
-            replica_nodes,
-            ..blank
-        },
-        None => MetadataResponsePartition {
-            error_code: ErrorCode::LeaderNotAvailable,
-            leader_id: -1,
-            leader_epoch: -1,
-            offline_replicas: replica_nodes.clone(),
-            replica_nodes,
-            ..blank
-        },
+    let replicas = brokers.replicas(id, state);
+    MetadataResponsePartition {
+        error_code: if replicas.leader.is_some() { ErrorCode::None } else { ErrorCode::LeaderNotAvailable },
+        partition_index: id.partition.0,
+        leader_id: replicas.leader.unwrap_or(-1),
+        leader_epoch: replicas.epoch,
+        replica_nodes: replicas.all,
+        isr_nodes: replicas.in_sync,
+        offline_replicas: replicas.offline,
     }
 }
 
@@ -305,17 +333,19 @@ pub(crate) async fn describe_cluster(request: &mut Request, body: DescribeCluste
         2 => return refused(ErrorCode::MismatchedEndpointType, "this is a broker's endpoint, not a controller's"),
         _ => return refused(ErrorCode::UnsupportedEndpointType, "there is no such type of endpoint"),
     }
+    let brokers = request.brokers();
+    let is_listed = |broker: &DescribeClusterBroker| !broker.is_fenced || body.include_fenced_brokers;
     let broker = |node: Node| DescribeClusterBroker {
         broker_id: node.id,
         host: node.host,
         port: node.port,
         rack: node.rack,
-        ..Default::default()
+        is_fenced: !brokers.is_alive(node.broker),
     };
     DescribeClusterResponse {
         cluster_id: cluster.cluster_id().into(),
-        controller_id: request.nodes().controller(),
-        brokers: request.brokers().nodes().into_iter().map(broker).collect(),
+        controller_id: if cluster.is_cut_off() { -1 } else { brokers.controller() },
+        brokers: brokers.nodes().into_iter().map(broker).filter(is_listed).collect(),
         cluster_authorized_operations: match body.include_cluster_authorized_operations {
             true => CLUSTER_OPERATIONS,
             false => i32::MIN,

@@ -32,6 +32,10 @@ impl Answers {
         Answers(topics.map(topic).collect())
     }
 
+    fn are_all_known(&self) -> bool {
+        self.0.iter().flat_map(|(_, partitions)| partitions).all(|(_, error)| error.is_none())
+    }
+
     fn is_known(&self, topic: usize, partition: usize) -> bool {
         self.0[topic].1[partition].1.is_none()
     }
@@ -64,7 +68,13 @@ pub(crate) async fn offset_commit(
     let indexes = |topic: &offset_commit::OffsetCommitRequestTopic| {
         topic.partitions.iter().map(|partition| partition.partition_index).collect()
     };
-    let answers = Answers::new(&cluster, body.topics.iter().map(|topic| (&topic.name, indexes(topic))));
+    let look_up = || Answers::new(&cluster, body.topics.iter().map(|topic| (&topic.name, indexes(topic))));
+    let mut answers = look_up();
+    // A partition may just have been created through another broker.
+    if !answers.are_all_known() {
+        cluster.catch_up().await;
+        answers = look_up();
+    }
     let mut topics = Vec::new();
     for (place, topic) in body.topics.iter().enumerate() {
         let known = topic.partitions.iter().enumerate().filter(|(partition, _)| answers.is_known(place, *partition));

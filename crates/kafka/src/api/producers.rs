@@ -19,7 +19,6 @@ use crate::entries::once;
 use crate::partitions::{self, ask_leaders};
 use crate::refusals::NO_TRANSACTIONS;
 use crate::request::{Request, enqueued};
-use crate::shard::KafkaShard;
 
 /// Number of ids that a shard reserves at once. A Kafka broker reserves as many.
 const BLOCK: i64 = 1000;
@@ -34,18 +33,21 @@ pub(crate) async fn init_producer_id(request: &mut Request, body: InitProducerId
         }
         None => {}
     }
-    match next_id(request.shard()).await {
+    match next_id(request).await {
         Some(producer_id) => InitProducerIdResponse { producer_id, producer_epoch: 0, ..Default::default() },
-        None => refused(ErrorCode::CoordinatorNotAvailable),
+        // As in Kafka. After COORDINATOR_NOT_AVAILABLE, the Java client would look for the
+        // coordinator of a transactional id that it does not have.
+        None => refused(ErrorCode::CoordinatorLoadInProgress),
     }
 }
 
-async fn next_id(shard: &Rc<KafkaShard>) -> Option<i64> {
+async fn next_id(request: &Request) -> Option<i64> {
+    let shard = request.shard();
     loop {
         if let Some(id) = shard.producer_ids().next() {
             return Some(id);
         }
-        match shard.cluster().submit(Command::ReserveProducerIds(BLOCK)).await {
+        match request.submit(Command::ReserveProducerIds(BLOCK)).await {
             // Several requests may have reserved a block at the same time. A block that still has
             // ids is not replaced.
             Ok(Reply::ProducerIds(first)) => {

@@ -1,7 +1,10 @@
-//! Handles DescribeQuorum, which describes the quorum for the cluster's metadata. The quorum has
-//! one voter, this broker.
+//! Handles DescribeQuorum, which describes the quorum for the cluster's metadata. Every broker
+//! answers by itself, so there is an answer even without a controller.
 
+use ailurus_cluster::ReplicaPosition;
+use ailurus_cluster::change::CONTROLLER;
 use ailurus_cluster::controller::QuorumView;
+use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_wire::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumResponse, Node, PartitionData, PartitionDataResponse, ReplicaState, TopicData,
@@ -9,6 +12,7 @@ use ailurus_wire::describe_quorum::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
+use crate::brokers::Brokers;
 use crate::entries::once;
 use crate::request::Request;
 
@@ -25,14 +29,15 @@ pub(crate) async fn describe_quorum(request: &mut Request, body: DescribeQuorumR
             ..Default::default()
         });
     }
-    let voter = request.nodes().controller();
+    let brokers = request.brokers();
     match request.cluster().quorum().await {
         Ok(view) => {
-            // The controller has no listener of its own. Clients reach it through the broker.
-            let node = Node { node_id: voter, listeners: Vec::new() };
+            let positions = request.cluster().positions(vec![CONTROLLER]).await;
+            // The controller has no listener of its own. Clients reach it through the brokers.
+            let node = |voter: &NodeId| Node { node_id: brokers.first_node(*voter), listeners: Vec::new() };
             // Versions before 2 have no field for the nodes.
-            let nodes = (request.version() >= 2).then_some(node).into_iter().collect();
-            DescribeQuorumResponse { nodes, ..answer(body.topics, |_| one_voter(voter, &view)) }
+            let nodes = view.voters.iter().filter(|_| request.version() >= 2).map(node).collect();
+            DescribeQuorumResponse { nodes, ..answer(body.topics, |_| describe(brokers, &view, &positions)) }
         }
         Err(_stopping) => DescribeQuorumResponse { error_code: ErrorCode::BrokerNotAvailable, ..Default::default() },
     }
@@ -61,21 +66,26 @@ fn answer(topics: Vec<TopicData>, partition: impl Fn(i32) -> PartitionDataRespon
     DescribeQuorumResponse { topics: topics.into_iter().map(topic).collect(), ..Default::default() }
 }
 
-fn one_voter(replica_id: i32, view: &QuorumView) -> PartitionDataResponse {
-    // The leader itself is always caught up, so both times are the current time.
+/// Describes the quorum. A member without a position has not answered, and is described with -1.
+fn describe(brokers: Brokers<'_>, view: &QuorumView, positions: &[ReplicaPosition]) -> PartitionDataResponse {
     let now = rt::unix_ms();
-    let voter = ReplicaState {
-        replica_id,
-        log_end_offset: view.log_end.0,
-        last_fetch_timestamp: now,
-        last_caught_up_timestamp: now,
-        ..Default::default()
+    let committed = positions.iter().map(|position| position.committed).fold(view.high_watermark, Ord::max);
+    let member = |broker: &NodeId| {
+        let end = positions.iter().find(|position| position.broker == *broker).map(|position| position.end);
+        ReplicaState {
+            replica_id: brokers.first_node(*broker),
+            log_end_offset: end.map_or(-1, |end| end.0),
+            last_fetch_timestamp: end.map_or(-1, |_| now),
+            last_caught_up_timestamp: if end >= Some(committed) { now } else { -1 },
+            ..Default::default()
+        }
     };
     PartitionDataResponse {
-        leader_id: replica_id,
+        leader_id: view.leader.map_or(-1, |leader| brokers.first_node(leader)),
         leader_epoch: view.leader_epoch.0,
-        high_watermark: view.high_watermark.0,
-        current_voters: vec![voter],
+        high_watermark: committed.0,
+        current_voters: view.voters.iter().map(member).collect(),
+        observers: view.learners.iter().map(member).collect(),
         ..Default::default()
     }
 }

@@ -21,8 +21,9 @@ use crate::errors;
 use crate::request::Request;
 use crate::shard::KafkaShard;
 
-async fn submit(cluster: &Cluster, command: Command, count: usize) -> Vec<Result<TopicId, TopicRefusal>> {
-    match cluster.submit(command).await {
+/// Sends a command about `count` topics or partitions, and returns the result for each.
+pub(crate) async fn submit(request: &Request, command: Command, count: usize) -> Vec<Result<TopicId, TopicRefusal>> {
+    match request.submit(command).await {
         Ok(Reply::Topics(results)) => results,
         _ => vec![Err(TopicRefusal::Unavailable); count],
     }
@@ -51,7 +52,7 @@ pub(crate) async fn create_topics(request: &mut Request, body: CreateTopicsReque
     } else if body.validate_only {
         cluster.check_create(&wanted)
     } else {
-        submit(&cluster, Command::CreateTopics(wanted.clone()), wanted.len()).await
+        submit(request, Command::CreateTopics(wanted.clone()), wanted.len()).await
     };
     for (topic, result) in wanted.iter().zip(results) {
         let name = Str::from(topic.name.as_str());
@@ -196,7 +197,7 @@ pub(crate) async fn delete_topics(request: &mut Request, body: DeleteTopicsReque
     let blanks: Vec<_> = accepted.iter().map(|(topic, _)| deleted(&cluster, topic, ErrorCode::None)).collect();
     let references: Vec<_> = accepted.into_iter().map(|(_, reference)| reference).collect();
     let count = references.len();
-    let results = submit(&cluster, Command::DeleteTopics(references), count).await;
+    let results = submit(request, Command::DeleteTopics(references), count).await;
     for (mut answer, result) in blanks.into_iter().zip(results) {
         match result {
             Ok(id) => answer.topic_id = id,
@@ -258,7 +259,7 @@ pub(crate) async fn create_partitions(
     let results = if body.validate_only {
         more.iter().map(|more| cluster.check_create_partitions(more)).collect()
     } else {
-        submit(&cluster, Command::CreatePartitions(more), legal.len()).await
+        submit(request, Command::CreatePartitions(more), legal.len()).await
     };
     for (topic, result) in legal.into_iter().zip(results) {
         if result.is_ok() && !body.validate_only {

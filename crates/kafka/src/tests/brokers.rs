@@ -5,20 +5,17 @@ use std::time::Duration;
 use ailurus_cluster::brokers::{BrokerRegistration, Endpoint, Listener};
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::NewTopic;
-use ailurus_model::{NodeId, TopicIdPartition};
+use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_wire::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
 use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic};
-use ailurus_wire::produce::{PartitionProduceResponse, ProduceResponse, TopicProduceResponse};
 use ailurus_wire::{ErrorCode, TopicId};
 
 use super::fetch::fetch;
 use super::produce::record;
 use super::{Broker, on_shards};
-use crate::api::produce::name_leaders;
-use crate::brokers::Leader;
 
 /// Runs `test` on broker 1 of a cluster in which broker 2 is registered, too.
 fn beside_another<F: Future<Output = ()>>(test: impl Fn(Broker) -> F + Copy + 'static) {
@@ -78,33 +75,6 @@ fn a_partition_of_another_broker_is_refused_at_once() {
         let errors: Vec<_> = fetched.responses[0].partitions.iter().map(|partition| partition.error_code).collect();
         assert_eq!(errors, [ErrorCode::None, ErrorCode::NotLeaderOrFollower]);
         assert!(begun.elapsed() < Duration::from_millis(100), "{:?}", begun.elapsed());
-    });
-}
-
-#[test]
-fn a_client_that_asks_the_wrong_broker_is_told_the_leader() {
-    beside_another(|broker| async move {
-        on_both(broker).await;
-        let shard = broker.shards.local();
-        let partition = |index| PartitionProduceResponse {
-            index,
-            error_code: ErrorCode::NotLeaderOrFollower,
-            ..Default::default()
-        };
-        let partition_responses = vec![partition(0), partition(1)];
-        let topic = TopicProduceResponse { name: "t".into(), partition_responses, ..Default::default() };
-        let mut response = ProduceResponse { responses: vec![topic], ..Default::default() };
-        let leader_of = |partition: TopicIdPartition| {
-            let broker = partition.partition.0 + 1;
-            Some(Leader { broker: NodeId(broker), node: broker, epoch: 7 })
-        };
-        name_leaders(shard.cluster(), shard.brokers(), leader_of, &mut response);
-        let leaders = response.responses[0].partition_responses.iter().map(|partition| &partition.current_leader);
-        let leaders: Vec<_> = leaders.map(|leader| (leader.leader_id, leader.leader_epoch)).collect();
-        // This broker leads the first partition, so the error has another reason there.
-        assert_eq!(leaders, [(-1, -1), (2, 7)]);
-        let nodes: Vec<_> = response.node_endpoints.iter().map(|node| (node.node_id, &*node.host, node.port)).collect();
-        assert_eq!(nodes, [(2, "two", 9093)]);
     });
 }
 

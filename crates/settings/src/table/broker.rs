@@ -15,6 +15,8 @@ settings! {
     node_id: i32 = "node.id" { default: Some("-1"), valid: AtLeast(-1), synonyms: &[("broker.id", 1)], example: "1" }
     "Rack or zone of this broker, for clients that read from the nearest replica."
     broker_rack: Option<String> = "broker.rack" { example: "eu-west-1a" }
+    "If set, consumers whose `client.rack` is not the leader's rack are sent to an in-sync replica in their own rack. They see new records up to 150 ms later there."
+    replica_selector_class: Option<String> = "replica.selector.class" { valid: OneOf(&["org.apache.kafka.common.replica.RackAwareReplicaSelector"]), example: "org.apache.kafka.common.replica.RackAwareReplicaSelector" }
     "Address on which the broker listens for Kafka clients. An empty host means all addresses, IPv4 and IPv6. Port 0 selects a free port."
     listeners: Vec<Endpoint> = "listeners" { default: Some("PLAINTEXT://:9092"), valid: Listeners, example: "PLAINTEXT://0.0.0.0:9092" }
     "Address to which clients connect. If unset, the address in `listeners`."
@@ -47,7 +49,7 @@ settings! {
     memory_bytes: Option<i64> = "memory.bytes" { unit: Bytes, valid: AtLeast(1 << 25), example: "4294967296" }
     "Memory that requests and responses in progress may use, for all shards together. -1 means a part of `memory.bytes`."
     queued_max_request_bytes: i64 = "queued.max.request.bytes" { unit: Bytes, default: Some("-1"), valid: AtLeast(-1), example: "536870912" }
-    "Maximum number of partitions on this broker. The broker refuses to create more. If unset, the number for which the partitions' part of `memory.bytes` is sufficient."
+    "Maximum number of partitions with a replica on one broker. The controller refuses to create more, and applies its own value to all brokers. If unset, the number for which the partitions' part of `memory.bytes` is sufficient."
     max_partitions: Option<i32> = "max.partitions" { valid: AtLeast(1), example: "10000" }
     "The I/O driver. `auto` uses the best one that the kernel allows, and the start banner shows which."
     io_backend: IoBackend = "io.backend" { default: Some("auto"), valid: OneOf(&["auto", "uring", "epoll"]), example: "epoll" }

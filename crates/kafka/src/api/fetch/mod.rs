@@ -14,6 +14,7 @@
 //! is granted for them.
 
 mod calls;
+mod locality;
 mod owner;
 pub(crate) mod session;
 pub(crate) mod waits;
@@ -34,13 +35,18 @@ use ailurus_wire::{ErrorCode, Records, Str, TopicId};
 use crate::brokers::{Node, Redirects};
 use crate::request::Request;
 use crate::shard::KafkaShard;
+use crate::succession::until_succeeded;
 use calls::{OwnerCall, first_ends_the_others};
-use owner::{OwnerFetch, PartitionRead};
+use locality::Locality;
+use owner::{Advice, OwnerFetch, PartitionRead};
 use session::{Asked, Fetchable, Key, Told, TopicKey, Wish};
 use waits::Waiting;
 
 /// The value of `isolation_level` for `read_committed`.
 const READ_COMMITTED: i8 = 1;
+
+/// The first version whose responses name leaders with their addresses (KIP-951).
+const HINTS_VERSION_MIN: i16 = 16;
 
 /// Bytes that a waiting fetch keeps for each of its partitions, besides the topic's name. This
 /// covers the wanted offsets and limits on this shard and at the owner, the entry in the plan, and
@@ -68,6 +74,7 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
     let shard = request.shard().clone();
     let limits = Limits::of(&body, shard.settings().fetch_max_bytes as usize);
     let read_committed = body.isolation_level == READ_COMMITTED;
+    let locality = Locality::of(shard.cluster(), &body.rack_id);
     let begun = begin(&shard, request.version(), body);
     let fetchable = match begun {
         Ok(fetchable) => fetchable,
@@ -83,9 +90,15 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
     // Records are read only once all earlier responses have been sent. So a client that does not
     // read its responses holds no memory for further ones.
     rt::timeout(stay, request.until_next()).await.ok()?;
-    let (reads, held) = read_at_owners(&shard, &items, limits).await;
+    let (reads, held) = read_at_owners(&shard, &items, limits, &locality).await;
     request.hold(held);
-    Some(respond(&shard, &fetchable, &items, trimmed(reads, limits.max_bytes), read_committed))
+    let is_not_led = |read: &PartitionRead| read.error == ErrorCode::NotLeaderOrFollower;
+    if reads.iter().any(is_not_led) {
+        let not_led = items.iter().zip(&reads).filter(|(_, read)| is_not_led(read));
+        let not_led = not_led.filter_map(|(item, _)| item.target.ok()).collect();
+        Box::pin(until_succeeded(shard.cluster(), not_led)).await;
+    }
+    Some(respond(request, &fetchable, &items, trimmed(reads, limits.max_bytes), read_committed))
 }
 
 /// The limits of a fetch: how many bytes it returns, and how long it waits for how many bytes.
@@ -194,6 +207,7 @@ async fn read_at_owners(
     shard: &Rc<KafkaShard>,
     items: &[Item],
     limits: Limits,
+    locality: &Locality,
 ) -> (Vec<PartitionRead>, Vec<Foreign<Permit>>) {
     let refused = |item: &Item| item.target.err().unwrap_or(ErrorCode::NotLeaderOrFollower);
     let mut reads: Vec<PartitionRead> = items.iter().map(|item| PartitionRead::failed(refused(item))).collect();
@@ -211,13 +225,13 @@ async fn read_at_owners(
     }
     if owners.len() > 1 && min_bytes > 1 {
         let deadline = rt::now() + wait;
-        wait_at_owners(shard, &owners, min_bytes, deadline).await;
+        wait_at_owners(shard, &owners, min_bytes, deadline, locality).await;
         (min_bytes, wait) = (1, deadline - rt::now());
     }
     let call = |(owner, owned): (&ShardId, &mut Owned)| {
         let max_bytes = share_of(max_bytes, owned.places.len(), items.len());
         let partitions = std::mem::take(&mut owned.items);
-        let fetch = OwnerFetch { partitions, min_bytes, max_bytes, wait };
+        let fetch = OwnerFetch { partitions, min_bytes, max_bytes, wait, locality: locality.clone() };
         let read = move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| async move {
             owner::fetch_here(&owner, fetch, &waiting).await
         };
@@ -236,13 +250,25 @@ async fn read_at_owners(
 
 /// Waits until all owners together have `min_bytes`, one of them has something to report at once,
 /// or `deadline` has passed.
-async fn wait_at_owners(shard: &Rc<KafkaShard>, owners: &BTreeMap<ShardId, Owned>, min_bytes: u64, deadline: Instant) {
+async fn wait_at_owners(
+    shard: &Rc<KafkaShard>,
+    owners: &BTreeMap<ShardId, Owned>,
+    min_bytes: u64,
+    deadline: Instant,
+    locality: &Locality,
+) {
     let count = owners.len() as u64;
     let mut min_bytes_each = vec![min_bytes.div_ceil(count); owners.len()];
     loop {
         let call = |((owner, owned), min_bytes): ((&ShardId, &Owned), &u64)| {
             let partitions = owned.items.clone();
-            let fetch = OwnerFetch { partitions, min_bytes: *min_bytes, max_bytes: 0, wait: deadline - rt::now() };
+            let fetch = OwnerFetch {
+                partitions,
+                min_bytes: *min_bytes,
+                max_bytes: 0,
+                wait: deadline - rt::now(),
+                locality: locality.clone(),
+            };
             let look = move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| async move {
                 owner::wait_here(owner.cluster(), fetch, &waiting).await
             };
@@ -282,12 +308,13 @@ fn trimmed(mut reads: Vec<PartitionRead>, limit: usize) -> Vec<PartitionRead> {
 }
 
 fn respond(
-    shard: &KafkaShard,
+    request: &Request,
     fetchable: &Fetchable,
     items: &[Item],
     reads: Vec<PartitionRead>,
     read_committed: bool,
 ) -> FetchResponse {
+    let shard = request.shard();
     let mut response = FetchResponse { session_id: fetchable.session, ..Default::default() };
     let mut redirects = Redirects::from(shard.cluster().node());
     let mut sessions = shard.sessions();
@@ -300,9 +327,10 @@ fn respond(
         if has_records {
             got_records.push(&item.key);
         }
-        if !fetchable.incremental || news || has_records || read.diverging.is_some() || read.error.is_error() {
-            let mut data = partition_data(item.key.1, read, read_committed);
+        if !fetchable.incremental || news || has_records || read.advice.is_some() || read.error.is_error() {
+            let mut data = partition_data(shard, item, read, read_committed);
             if data.error_code == ErrorCode::NotLeaderOrFollower
+                && request.version() >= HINTS_VERSION_MIN
                 && let Some(leader) = redirects.add(item.target.ok().and_then(|target| shard.brokers().leader(target)))
             {
                 data.current_leader = LeaderIdAndEpoch { leader_id: leader.node, leader_epoch: leader.epoch };
@@ -336,16 +364,21 @@ fn push(response: &mut FetchResponse, key: &Key, data: PartitionData) {
     }
 }
 
-fn partition_data(partition_index: i32, read: PartitionRead, read_committed: bool) -> PartitionData {
-    let diverging = |(epoch, end_offset)| EpochEndOffset { epoch, end_offset };
+fn partition_data(shard: &KafkaShard, item: &Item, read: PartitionRead, read_committed: bool) -> PartitionData {
+    let (diverging_epoch, preferred_read_replica) = match (read.advice, item.target) {
+        (Some(Advice::Diverging(epoch, end_offset)), _) => (EpochEndOffset { epoch, end_offset }, -1),
+        (Some(Advice::ReadFrom(broker)), Ok(target)) => (Default::default(), shard.brokers().node_of(broker, target)),
+        _ => (Default::default(), -1),
+    };
     PartitionData {
-        partition_index,
+        partition_index: item.key.1,
         error_code: read.error,
         high_watermark: read.high_watermark,
         // Without transactions, every committed record is stable.
         last_stable_offset: read.high_watermark,
         log_start_offset: read.log_start,
-        diverging_epoch: read.diverging.map(diverging).unwrap_or_default(),
+        diverging_epoch,
+        preferred_read_replica,
         aborted_transactions: read_committed.then(Vec::<AbortedTransaction>::new),
         records: Some(Records::from(read.batches)),
         ..Default::default()

@@ -5,12 +5,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_cluster::Cluster;
-use ailurus_model::{Offset, Term, TopicIdPartition};
+use ailurus_model::{NodeId, Offset, Term, TopicIdPartition};
 use ailurus_partition::{Partition, Registration, Waiter};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::ErrorCode;
 use bytes::Bytes;
 
+use super::locality::Locality;
 use super::session::Wish;
 use super::waits::Waiting;
 use crate::errors;
@@ -26,6 +27,7 @@ pub(crate) struct OwnerFetch {
     pub(crate) min_bytes: u64,
     pub(crate) max_bytes: usize,
     pub(crate) wait: Duration,
+    pub(crate) locality: Locality,
 }
 
 /// The result of a fetch for one partition.
@@ -33,9 +35,17 @@ pub(crate) struct PartitionRead {
     pub(crate) error: ErrorCode,
     pub(crate) high_watermark: i64,
     pub(crate) log_start: i64,
-    /// The epoch and end offset at which the client's log diverges from this one (KIP-595).
-    pub(crate) diverging: Option<(i32, i64)>,
+    pub(crate) advice: Option<Advice>,
     pub(crate) batches: Vec<Bytes>,
+}
+
+/// What a client is told in place of records.
+#[derive(Clone, Copy)]
+pub(crate) enum Advice {
+    /// The epoch and end offset at which the client's log diverges from this one (KIP-595).
+    Diverging(i32, i64),
+    /// The broker with a replica that is closer to the client (KIP-392).
+    ReadFrom(NodeId),
 }
 
 /// The results of one owner in the order of the request, with the memory that they take.
@@ -58,15 +68,24 @@ pub(crate) struct Standing {
 
 impl PartitionRead {
     pub(crate) fn failed(error: ErrorCode) -> Self {
-        PartitionRead { error, high_watermark: -1, log_start: -1, diverging: None, batches: Vec::new() }
+        PartitionRead { error, high_watermark: -1, log_start: -1, advice: None, batches: Vec::new() }
+    }
+
+    fn advising(partition: &Partition, advice: Advice) -> Self {
+        PartitionRead {
+            error: ErrorCode::None,
+            high_watermark: partition.high_watermark().map_or(-1, |offset| offset.0),
+            log_start: partition.log_start().0,
+            advice: Some(advice),
+            batches: Vec::new(),
+        }
     }
 }
 
 impl OwnerRead {
     /// Returns whether there are neither records nor anything else to report to the client.
     fn in_vain(&self) -> bool {
-        let silent =
-            |read: &PartitionRead| read.batches.is_empty() && read.diverging.is_none() && !read.error.is_error();
+        let silent = |read: &PartitionRead| read.batches.is_empty() && read.advice.is_none() && !read.error.is_error();
         !self.urgent && self.partitions.iter().all(silent)
     }
 }
@@ -114,23 +133,23 @@ async fn until_enough(
     registered: &mut Option<Vec<Registration>>,
 ) -> Standing {
     let enough = |standing: Standing| standing.urgent || standing.available >= fetch.min_bytes;
-    let mut standing = look(cluster, &fetch.partitions);
+    let mut standing = look(cluster, fetch);
     if !enough(standing) {
         registered.get_or_insert_with(|| register(cluster, fetch, waiting.waiter()));
-        standing = look(cluster, &fetch.partitions);
+        standing = look(cluster, fetch);
         while !enough(standing) && !waiting.has_ended() && rt::now() < deadline {
             let _notified_or_late = rt::timeout(deadline - rt::now(), waiting.waiter().notified()).await;
-            standing = look(cluster, &fetch.partitions);
+            standing = look(cluster, fetch);
         }
     }
     standing
 }
 
-fn look(cluster: &Cluster, partitions: &[(TopicIdPartition, Wish)]) -> Standing {
+fn look(cluster: &Cluster, fetch: &OwnerFetch) -> Standing {
     let mut standing = Standing { available: 0, urgent: false };
-    for (target, wish) in partitions {
+    for (target, wish) in &fetch.partitions {
         match cluster.partition(*target) {
-            Some(partition) if check(&partition, wish).is_ok() => {
+            Some(partition) if check(cluster, &partition, wish, &fetch.locality).is_ok() => {
                 let readable = partition.readable_bytes(Offset(wish.offset));
                 // The first partition that has records returns its first batch whole, however
                 // large. The size of this batch is not known cheaply, so all readable bytes are
@@ -154,7 +173,7 @@ async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: Standing) ->
     let mut total = 0;
     for (target, wish) in &fetch.partitions {
         // The first partition that has records returns at least one batch, however large.
-        let read = read_one(shard.cluster(), *target, wish, space, total == 0).await;
+        let read = read_one(shard.cluster(), *target, wish, &fetch.locality, space, total == 0).await;
         let bytes: usize = read.batches.iter().map(Bytes::len).sum();
         total += bytes;
         space = space.saturating_sub(bytes);
@@ -172,13 +191,14 @@ async fn read_one(
     cluster: &Cluster,
     target: TopicIdPartition,
     wish: &Wish,
+    locality: &Locality,
     space: usize,
     at_least_one: bool,
 ) -> PartitionRead {
     let Some(partition) = cluster.partition(target) else {
         return PartitionRead::failed(ErrorCode::NotLeaderOrFollower);
     };
-    if let Err(read) = check(&partition, wish) {
+    if let Err(read) = check(cluster, &partition, wish, locality) {
         return read;
     }
     let max_bytes = space.min(wish.max_bytes.max(0) as usize);
@@ -187,20 +207,45 @@ async fn read_one(
             error: ErrorCode::None,
             high_watermark: read.high_watermark.0,
             log_start: read.log_start.0,
-            diverging: None,
+            advice: None,
             batches: read.batches,
         },
         Err(error) => PartitionRead::failed(errors::of_read(error)),
     }
 }
 
-/// Checks whether the wanted offset can be read. If not, returns the response for the partition: an
-/// error, or the point at which the logs diverge.
-fn check(partition: &Partition, wish: &Wish) -> Result<(), PartitionRead> {
-    let failed = |error| Err(PartitionRead::failed(error));
-    if !partition.is_leader() {
-        return failed(ErrorCode::NotLeaderOrFollower);
+/// Checks whether this replica serves the wanted offset. If not, returns the response for the
+/// partition.
+fn check(cluster: &Cluster, partition: &Partition, wish: &Wish, locality: &Locality) -> Result<(), PartitionRead> {
+    match locality {
+        Locality::Anywhere | Locality::Here if partition.is_leader() => check_position(partition, wish),
+        _ => check_by_locality(cluster, partition, wish, locality),
     }
+}
+
+#[cold]
+fn check_by_locality(
+    cluster: &Cluster,
+    partition: &Partition,
+    wish: &Wish,
+    locality: &Locality,
+) -> Result<(), PartitionRead> {
+    if partition.is_leader() {
+        check_position(partition, wish)?;
+        let closer = locality.closer_replica(cluster, partition);
+        return closer.map_or(Ok(()), |broker| Err(PartitionRead::advising(partition, Advice::ReadFrom(broker))));
+    }
+    // Only the leader can tell that a position is wrong. A follower may merely lack the records.
+    match locality.may_read_from(cluster, partition) && check_position(partition, wish).is_ok() {
+        true => Ok(()),
+        false => Err(PartitionRead::failed(ErrorCode::NotLeaderOrFollower)),
+    }
+}
+
+/// Checks the client's epochs and offset against the log. Fails with an error, or with the point at
+/// which the logs diverge.
+fn check_position(partition: &Partition, wish: &Wish) -> Result<(), PartitionRead> {
+    let failed = |error| Err(PartitionRead::failed(error));
     if let Err(mismatch) = partition.check_epoch(wish.current_leader_epoch) {
         return failed(errors::of_epoch(mismatch));
     }
@@ -213,15 +258,7 @@ fn check(partition: &Partition, wish: &Wish) -> Result<(), PartitionRead> {
     if wish.last_fetched_epoch >= 0 {
         match diverging(partition, Term(wish.last_fetched_epoch), offset) {
             Ok(None) => {}
-            Ok(diverging) => {
-                return Err(PartitionRead {
-                    error: ErrorCode::None,
-                    high_watermark: partition.high_watermark().map_or(-1, |offset| offset.0),
-                    log_start: partition.log_start().0,
-                    diverging,
-                    batches: Vec::new(),
-                });
-            }
+            Ok(Some((epoch, end))) => return Err(PartitionRead::advising(partition, Advice::Diverging(epoch, end))),
             Err(error) => return failed(error),
         }
     }

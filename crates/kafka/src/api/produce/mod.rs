@@ -18,18 +18,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_cluster::Cluster;
-use ailurus_model::{Acks, PartitionId, TopicIdPartition};
+use ailurus_model::{Acks, PartitionId};
 use ailurus_rt::{self as rt, Foreign, Lane, Permit};
 use ailurus_wire::ErrorCode;
-use ailurus_wire::produce::{
-    LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, ProduceRequest, ProduceResponse,
-};
+use ailurus_wire::produce::{LeaderIdAndEpoch, NodeEndpoint, ProduceRequest, ProduceResponse};
 
-use crate::brokers::{Brokers, Leader, Node, Redirects};
+use crate::brokers::{Leader, Node, Redirects};
 use crate::request::Request;
+use crate::succession::until_succeeded;
 use owner::{Terms, append_all, before, late};
 use response::{Failure, ItemResult, Place, errors, fill};
 use verify::{Item, accept};
+
+/// The first version whose responses name leaders.
+const HINTS_VERSION_MIN: i16 = 10;
 
 /// The outcome of a produce request.
 pub(crate) enum Produced {
@@ -63,8 +65,9 @@ pub(crate) async fn produce(request: &mut Request, body: ProduceRequest) -> Prod
         Some(Acks::None) if errors(&response).any(|code| code.is_error()) => Produced::Close,
         Some(Acks::None) => Produced::Silence,
         _ => {
-            let brokers = request.brokers();
-            name_leaders(request.cluster(), brokers, |partition| brokers.leader(partition), &mut response);
+            if errors(&response).any(|code| code == ErrorCode::NotLeaderOrFollower) {
+                Box::pin(name_leaders(request, &mut response)).await;
+            }
             Produced::Reply(response)
         }
     }
@@ -72,23 +75,27 @@ pub(crate) async fn produce(request: &mut Request, body: ProduceRequest) -> Prod
 
 /// Names the leaders of the partitions that another broker leads (KIP-951). The client can then
 /// send the batches there without asking for metadata first.
-pub(crate) fn name_leaders(
-    cluster: &Cluster,
-    brokers: Brokers<'_>,
-    leader_of: impl Fn(TopicIdPartition) -> Option<Leader>,
-    response: &mut ProduceResponse,
-) {
-    let state = cluster.state();
-    let mut redirects = Redirects::from(cluster.node());
+async fn name_leaders(request: &Request, response: &mut ProduceResponse) {
+    let (cluster, brokers) = (request.cluster(), request.brokers());
+    let mut not_led = Vec::new();
     for topic in &mut response.responses {
-        let not_led =
-            |partition: &&mut PartitionProduceResponse| partition.error_code == ErrorCode::NotLeaderOrFollower;
-        for partition in topic.partition_responses.iter_mut().filter(not_led) {
-            let known = state.topic_by_id(topic.topic_id).or_else(|| state.topic(&topic.name));
-            let leader = known.and_then(|known| leader_of(known.partition(PartitionId(partition.index))));
-            if let Some(Leader { node, epoch, .. }) = redirects.add(leader) {
-                partition.current_leader = LeaderIdAndEpoch { leader_id: node, leader_epoch: epoch };
+        let state = cluster.state();
+        let Some(known) = state.topic_by_id(topic.topic_id).or_else(|| state.topic(&topic.name)) else { continue };
+        for answer in &mut topic.partition_responses {
+            // With a message, the error comes from the leader, which asks for earlier batches.
+            if answer.error_code == ErrorCode::NotLeaderOrFollower && answer.error_message.is_none() {
+                not_led.push((known.partition(PartitionId(answer.index)), answer));
             }
+        }
+    }
+    until_succeeded(cluster, not_led.iter().map(|(partition, _)| *partition).collect()).await;
+    if request.version() < HINTS_VERSION_MIN {
+        return;
+    }
+    let mut redirects = Redirects::from(cluster.node());
+    for (partition, answer) in not_led {
+        if let Some(Leader { node, epoch, .. }) = redirects.add(brokers.leader(partition)) {
+            answer.current_leader = LeaderIdAndEpoch { leader_id: node, leader_epoch: epoch };
         }
     }
     let endpoint = |node: Node| NodeEndpoint { node_id: node.id, host: node.host, port: node.port, rack: node.rack };

@@ -3,6 +3,7 @@
 
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ailurus_cluster::Cluster;
 use ailurus_model::{Acks, TopicIdPartition};
@@ -15,6 +16,9 @@ use ailurus_wire::ErrorCode;
 use super::response::{Failure, ItemResult, Outcome};
 use super::verify::ForProducer;
 use crate::errors;
+
+/// The interval at which an append checks whether more than a majority of the replicas has it.
+const COPIES_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The acknowledgement that an append waits for, and its deadline.
 #[derive(Clone, Copy)]
@@ -93,8 +97,7 @@ fn append(
 ) -> Result<(Rc<Partition>, Appended), Failure> {
     let partition = owner.partition(target).filter(|partition| partition.is_leader());
     let partition = partition.ok_or_else(|| Failure::of(ErrorCode::NotLeaderOrFollower))?;
-    let in_sync = partition.replica().in_sync_count();
-    if acks == Acks::All && (partition.config().min_insync_replicas as usize) > in_sync {
+    if acks == Acks::All && lacks_replicas(&partition) {
         partition.refused(batch, now);
         return Err(Failure::of(ErrorCode::NotEnoughReplicas));
     }
@@ -104,8 +107,31 @@ fn append(
     }
 }
 
+/// Returns whether fewer replicas are in sync with this leader than `min.insync.replicas`.
+fn lacks_replicas(partition: &Partition) -> bool {
+    let wanted = partition.config().min_insync_replicas as usize;
+    wanted > 1 && wanted > partition.replica().in_sync_count()
+}
+
+/// Waits until `min.insync.replicas` replicas have a batch that a majority has acknowledged. With
+/// `write.caching`, nothing waits for flushes, and it is enough that so many are in sync.
+async fn until_enough_copies(partition: &Partition, appended: Appended) -> Result<(), ErrorCode> {
+    let (replica, wanted) = (partition.replica(), partition.config().min_insync_replicas as usize);
+    while partition.is_leader() && !lacks_replicas(partition) {
+        if replica.log().caches() || replica.copies_count(appended.receipt) >= wanted {
+            return Ok(());
+        }
+        rt::sleep(COPIES_INTERVAL).await;
+    }
+    Err(ErrorCode::NotEnoughReplicasAfterAppend)
+}
+
 async fn until_acked(partition: &Partition, appended: Appended, acks: Acks) -> ItemResult {
     errors::of_ack(partition.until_acked(appended.receipt, acks).await).map_err(Failure::of)?;
+    let majority = partition.replica().voters_count() / 2 + 1;
+    if acks == Acks::All && partition.config().min_insync_replicas as usize > majority {
+        Box::pin(until_enough_copies(partition, appended)).await.map_err(Failure::of)?;
+    }
     Ok(Outcome {
         base_offset: appended.receipt.base.0,
         log_append_time: appended.log_append_time.unwrap_or(-1),

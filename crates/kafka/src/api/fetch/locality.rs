@@ -1,0 +1,51 @@
+//! Chooses the replica from which a consumer reads, by the consumer's rack (KIP-392).
+
+use ailurus_cluster::Cluster;
+use ailurus_cluster::status::Presence;
+use ailurus_model::NodeId;
+use ailurus_partition::Partition;
+
+/// Where a consumer is, relative to this broker.
+#[derive(Clone)]
+pub(crate) enum Locality {
+    /// The consumer reads from leaders.
+    Anywhere,
+    /// The consumer is in the rack of this broker.
+    Here,
+    /// The consumer is in the rack of these other brokers.
+    Near(Box<[NodeId]>),
+}
+
+impl Locality {
+    /// Returns the locality of a consumer that names `rack`. Only leaders look at
+    /// `replica.selector.class`, so brokers with different settings send nobody back and forth.
+    pub(crate) fn of(cluster: &Cluster, rack: &str) -> Locality {
+        if rack.is_empty() {
+            return Locality::Anywhere;
+        }
+        let (settings, state) = (cluster.settings(), cluster.state());
+        if settings.broker_rack.as_deref() == Some(rack) {
+            return Locality::Here;
+        }
+        if settings.replica_selector_class.is_none() {
+            return Locality::Anywhere;
+        }
+        let serves =
+            |broker: &NodeId| cluster.broker_status(*broker).is_some_and(|it| it.presence == Presence::Serving);
+        let in_rack = state.brokers().filter(|broker| broker.rack.as_deref() == Some(rack));
+        Locality::Near(in_rack.map(|broker| broker.broker).filter(serves).collect())
+    }
+
+    /// Returns the broker to which the leader of `partition` sends the consumer.
+    pub(crate) fn closer_replica(&self, cluster: &Cluster, partition: &Partition) -> Option<NodeId> {
+        let Locality::Near(brokers) = self else { return None };
+        cluster.status(partition.id())?.in_sync().iter().copied().find(|broker| brokers.contains(broker))
+    }
+
+    /// Returns whether `follower` serves the consumer.
+    pub(crate) fn may_read_from(&self, cluster: &Cluster, follower: &Partition) -> bool {
+        matches!(self, Locality::Here)
+            && follower.replica().hears_leader()
+            && cluster.status(follower.id()).is_some_and(|status| status.in_sync().contains(&cluster.node()))
+    }
+}

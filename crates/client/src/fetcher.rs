@@ -215,7 +215,8 @@ impl Fetcher {
         asked: &BTreeMap<TopicPartition, i64>,
     ) -> Result<Vec<Fetched>, ClientError> {
         let mut fetched = Vec::new();
-        let mut failure = None;
+        // No position advances before the last await, at which the caller may drop this future.
+        let mut failure = self.reset_positions(&response, asked).await.err();
         for topic in response.responses {
             for data in topic.partitions {
                 let partition = (topic.topic.to_string(), data.partition_index);
@@ -224,7 +225,7 @@ impl Fetcher {
                 else {
                     continue;
                 };
-                match self.take_partition(&partition, *from, data).await {
+                match self.take_partition(&partition, *from, data) {
                     Ok(Some(found)) => fetched.push(found),
                     Ok(None) => {}
                     Err(error) => failure = Some(error),
@@ -243,17 +244,36 @@ impl Fetcher {
         }
     }
 
-    async fn take_partition(
+    /// Moves the positions that are out of range, if the configuration says where to.
+    async fn reset_positions(
+        &mut self,
+        response: &FetchResponse,
+        asked: &BTreeMap<TopicPartition, i64>,
+    ) -> Result<(), ClientError> {
+        let Some(reset) = self.config.reset else { return Ok(()) };
+        for topic in &response.responses {
+            for data in topic.partitions.iter().filter(|data| data.error_code == ErrorCode::OffsetOutOfRange) {
+                let partition = (topic.topic.to_string(), data.partition_index);
+                if asked.get(&partition).is_some_and(|from| self.positions.get(&partition) == Some(from)) {
+                    let found = self
+                        .client
+                        .list_offsets(std::slice::from_ref(&partition), reset, self.config.isolation)
+                        .await?;
+                    self.positions.insert(partition.clone(), found[&partition].offset);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn take_partition(
         &mut self,
         partition: &TopicPartition,
         from: i64,
         data: PartitionData,
     ) -> Result<Option<Fetched>, ClientError> {
         let what = || format!("{} partition {} at offset {from}", partition.0, partition.1);
-        if let (ErrorCode::OffsetOutOfRange, Some(reset)) = (data.error_code, self.config.reset) {
-            let isolation = self.config.isolation;
-            let found = self.client.list_offsets(std::slice::from_ref(partition), reset, isolation).await?;
-            self.positions.insert(partition.clone(), found[partition].offset);
+        if data.error_code == ErrorCode::OffsetOutOfRange && self.config.reset.is_some() {
             return Ok(None);
         }
         check(what, data.error_code, None)?;

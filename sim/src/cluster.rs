@@ -9,12 +9,13 @@ use std::time::Duration;
 use ailurus_client::ClientError;
 use ailurus_cluster::node::StartError;
 use ailurus_model::Acks;
-use ailurus_rt::Instant;
 use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, Run, World};
+use ailurus_rt::{Instant, Sharded};
 
 use crate::actor::{Context, admin, member, producer, reader};
-use crate::broker::{self, Control};
+use crate::broker::{self, Arguments, Control};
 use crate::history::History;
+use crate::monitor::Monitor;
 use crate::scenario::{BrokerPlan, ClusterPlan};
 use crate::timeline;
 
@@ -30,8 +31,7 @@ pub struct Broker {
     pub machine: MachineId,
     /// The name of the machine.
     pub name: String,
-    addr: SocketAddr,
-    direct: bool,
+    arguments: Arguments,
     control: Rc<Control>,
     process: Option<Run<Result<(), StartError>>>,
     /// When the broker starts again, while no process runs.
@@ -60,6 +60,12 @@ pub struct Cluster {
     pub plan: ClusterPlan,
     /// What the actors learned.
     pub history: History,
+    /// The monitor of all replicas.
+    pub monitor: Monitor,
+    /// Whether each log was seen to survive the loss of a disk, and no disk was lost since.
+    pub is_redundant: bool,
+    /// Number of disks that were lost.
+    pub disks_lost: usize,
     /// The brokers.
     pub brokers: Vec<Broker>,
     /// The actors. They start once the topics exist.
@@ -70,6 +76,14 @@ pub struct Cluster {
 }
 
 impl Broker {
+    /// Returns the cluster service of the process, while it serves clients.
+    pub fn service(&self) -> Option<Sharded<ailurus_cluster::Cluster>> {
+        self.control
+            .serving
+            .get()
+            .filter(|_| !self.control.stop.get() && self.process.as_ref().is_some_and(Run::is_running))
+    }
+
     /// Lets the process shut down in an orderly way, and start again after `pause`.
     pub fn restart(&mut self, pause: Duration, now: Instant) {
         self.control.stop.set(true);
@@ -101,6 +115,8 @@ impl Broker {
     /// reason that the run has not caused.
     fn look_after(&mut self, world: &mut World) -> Result<(), String> {
         if let Some(outcome) = self.process.as_ref().and_then(Run::outcome) {
+            timeline::set_time(world.now());
+            tracing::info!(broker = self.name, ?outcome, "a process has ended");
             self.process = None;
             self.crashed |= !matches!(outcome, Outcome::Finished(Ok(())));
             match outcome {
@@ -113,7 +129,7 @@ impl Broker {
                 // A full disk can prevent a start and an orderly stop. It never ends a broker that
                 // serves clients.
                 Outcome::Finished(Err(_)) | Outcome::Fatal(_)
-                    if self.was_disk_full && (self.control.stop.get() || !self.control.serving.get()) =>
+                    if self.was_disk_full && (self.control.stop.get() || self.control.serving.get().is_none()) =>
                 {
                     self.start_at = world.now() + RESTART_PAUSE;
                 }
@@ -124,9 +140,9 @@ impl Broker {
         }
         if self.process.is_none() && world.now() >= self.start_at {
             let control = Rc::<Control>::default();
-            let (addr, direct) = (self.addr, self.direct);
+            let arguments = self.arguments.clone();
             self.control = control.clone();
-            self.process = Some(world.start(self.machine, move || broker::run(addr, direct, control)));
+            self.process = Some(world.start(self.machine, move || broker::run(arguments, control)));
         }
         Ok(())
     }
@@ -138,6 +154,9 @@ impl Cluster {
     pub fn new(world: &mut World, place: u8, plan: ClusterPlan) -> Cluster {
         let mut cluster = Cluster {
             history: History::default(),
+            monitor: Monitor::default(),
+            is_redundant: false,
+            disks_lost: 0,
             brokers: Vec::new(),
             actors: Vec::new(),
             place,
@@ -148,23 +167,65 @@ impl Cluster {
         for (number, plan) in cluster.plan.brokers.clone().into_iter().enumerate() {
             cluster.add_broker(world, number, plan);
         }
+        let all = cluster.addresses();
+        for (number, broker) in cluster.brokers.iter_mut().enumerate().filter(|_| all.len() > 1) {
+            let founds_alone = number == 0 && cluster.plan.founders == 1;
+            broker.arguments.seeds =
+                Some(if founds_alone { Vec::new() } else { all[..cluster.plan.founders].to_vec() });
+        }
         cluster
+    }
+
+    fn addresses(&self) -> Vec<IpAddr> {
+        self.brokers.iter().map(|broker| broker.arguments.addr.ip()).collect()
+    }
+
+    /// Gives a broker an empty disk, unless a log may depend on its data.
+    pub fn lose_disk(&mut self, world: &mut World, number: usize, pause: Duration) {
+        if !std::mem::take(&mut self.is_redundant) {
+            return;
+        }
+        let (seeds, broker) = (self.addresses(), &mut self.brokers[number]);
+        tracing::info!(broker = broker.name, "a disk is lost");
+        broker.crash(world, pause);
+        world.replace_disk(broker.machine);
+        // Without seeds, the broker would found another cluster.
+        broker.arguments.seeds = Some(seeds);
+        self.monitor.on_disk_lost(broker.machine);
+        self.disks_lost += 1;
+    }
+
+    /// Sets the times at which the brokers start that join a cluster in use.
+    pub fn schedule_joins(&mut self, now: Instant) {
+        for (broker, plan) in self.brokers.iter_mut().zip(&self.plan.brokers) {
+            broker.start_at = plan.joins_after.map_or(broker.start_at, |after| now + after);
+        }
+    }
+
+    /// Lets each broker add the content of its replicas to the history.
+    pub fn audit_replicas(&self) {
+        self.brokers.iter().for_each(|broker| *broker.control.audit.borrow_mut() = Some(self.history.clone()));
+    }
+
+    /// Returns whether a broker still reads its replicas.
+    pub fn is_auditing(&self) -> bool {
+        self.brokers.iter().any(|broker| broker.control.audit.borrow().is_some())
     }
 
     fn add_broker(&mut self, world: &mut World, number: usize, plan: BrokerPlan) {
         let name = format!("broker-{}-{number}", self.place);
         let config = MachineConfig { shards: plan.shards, ..MachineConfig::default() };
         let (machine, ip) = self.add_machine(world, &name, config);
+        self.monitor.watch(machine);
         self.brokers.push(Broker {
             machine,
             name,
-            addr: SocketAddr::new(ip, PORT),
-            direct: plan.direct,
+            arguments: Arguments { addr: SocketAddr::new(ip, PORT), direct: plan.direct, seeds: None },
             control: Rc::default(),
             process: None,
             has_disk_errors: plan.has_disk_errors(),
             was_disk_full: false,
-            start_at: world.now(),
+            start_at: world.now() + plan.joins_after.map_or(Duration::ZERO, |_| Duration::MAX),
             crashed: false,
         });
     }
@@ -180,8 +241,9 @@ impl Cluster {
     }
 
     /// Starts the brokers whose pause is over. Returns a sentence if a process ended for a reason
-    /// that the run has not caused.
+    /// that the run has not caused, or if the monitor has found a violation.
     pub fn look_after(&mut self, world: &mut World) -> Result<(), String> {
+        self.monitor.violation().map_or(Ok(()), Err)?;
         self.brokers.iter_mut().try_for_each(|broker| broker.look_after(world))
     }
 
@@ -190,9 +252,12 @@ impl Cluster {
         self.brokers.iter().any(|broker| broker.crashed)
     }
 
-    /// Returns whether all brokers serve clients.
+    /// Returns whether all brokers serve clients, except those that join later.
     pub fn is_serving(&self) -> bool {
-        self.brokers.iter().all(|broker| broker.control.serving.get())
+        self.brokers
+            .iter()
+            .zip(&self.plan.brokers)
+            .all(|(broker, plan)| plan.joins_after.is_some() || broker.service().is_some())
     }
 
     /// Returns whether the process of a broker runs.
@@ -208,9 +273,11 @@ impl Cluster {
     }
 
     fn context(&self, name: &str) -> Context {
+        let mut bootstrap: Vec<String> = self.brokers.iter().map(|broker| broker.arguments.addr.to_string()).collect();
+        bootstrap.rotate_left(usize::from(self.machines) % self.brokers.len());
         Context {
             name: name.to_owned(),
-            bootstrap: self.brokers.iter().map(|broker| broker.addr.to_string()).collect(),
+            bootstrap,
             history: self.history.clone(),
             topics: self.plan.topics.clone().into(),
             stop: self.stop.clone(),

@@ -29,6 +29,12 @@ pub enum Kind {
     Restart,
     /// The disk of a broker becomes full, or has space again.
     Full,
+    /// The network between brokers is cut for a while, or their connections are reset.
+    Split,
+    /// All brokers lose power at the same moment.
+    Blackout,
+    /// A broker returns with an empty disk.
+    DiskLoss,
 }
 
 /// One fault with all values that were drawn for it. [`Kind`] describes the faults.
@@ -39,19 +45,35 @@ pub(crate) enum Fault {
     Restart { pause: Duration, shards: u16 },
     Pause(Duration),
     EndOfCuts,
-    CutToActor,
-    CutFromActor,
-    CutBothWays,
-    Reset,
+    Network(Others, Break),
+    Blackout,
+    DiskLoss { pause: Duration },
     Clock { shift_ms: i64 },
     Skew { ppm: i32 },
     Space { free_bytes: Option<u64> },
 }
 
+/// The machines from which a fault of the network separates a broker.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Others {
+    Actor,
+    OneBroker,
+    AllBrokers,
+}
+
+/// The way in which the network of a broker fails.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Break {
+    Outgoing,
+    Incoming,
+    BothWays,
+    Reset,
+}
+
 impl Fault {
-    /// Draws a fault of this kind.
-    pub(crate) fn draw(kind: Kind, draw: &Draw) -> Fault {
-        let pause = Duration::from_millis(draw.below(3000));
+    /// Draws a fault of this kind, which ends `pace` times as fast as usual.
+    pub(crate) fn draw(kind: Kind, draw: &Draw, pace: u32) -> Fault {
+        let pause = Duration::from_millis(draw.below(3000)) / pace;
         let shards = || 1 + draw.below(4) as u16;
         match kind {
             Kind::Power => Fault::Power { pause, shards: shards() },
@@ -60,11 +82,18 @@ impl Fault {
             Kind::Pause => Fault::Pause(pause),
             Kind::Cut => match draw.below(4) {
                 0 => Fault::EndOfCuts,
-                1 => Fault::CutToActor,
-                2 => Fault::CutFromActor,
-                _ => Fault::CutBothWays,
+                1 => Fault::Network(Others::Actor, Break::Outgoing),
+                2 => Fault::Network(Others::Actor, Break::Incoming),
+                _ => Fault::Network(Others::Actor, Break::BothWays),
             },
-            Kind::Reset => Fault::Reset,
+            Kind::Reset => Fault::Network(Others::Actor, Break::Reset),
+            Kind::Split if draw.below(5) < 2 => Fault::EndOfCuts,
+            Kind::Split => Fault::Network(
+                if draw.chance(2) { Others::OneBroker } else { Others::AllBrokers },
+                [Break::Outgoing, Break::Incoming, Break::BothWays, Break::Reset][draw.below(4) as usize],
+            ),
+            Kind::Blackout => Fault::Blackout,
+            Kind::DiskLoss => Fault::DiskLoss { pause },
             Kind::Clock => Fault::Clock { shift_ms: draw.below(20_000) as i64 - 10_000 },
             Kind::Skew => Fault::Skew { ppm: draw.below(200_000) as i32 - 100_000 },
             Kind::Full => Fault::Space { free_bytes: draw.chance(2).then(|| draw.below(FREE_BYTES_MAX)) },
@@ -98,6 +127,9 @@ impl Faults {
             (Kind::Skew, plan.skew),
             (Kind::Restart, plan.restart),
             (Kind::Full, plan.full),
+            (Kind::Split, plan.split),
+            (Kind::Blackout, plan.blackout),
+            (Kind::DiskLoss, plan.disk_loss),
         ];
         let sources = kinds.into_iter().filter_map(|(kind, mean)| {
             let draw = Draw::new(seed, &format!("faults of kind {kind:?}"));

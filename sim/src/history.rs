@@ -2,7 +2,7 @@
 //!
 //! Actors append to the history during the run. The checks in [`crate::check`] read it after the
 //! run. A fact is recorded only when the actor learns it, so the history never contains more than a
-//! real client could know.
+//! real client could know, except for the content of the replicas after the run.
 
 use std::cell::{Ref, RefCell};
 use std::collections::BTreeMap;
@@ -153,6 +153,8 @@ pub struct Facts {
     pub topics: BTreeMap<String, i32>,
     /// The content of each partition after the run.
     pub contents: BTreeMap<TopicPartition, Content>,
+    /// The content of each replica after the run, by partition and broker id.
+    pub replicas: BTreeMap<(TopicPartition, i32), Content>,
     producers: u32,
     readers: u32,
 }
@@ -218,6 +220,11 @@ impl History {
     /// Records that a topic exists after the run.
     pub fn topic_found(&self, name: &str, partitions: i32) {
         self.0.borrow_mut().topics.insert(name.to_owned(), partitions);
+    }
+
+    /// Records the content of a replica after the run.
+    pub fn replica(&self, partition: TopicPartition, broker: i32, content: Content) {
+        self.0.borrow_mut().replicas.insert((partition, broker), content);
     }
 
     /// Records the content of a partition after the run.

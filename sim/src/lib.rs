@@ -4,7 +4,8 @@
 //! machines, and clients that speak Kafka to them over a simulated network. Everything is drawn
 //! from the seed: the [scenario], the order of all steps, and the [faults]. After a phase with
 //! faults the run heals everything, and checks that all clients progress again. Then it reads every
-//! partition and [checks](check) the properties that must always hold.
+//! partition and [checks](check) the properties that must always hold. The [monitor] checks the
+//! rules of consensus during the whole run.
 //!
 //! Invariants:
 //! - Two runs with the same seed perform the same steps.
@@ -17,9 +18,11 @@ pub mod cluster;
 pub mod draw;
 pub mod faults;
 pub mod history;
+pub mod monitor;
 pub mod planted;
 pub mod run;
 pub mod scenario;
+pub mod settled;
 pub mod timeline;
 
 pub use run::{Report, run, run_scenario, run_with};

@@ -72,6 +72,7 @@ struct Totals {
     runs: AtomicUsize,
     steps: AtomicU64,
     stored: AtomicUsize,
+    disks_lost: AtomicUsize,
     failed: Mutex<Vec<u64>>,
 }
 
@@ -120,6 +121,7 @@ fn try_seed(seed: u64, twice: bool, totals: &Totals) {
     };
     if let Ok((report, _)) = &outcome {
         totals.steps.fetch_add(report.steps, Ordering::Relaxed);
+        totals.disks_lost.fetch_add(report.disks_lost, Ordering::Relaxed);
         totals.stored.fetch_add(report.stored, Ordering::Relaxed);
     }
     totals.runs.fetch_add(1, Ordering::Relaxed);
@@ -133,8 +135,9 @@ fn conclude(first: u64, took: Duration, totals: Totals) -> ExitCode {
     let runs = totals.runs.into_inner();
     let per = |count: f64, unit: f64| count / took.as_secs_f64() * unit;
     println!(
-        "{runs} seeds from {first} on, {} records stored, {:.0} steps a second, {:.0} seeds an hour",
+        "{runs} seeds from {first} on, {} records stored, {} disks lost, {:.0} steps a second, {:.0} seeds an hour",
         totals.stored.into_inner(),
+        totals.disks_lost.into_inner(),
         per(totals.steps.into_inner() as f64, 1.0),
         per(runs as f64, 3600.0),
     );

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use ailurus_client::ClientError;
-use ailurus_rt::sim::{DiskFaults, NetworkFaults, Outcome, Run, World, WorldConfig};
+use ailurus_rt::sim::{DiskFaults, MachineId, NetworkFaults, Outcome, Run, World, WorldConfig};
 
 use crate::actor::auditor;
 use crate::check::{self, Subject};
 use crate::cluster::Cluster;
 use crate::draw::Draw;
-use crate::faults::{Fault, Faults, Kind};
+use crate::faults::{Break, Fault, Faults, Kind, Others};
 use crate::history::Answer;
 use crate::scenario::Scenario;
-use crate::timeline;
+use crate::{settled, timeline};
 
 /// The longest virtual time for a step without faults: a start, a stop, or the audit.
 const STEP_MAX: Duration = Duration::from_secs(120);
@@ -21,6 +21,11 @@ const STEP_MAX: Duration = Duration::from_secs(120);
 const RECOVERY_MAX: Duration = Duration::from_secs(120);
 /// Interval at which the run checks the brokers, and restarts those that have ended.
 const LOOK: Duration = Duration::from_millis(10);
+/// Faults are this many times as frequent and as short while a cluster is founded, which takes only
+/// a moment.
+const FOUNDING_PACE: u32 = 8;
+/// Time within which the followers of a settled cluster receive the last entries.
+const REPLICATION_MAX: Duration = Duration::from_secs(2);
 /// Number of successes that each actor must have after the faults have ended.
 const PROGRESS_MIN: u64 = 3;
 
@@ -50,6 +55,8 @@ pub struct Report {
     pub stored: usize,
     /// Number of faults.
     pub faults: usize,
+    /// Number of disks that were lost.
+    pub disks_lost: usize,
 }
 
 /// Performs the run of a seed.
@@ -82,7 +89,8 @@ pub fn run_scenario(scenario: Scenario, bug: Option<&'static str>) -> Report {
         time: stage.world.now() - start,
     };
     let stored = stage.clusters.iter().map(stored).sum();
-    Report { violations, fingerprint, steps: stage.world.steps(), stored, faults: stage.faults, scenario }
+    let disks_lost = stage.clusters.iter().map(|cluster| cluster.disks_lost).sum();
+    Report { disks_lost, violations, fingerprint, steps: stage.world.steps(), stored, faults: stage.faults, scenario }
 }
 
 /// Returns the number of acknowledged records.
@@ -100,18 +108,25 @@ struct Stage {
 impl Stage {
     /// Performs all phases. Returns a sentence about the first problem.
     fn perform(&mut self, scenario: &Scenario) -> Result<(), String> {
+        if !scenario.founding.is_zero() {
+            self.disturb(scenario, Faults::new(!scenario.seed, &scenario.faults), scenario.founding, FOUNDING_PACE)?;
+        }
         self.until(STEP_MAX, "the brokers serve clients", |clusters| clusters.iter().all(Cluster::is_serving))?;
         self.audit("create the topics", auditor::create_topics)?;
         for cluster in &mut self.clusters {
             cluster.start_actors(&mut self.world);
+            cluster.schedule_joins(self.world.now());
         }
-        self.begin_faults(scenario);
-        self.disturb(scenario)?;
-        self.heal()?;
+        self.disturb(scenario, Faults::new(scenario.seed, &scenario.faults), scenario.duration, 1)?;
+        self.until_actors_progress()?;
         self.clusters.iter().for_each(Cluster::stop_actors);
         let ended = |clusters: &[Cluster]| clusters.iter().all(|cluster| cluster.running_actor().is_none());
         self.until(STEP_MAX, "the actors have ended", ended)?;
+        self.until_settled()?;
+        self.run_until(self.world.now() + REPLICATION_MAX)?;
         self.audit("read everything", auditor::read_everything)?;
+        self.clusters.iter().for_each(Cluster::audit_replicas);
+        self.until(STEP_MAX, "the replicas are read", |clusters| !clusters.iter().any(Cluster::is_auditing))?;
         let now = self.world.now();
         self.clusters.iter_mut().for_each(|cluster| cluster.stop_brokers(now));
         self.until(STEP_MAX, "the brokers have ended", |clusters| !clusters.iter().any(Cluster::is_running))
@@ -133,6 +148,17 @@ impl Stage {
             }
             self.world.run_for(LOOK);
         }
+    }
+
+    fn until_settled(&mut self) -> Result<(), String> {
+        let deadline = self.world.now() + RECOVERY_MAX;
+        while let Err(problem) = self.clusters.iter().try_for_each(|cluster| settled::check(&mut self.world, cluster)) {
+            if self.world.now() >= deadline {
+                return Err(format!("violated: the cluster settles: {problem}"));
+            }
+            self.run_until(self.world.now() + 10 * LOOK)?;
+        }
+        Ok(())
     }
 
     /// Lets the auditor of each cluster perform a step.
@@ -162,16 +188,24 @@ impl Stage {
         }
     }
 
-    /// The phase with faults.
-    fn disturb(&mut self, scenario: &Scenario) -> Result<(), String> {
+    /// A phase with faults, which follow each other `pace` times as fast as planned.
+    fn disturb(
+        &mut self,
+        scenario: &Scenario,
+        mut faults: Faults,
+        duration: Duration,
+        pace: u32,
+    ) -> Result<(), String> {
         let start = self.world.now();
-        let mut faults = Faults::new(scenario.seed, &scenario.faults);
-        while let Some(at) = faults.next().filter(|at| *at < scenario.duration) {
+        self.begin_faults(scenario);
+        while let Some(at) = faults.next().map(|at| at / pace).filter(|at| *at < duration) {
             self.run_until(start + at)?;
             let (kind, draw) = faults.take().expect("there is a next fault");
-            self.inject(kind, draw);
+            self.inject(kind, draw, pace);
         }
-        self.run_until(start + scenario.duration)
+        self.run_until(start + duration)?;
+        self.heal();
+        Ok(())
     }
 
     fn run_until(&mut self, time: ailurus_rt::Instant) -> Result<(), String> {
@@ -186,17 +220,21 @@ impl Stage {
     }
 
     /// Causes a fault.
-    fn inject(&mut self, kind: Kind, draw: &Draw) {
+    fn inject(&mut self, kind: Kind, draw: &Draw, pace: u32) {
         self.faults += 1;
         let world = &mut self.world;
         let cluster = draw.below(self.clusters.len() as u64) as usize;
         let cluster = &mut self.clusters[cluster];
-        let broker = draw.below(cluster.brokers.len() as u64) as usize;
-        let broker = &mut cluster.brokers[broker];
-        let actor = &cluster.actors[draw.below(cluster.actors.len() as u64) as usize];
-        let fault = Fault::draw(kind, draw);
+        // Topics with one replica may be created until the actors start.
+        cluster.is_redundant |= !cluster.actors.is_empty() && settled::is_redundant(world, cluster);
+        let number = draw.below(cluster.brokers.len() as u64) as usize;
+        let mut peers: Vec<_> = cluster.brokers.iter().map(|broker| broker.machine).collect();
+        peers.remove(number);
+        let broker = &mut cluster.brokers[number];
+        let actor = cluster.actors.get(draw.below(cluster.actors.len().max(1) as u64) as usize);
+        let fault = Fault::draw(kind, draw, pace);
         timeline::set_time(world.now());
-        tracing::info!(?fault, broker = broker.name, actor = actor.name, "a fault");
+        tracing::info!(?fault, broker = broker.name, "a fault");
         match fault {
             Fault::Power { pause, shards } => {
                 broker.crash(world, pause);
@@ -209,18 +247,28 @@ impl Stage {
             }
             Fault::Pause(pause) => world.pause(broker.machine, pause),
             Fault::EndOfCuts => world.network().heal(),
-            Fault::CutToActor => world.network().cut_one_way(broker.machine, actor.machine),
-            Fault::CutFromActor => world.network().cut_one_way(actor.machine, broker.machine),
-            Fault::CutBothWays => world.network().cut(broker.machine, actor.machine),
-            Fault::Reset => world.network().reset_connections(broker.machine, actor.machine),
+            Fault::Network(others, how) => {
+                let others = match others {
+                    Others::Actor => actor.iter().map(|actor| actor.machine).collect(),
+                    Others::OneBroker => vec![peers[draw.below(peers.len() as u64) as usize]],
+                    Others::AllBrokers => peers,
+                };
+                others.into_iter().for_each(|other| break_network(world, broker.machine, other, how));
+            }
+            Fault::Blackout => {
+                for broker in &mut cluster.brokers {
+                    broker.crash(world, Duration::from_millis(draw.below(2000)) / pace);
+                }
+            }
+            Fault::DiskLoss { pause } => cluster.lose_disk(world, number, pause),
             Fault::Clock { shift_ms } => world.shift_clock(broker.machine, shift_ms),
             Fault::Skew { ppm } => world.set_clock_rate(broker.machine, ppm),
             Fault::Space { free_bytes } => broker.limit_space(world, free_bytes),
         }
     }
 
-    /// Ends all faults and waits until every actor succeeds again.
-    fn heal(&mut self) -> Result<(), String> {
+    /// Ends all faults.
+    fn heal(&mut self) {
         timeline::set_time(self.world.now());
         tracing::info!("the faults end");
         self.world.network().heal();
@@ -235,6 +283,10 @@ impl Stage {
                 }
             }
         }
+    }
+
+    /// Waits until every actor succeeds again.
+    fn until_actors_progress(&mut self) -> Result<(), String> {
         let actors = |clusters: &[Cluster]| -> Vec<u64> {
             clusters.iter().flat_map(|cluster| &cluster.actors).map(|actor| actor.progress.get()).collect()
         };
@@ -250,5 +302,15 @@ impl Stage {
             check::violations(Subject { facts: &facts, topics: &cluster.plan.kinds(), crashed: cluster.has_crashed() })
         });
         violations.collect()
+    }
+}
+
+fn break_network(world: &mut World, broker: MachineId, other: MachineId, how: Break) {
+    tracing::info!(machine = broker.0, other = other.0, ?how, "the network fails");
+    match how {
+        Break::Outgoing => world.network().cut_one_way(broker, other),
+        Break::Incoming => world.network().cut_one_way(other, broker),
+        Break::BothWays => world.network().cut(broker, other),
+        Break::Reset => world.network().reset_connections(broker, other),
     }
 }

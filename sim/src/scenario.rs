@@ -45,6 +45,8 @@ pub struct TopicPlan {
     pub kind: TopicKind,
     /// The number of partitions.
     pub partitions: i32,
+    /// The replication factor.
+    pub replicas: i16,
 }
 
 /// A broker and its machine.
@@ -56,6 +58,9 @@ pub struct BrokerPlan {
     pub direct: bool,
     /// The faults of its disk until the run heals.
     pub disk: DiskFaults,
+    /// The time between the start of the actors and the first start of this broker. `None` if the
+    /// broker is there from the beginning.
+    pub joins_after: Option<Duration>,
 }
 
 impl BrokerPlan {
@@ -69,8 +74,10 @@ impl BrokerPlan {
 /// A cluster with the clients that use it.
 #[derive(Clone, Debug)]
 pub struct ClusterPlan {
-    /// The brokers. Today a cluster has exactly one.
+    /// The brokers.
     pub brokers: Vec<BrokerPlan>,
+    /// Number of brokers that found the cluster. They are the first ones, and the others join.
+    pub founders: usize,
     /// The topics.
     pub topics: Vec<TopicPlan>,
     /// Number of idempotent producers.
@@ -113,6 +120,12 @@ pub struct FaultPlan {
     pub restart: Option<Duration>,
     /// The disk of a broker becomes full, or has space again.
     pub full: Option<Duration>,
+    /// The network between brokers is cut, in one or both directions.
+    pub split: Option<Duration>,
+    /// All brokers lose power at the same moment.
+    pub blackout: Option<Duration>,
+    /// A broker returns with an empty disk.
+    pub disk_loss: Option<Duration>,
 }
 
 /// Everything that the seed decides before a run starts.
@@ -126,31 +139,73 @@ pub struct Scenario {
     pub network: NetworkFaults,
     /// The faults of brokers and of their connections.
     pub faults: FaultPlan,
-    /// Duration of the phase with faults.
+    /// Duration of the phase with faults in which the brokers found their cluster.
+    pub founding: Duration,
+    /// Duration of the phase with faults in which the actors run.
     pub duration: Duration,
 }
 
 impl Scenario {
     /// Draws the scenario of a seed.
     pub fn draw(seed: u64) -> Scenario {
+        let sizes = [1, 1, 3, 3, 3, 3, 3, 3, 5, 5];
+        Scenario::with_brokers(seed, sizes[Draw::new(seed, "size").below(sizes.len() as u64) as usize])
+    }
+
+    /// Draws a scenario whose clusters have 1, 3 or 5 brokers.
+    pub fn with_brokers(seed: u64, brokers: usize) -> Scenario {
         let topology = Draw::new(seed, "topology");
         let disks = Draw::new(seed, "disks");
         let workload = Draw::new(seed, "workload");
         let network = Draw::new(seed, "network");
         let faults = Draw::new(seed, "faults");
         let clusters = if topology.chance(3) { 2 + topology.below(2) } else { 1 };
-        Scenario {
+        let mut scenario = Scenario {
             seed,
+            founding: Duration::ZERO,
             clusters: (0..clusters).map(|_| cluster(&topology, &disks, &workload)).collect(),
             network: network_faults(&network),
             faults: fault_plan(seed, &faults),
             duration: Duration::from_secs(5 + faults.below(25)),
+        };
+        if brokers > 1 {
+            scenario.clusters.truncate(1);
+            scenario.clusters[0].brokers.resize_with(brokers, || broker(&topology, &disks));
+            scenario.replicate(&Draw::new(seed, "replication"));
+        }
+        scenario
+    }
+
+    /// Draws the choices that only a cluster of several brokers has.
+    fn replicate(&mut self, draw: &Draw) {
+        self.founding = Duration::from_millis(draw.rate(4000).into());
+        self.faults.split = every(4, draw).or(every(4, draw));
+        self.faults.blackout = every(20, draw).filter(|_| draw.chance(2));
+        self.faults.disk_loss = every(6, draw);
+        let (cluster, loses_disks) = (&mut self.clusters[0], self.faults.disk_loss.is_some());
+        let (count, direct) = (cluster.brokers.len(), cluster.brokers[0].direct);
+        cluster.founders = [1, 3, count][draw.below(3) as usize];
+        let present = if draw.chance(2) { cluster.founders } else { count };
+        // A replica whose disk fails is replaced. With a lost disk, this could be a majority.
+        let has_disk_errors = !loses_disks && draw.chance(2);
+        for (number, broker) in cluster.brokers.iter_mut().enumerate() {
+            broker.direct = direct;
+            broker.joins_after = (number >= present).then(|| Duration::from_millis(draw.below(5000)));
+            if !has_disk_errors {
+                let DiskFaults { sector_bytes, latency, slow_ppm, latency_slow, .. } = broker.disk;
+                broker.disk = DiskFaults { sector_bytes, latency, slow_ppm, latency_slow, ..DiskFaults::default() };
+            }
+        }
+        for topic in &mut cluster.topics {
+            let factors = [if loses_disks { 3 } else { 1 }, 2, 3, 3, 4, 5];
+            topic.replicas = factors[draw.below(factors.len() as u64) as usize].min(present as i16);
         }
     }
 }
 
-fn cluster(topology: &Draw, disks: &Draw, workload: &Draw) -> ClusterPlan {
-    let brokers = vec![BrokerPlan {
+fn broker(topology: &Draw, disks: &Draw) -> BrokerPlan {
+    BrokerPlan {
+        joins_after: None,
         shards: 1 + topology.below(4) as u16,
         direct: topology.chance(4),
         disk: DiskFaults {
@@ -164,7 +219,10 @@ fn cluster(topology: &Draw, disks: &Draw, workload: &Draw) -> ClusterPlan {
             read_error_ppm: disks.rate(200),
             ..DiskFaults::default()
         },
-    }];
+    }
+}
+
+fn cluster(topology: &Draw, disks: &Draw, workload: &Draw) -> ClusterPlan {
     let topics = 1 + workload.below(4);
     let topics = (0..topics).map(|number| {
         let kind = match workload.below(8) {
@@ -173,10 +231,11 @@ fn cluster(topology: &Draw, disks: &Draw, workload: &Draw) -> ClusterPlan {
             2 => TopicKind::Cached,
             _ => TopicKind::Plain,
         };
-        TopicPlan { name: format!("topic-{number}"), kind, partitions: 1 + workload.below(4) as i32 }
+        TopicPlan { name: format!("topic-{number}"), kind, partitions: 1 + workload.below(4) as i32, replicas: 1 }
     });
     ClusterPlan {
-        brokers,
+        brokers: vec![broker(topology, disks)],
+        founders: 1,
         topics: topics.collect(),
         producers: 1 + workload.below(3) as usize,
         plain_producers: workload.below(2) as usize,
@@ -214,6 +273,7 @@ fn fault_plan(seed: u64, draw: &Draw) -> FaultPlan {
         restart: every(10, draw),
         full: every(5, &Draw::new(seed, "full disks")),
         skew: every(10, &Draw::new(seed, "clock skew")),
+        ..FaultPlan::default()
     }
 }
 
@@ -228,13 +288,18 @@ impl fmt::Display for Scenario {
         writeln!(f, "seed {}, {} s with faults, then healing", self.seed, self.duration.as_secs())?;
         writeln!(f, "{:?}", self.network)?;
         for (place, cluster) in self.clusters.iter().enumerate() {
-            writeln!(f, "cluster {place}")?;
+            writeln!(f, "cluster {place}, {} founders, {:?} of faults at first", cluster.founders, self.founding)?;
             for broker in &cluster.brokers {
                 let mode = if broker.direct { ", each a node" } else { "" };
-                writeln!(f, "  broker with {} shards{mode}; {:?}", broker.shards, broker.disk)?;
+                let joins = broker.joins_after.map(|after| format!(", joins after {after:?}")).unwrap_or_default();
+                writeln!(f, "  broker with {} shards{mode}{joins}; {:?}", broker.shards, broker.disk)?;
             }
             for topic in &cluster.topics {
-                writeln!(f, "  {}: {:?}, {} partitions", topic.name, topic.kind, topic.partitions)?;
+                writeln!(
+                    f,
+                    "  {}: {:?}, {} partitions x {}",
+                    topic.name, topic.kind, topic.partitions, topic.replicas
+                )?;
             }
             let ClusterPlan { producers, plain_producers, readers, members, admins, .. } = cluster;
             writeln!(
@@ -243,7 +308,8 @@ impl fmt::Display for Scenario {
                  members, {admins} admins"
             )?;
         }
-        let FaultPlan { power, kill, pause, cut, reset, clock, skew, restart, full } = &self.faults;
+        let FaultPlan { power, kill, pause, cut, reset, clock, skew, restart, full, split, blackout, disk_loss } =
+            &self.faults;
         let faults = [
             ("power loss", power),
             ("kill", kill),
@@ -254,6 +320,9 @@ impl fmt::Display for Scenario {
             ("clock skew", skew),
             ("restart", restart),
             ("full disk", full),
+            ("cut between brokers", split),
+            ("power loss of all", blackout),
+            ("lost disk", disk_loss),
         ];
         for (name, every) in faults {
             match every {

@@ -13,7 +13,7 @@ const BETWEEN_FAILURES: Duration = Duration::from_secs(1);
 
 /// Returns the scenario of a seed with one broker and without any fault except power failures.
 fn power_failures(seed: u64) -> Scenario {
-    let mut scenario = Scenario::draw(seed);
+    let mut scenario = Scenario::with_brokers(seed, 1);
     scenario.clusters.truncate(1);
     scenario.clusters[0].brokers[0].disk = DiskFaults { latency: Duration::from_micros(300), ..DiskFaults::default() };
     scenario.network = NetworkFaults::default();

@@ -10,8 +10,8 @@ use ailurus_sim::scenario::Scenario;
 
 /// Returns a scenario with three different clusters of one broker.
 fn three_brokers(seed: u64) -> Scenario {
-    let clusters = (0..3).map(|place| Scenario::draw(seed + place).clusters.remove(0)).collect();
-    Scenario { clusters, duration: Duration::from_secs(5), ..Scenario::draw(seed) }
+    let clusters = (0..3).map(|place| Scenario::with_brokers(seed + place, 1).clusters.remove(0)).collect();
+    Scenario { clusters, duration: Duration::from_secs(5), ..Scenario::with_brokers(seed, 1) }
 }
 
 /// Runs the world until `condition` holds, for at most a minute of virtual time.

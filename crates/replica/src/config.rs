@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use ailurus_raft::Options;
 
+use crate::inspection::Inspection;
+
 /// The timeouts and limits of all replicas of a shard.
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -24,6 +26,9 @@ pub struct Config {
     pub copy_bytes_per_second: u64,
     /// Maximum number of replicas of a shard that copy at the same time.
     pub copies_max: u64,
+    /// Called whenever the role or a position of a replica may have changed. Only simulations set
+    /// this function.
+    pub inspect: Option<fn(&Inspection<'_>)>,
 }
 
 impl Default for Config {
@@ -37,6 +42,7 @@ impl Default for Config {
             piece_bytes: 1 << 20,
             copy_bytes_per_second: 100 << 20,
             copies_max: 4,
+            inspect: None,
         }
     }
 }

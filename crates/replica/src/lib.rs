@@ -29,7 +29,7 @@
 //! protocol.
 //!
 //! Modules, in reading order:
-//! - `config`, `membership`, `observer`, `network`: what the layer above provides.
+//! - `config`, `inspection`, `membership`, `observer`, `network`: what the layer above provides.
 //! - `format`: control entries and messages; `links`: collects the messages of a shard.
 //! - `consensus`: connects the core with the log and the links.
 //! - `positions`, `waiters`, `replica`: what the layer above sees of one replica.
@@ -41,6 +41,7 @@ mod consensus;
 mod copy;
 mod format;
 mod host;
+mod inspection;
 mod links;
 mod membership;
 mod network;
@@ -53,6 +54,7 @@ mod waiters;
 
 pub use config::Config;
 pub use host::Host;
+pub use inspection::Inspection;
 pub use membership::Membership;
 pub use network::{Endpoint, Network};
 pub use observer::Observer;

@@ -11,6 +11,7 @@ use ailurus_storage::{Entry, Log, StorageError};
 
 use crate::config::now_ms;
 use crate::consensus::Consensus;
+use crate::inspection::Inspection;
 use crate::links::Links;
 use crate::membership::Membership;
 use crate::observer::Observer;
@@ -607,6 +608,7 @@ impl Replica {
             self.commit();
         }
         self.change_role(self.current_role());
+        self.inspect();
         let start = self.log.log_start().offset;
         let told = self.told_start.replace(start);
         assert!(start >= told, "the log start falls from {told} to {start}");
@@ -615,6 +617,13 @@ impl Replica {
         }
         if before.0 == Role::Leader && self.role.get() != Role::Leader {
             self.log.progress().notify_all();
+        }
+    }
+
+    fn inspect(&self) {
+        if let Some(inspect) = self.consensus.links().config.inspect.filter(|_| self.role() != Role::Offline) {
+            let (core, own, is_elected) = (self.consensus.core(), self.consensus.own(), self.consensus.is_elected());
+            inspect(&Inspection { own, log: &self.log, term: core.term(), is_elected, voters: &core.members().voters });
         }
     }
 

@@ -18,7 +18,7 @@ pub async fn create_topics(context: Context) -> Result<(), ClientError> {
     let topics = context.topics.iter().map(|topic| NewTopic {
         name: topic.name.clone(),
         partitions: topic.partitions,
-        replicas: -1,
+        replicas: topic.replicas,
         configs: topic.kind.configs().iter().map(own).collect(),
     });
     let topics: Vec<NewTopic> = topics.collect();

@@ -7,6 +7,7 @@ mod acknowledged;
 mod commits;
 mod once;
 mod order;
+mod replicas;
 mod stable;
 mod topics;
 
@@ -36,11 +37,12 @@ impl Subject<'_> {
 type Check = fn(Subject<'_>) -> Result<(), String>;
 
 /// All checks with the names of their properties.
-const CHECKS: [(&str, Check); 6] = [
+const CHECKS: [(&str, Check); 7] = [
     ("no acknowledged record is lost", acknowledged::check),
     ("records of idempotent producers are stored once and in order", once::check),
     ("offsets ascend without gaps", order::check),
     ("a record that was read never changes", stable::check),
+    ("all replicas have the same records", replicas::check),
     ("groups continue where they committed", commits::check),
     ("topics exist until they are deleted", topics::check),
 ];
@@ -150,6 +152,17 @@ mod tests {
         };
         assert_eq!(found(false, remove(true)), [""; 0]);
         violates("no acknowledged record is lost", remove(false));
+    }
+
+    #[test]
+    fn a_replica_that_lacks_a_record_is_found() {
+        for topic in ["plain", "compacted"] {
+            violates("the same records", |facts| {
+                let mut replica = content(facts, topic).clone();
+                replica.records.remove(1);
+                facts.replicas.insert((partition(topic), 2), replica);
+            });
+        }
     }
 
     #[test]

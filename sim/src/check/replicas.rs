@@ -1,0 +1,34 @@
+//! After the run, each replica has the records that clients read from the leader. Replicas differ
+//! only in how far retention and compaction have come.
+
+use std::collections::BTreeMap;
+
+use super::Subject;
+use crate::history::{Content, RecordId};
+use crate::scenario::TopicKind;
+
+pub(super) fn check(subject: Subject<'_>) -> Result<(), String> {
+    for ((partition, broker), own) in &subject.facts.replicas {
+        let Some(read) = subject.facts.contents.get(partition) else { continue };
+        let kind = subject.topics[&partition.0];
+        let start = if kind == TopicKind::Retained { own.start.max(read.start) } else { 0 };
+        let [found, expected] = [own, read].map(|content| match kind {
+            TopicKind::Compacted => latest_of_each_key(subject, content),
+            _ => content.records.iter().copied().filter(|(offset, _)| *offset >= start).collect(),
+        });
+        if found != expected || own.end != read.end {
+            let same = found.iter().zip(&expected).take_while(|(one, other)| one == other).count();
+            let (found, expected) = (found.get(same), expected.get(same));
+            return Err(format!(
+                "{partition:?} has {expected:?} and ends at {}, but on broker {broker} it has {found:?} and ends at {}",
+                read.end, own.end
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn latest_of_each_key(subject: Subject<'_>, content: &Content) -> Vec<(i64, Option<RecordId>)> {
+    let keyed = content.records.iter().map(|record| (record.1.map(|id| &subject.facts.sent[&id].key), *record));
+    keyed.collect::<BTreeMap<_, _>>().into_values().collect()
+}

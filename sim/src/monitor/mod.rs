@@ -1,0 +1,85 @@
+//! The monitor checks the rules of consensus after each event of each replica, one rule per module.
+//! It covers the logs of partitions and the controller's log.
+//!
+//! The monitor believes a log that calls an entry durable. If this is wrong, the entry is missing
+//! after a power failure, which `kept` finds.
+
+mod kept;
+mod leaders;
+mod majority;
+mod matching;
+mod voters;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use ailurus_model::TopicIdPartition;
+use ailurus_replica::Inspection;
+use ailurus_rt::sim::{self, MachineId};
+
+thread_local! {
+    /// The monitor of each broker. A thread runs one world at a time.
+    static MONITORS: RefCell<BTreeMap<MachineId, Monitor>> = RefCell::default();
+}
+
+/// The monitor of one cluster.
+#[derive(Clone, Default)]
+pub struct Monitor(Rc<RefCell<State>>);
+
+#[derive(Default)]
+struct State {
+    logs: BTreeMap<TopicIdPartition, Rules>,
+    violation: Option<String>,
+}
+
+/// The memory of all rules about one replicated log.
+#[derive(Default)]
+struct Rules {
+    leaders: leaders::Leaders,
+    matching: matching::Matching,
+    kept: kept::Kept,
+    majority: majority::Majority,
+    voters: voters::Voters,
+}
+
+impl Monitor {
+    /// Lets this monitor check the replicas on `machine`.
+    pub fn watch(&self, machine: MachineId) {
+        MONITORS.with_borrow_mut(|monitors| monitors.insert(machine, self.clone()));
+    }
+
+    /// Returns a sentence about the first violation, if there was one.
+    pub fn violation(&self) -> Option<String> {
+        self.0.borrow().violation.clone()
+    }
+
+    /// Checks that a log has replicas on `count` machines, and that each of them has committed that
+    /// exactly these replicas vote.
+    pub fn all_vote(&self, log: TopicIdPartition, count: usize) -> Result<(), String> {
+        self.0.borrow().logs.get(&log).ok_or("no replica is open")?.voters.all_vote(count)
+    }
+
+    /// Records that the replicas on `machine` no longer exist.
+    pub fn on_disk_lost(&self, machine: MachineId) {
+        self.0.borrow_mut().logs.values_mut().for_each(|rules| rules.voters.forget(machine));
+    }
+}
+
+/// Checks a replica of the current machine.
+pub fn inspect(replica: &Inspection<'_>) {
+    let (machine, _, time) = sim::here().expect("a replica runs on a simulated machine");
+    let monitor = MONITORS.with_borrow(|monitors| monitors[&machine].clone());
+    let (mut state, log) = (monitor.0.borrow_mut(), replica.log.id().topic);
+    let rules = state.logs.entry(log).or_default();
+    rules.voters.note(machine, replica);
+    let results = [
+        ("a term has one leader", rules.leaders.check(replica)),
+        ("logs match", rules.matching.check(replica)),
+        ("committed entries are never removed", rules.kept.check(replica)),
+        ("only entries that a majority has flushed are committed", rules.majority.check(replica)),
+    ];
+    if let Some((rule, Err(problem))) = results.into_iter().find(|(_, result)| result.is_err()) {
+        state.violation.get_or_insert(format!("violated: {rule}: at {time:?}, {:?} of {log} {problem}", replica.own));
+    }
+}

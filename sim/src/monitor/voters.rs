@@ -1,0 +1,47 @@
+//! The voters of a log, as each of its replicas knows them.
+
+use std::collections::BTreeMap;
+
+use ailurus_model::{Index, ReplicaId};
+use ailurus_replica::Inspection;
+use ailurus_rt::sim::MachineId;
+
+/// The knowledge of the latest replica on each machine.
+#[derive(Default)]
+pub(super) struct Voters(BTreeMap<MachineId, Known>);
+
+#[derive(Debug)]
+struct Known {
+    own: ReplicaId,
+    voters: Vec<ReplicaId>,
+    /// The entry that has set the voters is at or before this index.
+    since: Index,
+    committed: Index,
+}
+
+impl Voters {
+    pub(super) fn note(&mut self, machine: MachineId, replica: &Inspection<'_>) {
+        let Inspection { own, log, voters, .. } = *replica;
+        let (own, since, committed) = (own.replica, log.frontiers().appended, log.last_committed());
+        match self.0.get_mut(&machine).filter(|known| known.own == own && known.voters == voters) {
+            Some(known) => (known.since, known.committed) = (known.since.min(since), committed),
+            None => {
+                tracing::info!(log = %log.id().topic, %own, ?voters, "a replica has other voters");
+                self.0.insert(machine, Known { own, voters: voters.to_vec(), since, committed });
+            }
+        }
+    }
+
+    pub(super) fn forget(&mut self, machine: MachineId) {
+        self.0.remove(&machine);
+    }
+
+    pub(super) fn all_vote(&self, count: usize) -> Result<(), String> {
+        let mut all: Vec<ReplicaId> = self.0.values().map(|known| known.own).collect();
+        all.sort_unstable();
+        match all.len() == count && self.0.values().all(|known| known.voters == all && known.committed >= known.since) {
+            true => Ok(()),
+            false => Err(format!("{count} replicas should vote, but they know {:?}", self.0)),
+        }
+    }
+}

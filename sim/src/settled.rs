@@ -1,0 +1,56 @@
+//! Without faults a cluster settles: each broker sees that all replicas vote and are in sync, and
+//! that the preferred replicas lead.
+
+use ailurus_cluster::change::CONTROLLER;
+use ailurus_model::ShardId;
+use ailurus_rt::sim::World;
+
+use crate::cluster::Cluster;
+
+/// Checks that the cluster has settled.
+pub fn check(world: &mut World, cluster: &Cluster) -> Result<(), String> {
+    on_each_broker(world, cluster, |view| {
+        preferred_replicas_lead(view)?;
+        if cluster.brokers.len() > 1 { all_vote(cluster, view, 1) } else { Ok(()) }
+    })
+}
+
+/// Returns whether each log survives the loss of any one disk.
+pub fn is_redundant(world: &mut World, cluster: &Cluster) -> bool {
+    on_each_broker(world, cluster, |view| all_vote(cluster, view, 2)).is_ok()
+}
+
+fn on_each_broker(
+    world: &mut World,
+    cluster: &Cluster,
+    check: impl Fn(&ailurus_cluster::Cluster) -> Result<(), String>,
+) -> Result<(), String> {
+    cluster.brokers.iter().try_for_each(|broker| {
+        let result =
+            broker.service().and_then(|service| world.enter(broker.machine, ShardId(0), || check(&service.local())));
+        result
+            .unwrap_or_else(|| Err("it does not serve".to_owned()))
+            .map_err(|problem| format!("{}: {problem}", broker.name))
+    })
+}
+
+fn preferred_replicas_lead(view: &ailurus_cluster::Cluster) -> Result<(), String> {
+    for topic in view.state().topics() {
+        for (partition, placed) in topic.iter() {
+            let (status, leader) = (view.status(partition), view.leader(partition).map(|(broker, _)| broker));
+            let in_sync = status.as_ref().map_or(0, |status| status.in_sync().len());
+            if leader != placed.brokers().next() || in_sync != placed.replicas.len() {
+                return Err(format!("{partition} of {} is on {:?}, and has {status:?}", topic.name, placed.replicas));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn all_vote(cluster: &Cluster, view: &ailurus_cluster::Cluster, replicas_min: usize) -> Result<(), String> {
+    let state = view.state();
+    let partitions = state.topics().flat_map(|topic| topic.iter()).map(|(log, placed)| (log, placed.replicas.len()));
+    partitions.chain([(CONTROLLER, cluster.brokers.len())]).try_for_each(|(log, replicas)| {
+        cluster.monitor.all_vote(log, replicas.max(replicas_min)).map_err(|problem| format!("{log}: {problem}"))
+    })
+}

@@ -140,8 +140,8 @@ impl Replica {
     }
 
     /// Begins an election at once, in the next term, even if there is a leader. The only member of
-    /// a log is elected when this returns. [`Replica::until_leader`] waits until the first entry of
-    /// the term is committed.
+    /// a log is elected when this returns, or once its vote is durable if the log had other members
+    /// before. [`Replica::until_leader`] waits until the first entry of the term is committed.
     ///
     /// # Errors
     /// [`LeadError`]. The replica accepts and serves nothing then.
@@ -170,6 +170,7 @@ impl Replica {
         let outcome = || match self.role.get() {
             _ if self.log.failed() => Some(Err(LeadError::Log(StorageError::Offline))),
             Role::Elected => None,
+            Role::Follower if self.consensus.is_saving() && self.members().iter().count() == 1 => None,
             Role::Leader => Some(Ok(())),
             Role::Follower | Role::Offline => Some(Err(LeadError::Resigned)),
         };

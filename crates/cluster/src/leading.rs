@@ -30,7 +30,7 @@ const PROBATION: Duration = Duration::from_secs(2);
 /// Time after which an unreachable voter of the controller's log is replaced, if possible.
 const VOTER_ABSENCE_MAX: Duration = Duration::from_secs(30);
 /// The interval at which offline replicas are replaced. A failing disk fails the new ones, too.
-const RENEW_INTERVAL: Duration = Duration::from_secs(10);
+const RENEW_INTERVAL: Duration = Duration::from_secs(6);
 
 /// Performs the duties of this shard's leaders. Runs until the future is dropped.
 pub(crate) async fn run(cluster: Rc<Cluster>) {
@@ -126,14 +126,17 @@ pub(crate) fn successor(view: &View, leader: &Replica, preferred: &[Voter]) -> O
 pub(crate) async fn renew_offline(cluster: Rc<Cluster>) {
     until_several_brokers(cluster.view()).await;
     loop {
+        // The status must be newer than the failure. Otherwise two replicas that fail together each
+        // take the other for in sync, and a majority is deleted.
+        let failed: Vec<_> = cluster.storage().logs().iter().filter(|log| log.failed()).map(|log| log.id()).collect();
         rt::sleep_coarse(RENEW_INTERVAL).await;
         let is_dispensable = |partition| {
-            let others = |in_sync: &[_]| in_sync.iter().filter(|broker| **broker != cluster.node()).count();
-            let in_sync = cluster.status(partition).map_or(0, |status| others(status.in_sync()));
+            let status = cluster.status(partition).filter(|status| !status.in_sync().contains(&cluster.node()));
+            let in_sync = status.map_or(0, |status| status.in_sync().len());
             cluster.state().partition(partition).is_some_and(|placed| 2 * in_sync > placed.replicas.len())
         };
-        let offline = cluster.storage().logs().into_iter().filter(|log| log.failed() && is_dispensable(log.id().topic));
-        let lost: Vec<_> = offline.map(|log| (log.id().topic, log.id().replica)).collect();
+        let lost: Vec<_> =
+            failed.iter().filter(|log| is_dispensable(log.topic)).map(|log| (log.topic, log.replica)).collect();
         if !lost.is_empty() {
             tracing::warn!(replicas = lost.len(), "offline replicas are replaced by copies from other brokers");
             // The next interval repeats a command that fails.

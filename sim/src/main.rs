@@ -31,6 +31,9 @@ struct Options {
     /// Run each seed twice, and compare the runs.
     #[arg(long)]
     twice: bool,
+    /// Switch on the planted bug with this name, to see which seeds find it.
+    #[arg(long)]
+    plant: Option<String>,
     /// Number of threads. The default is the number of CPU cores.
     #[arg(long)]
     threads: Option<usize>,
@@ -38,17 +41,18 @@ struct Options {
 
 fn main() -> ExitCode {
     let options = Options::parse();
+    let bug = options.plant.clone().map(|name| &*name.leak());
     match options.seed {
-        Some(seed) => replay(seed),
-        None => explore(&options),
+        Some(seed) => replay(seed, bug),
+        None => explore(&options, bug),
     }
 }
 
 /// Runs one seed and prints everything about it.
-fn replay(seed: u64) -> ExitCode {
+fn replay(seed: u64, bug: Option<&'static str>) -> ExitCode {
     ailurus_sim::timeline::print();
     println!("{}", ailurus_sim::scenario::Scenario::draw(seed));
-    let report = ailurus_sim::run(seed);
+    let report = ailurus_sim::run_with(seed, bug);
     println!("\n{}", summary(&report));
     verdict(&report).map_or(ExitCode::SUCCESS, |verdict| {
         println!("{verdict}");
@@ -77,7 +81,7 @@ struct Totals {
 }
 
 /// Runs many seeds on all cores.
-fn explore(options: &Options) -> ExitCode {
+fn explore(options: &Options, bug: Option<&'static str>) -> ExitCode {
     let start = Instant::now();
     let since_1970 = || std::time::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs());
     let first = options.first.unwrap_or_else(since_1970);
@@ -97,7 +101,7 @@ fn explore(options: &Options) -> ExitCode {
                     if is_over(seed) {
                         return;
                     }
-                    try_seed(seed, options.twice, &totals);
+                    try_seed(seed, bug, options.twice, &totals);
                 }
             });
         }
@@ -106,10 +110,10 @@ fn explore(options: &Options) -> ExitCode {
 }
 
 /// Runs one seed and adds the result to the totals.
-fn try_seed(seed: u64, twice: bool, totals: &Totals) {
+fn try_seed(seed: u64, bug: Option<&'static str>, twice: bool, totals: &Totals) {
     let outcome = std::panic::catch_unwind(|| {
-        let report = ailurus_sim::run(seed);
-        let repeated = twice.then(|| ailurus_sim::run(seed).fingerprint);
+        let report = ailurus_sim::run_with(seed, bug);
+        let repeated = twice.then(|| ailurus_sim::run_with(seed, bug).fingerprint);
         (report, repeated)
     });
     let problem = match &outcome {

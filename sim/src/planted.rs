@@ -1,7 +1,7 @@
 //! Bugs that the simulator must find. Each one is switched on by [`ailurus_rt::planted!`] where the
 //! code would have it.
 
-/// The bugs, each with the number of seeds within which it must be found.
+/// The bugs of a single broker, each with the number of seeds within which it must be found.
 pub const BUGS: [(&str, u64); 5] = [
     ("forget to flush the journal", 40),
     ("acknowledge records before they are flushed", 40),
@@ -9,3 +9,7 @@ pub const BUGS: [(&str, u64); 5] = [
     ("store a repeated batch again", 40),
     ("confirm offsets before they are stored", 100),
 ];
+
+/// Like [`BUGS`], for clusters of three brokers.
+pub const CLUSTER_BUGS: [(&str, u64); 2] =
+    [("report appended entries as flushed", 10), ("keep the producers of truncated batches", 100)];

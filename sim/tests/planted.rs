@@ -2,12 +2,23 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use ailurus_sim::planted::BUGS;
-use ailurus_sim::run_with;
+use ailurus_sim::planted::{BUGS, CLUSTER_BUGS};
+use ailurus_sim::run_scenario;
+use ailurus_sim::scenario::Scenario;
 
 #[test]
-fn every_planted_bug_is_found() {
-    for (bug, seeds_max) in BUGS {
+fn every_planted_bug_of_a_broker_is_found() {
+    find(&BUGS, 1);
+}
+
+#[test]
+fn every_planted_bug_of_a_cluster_is_found() {
+    find(&CLUSTER_BUGS, 3);
+}
+
+fn find(bugs: &[(&'static str, u64)], brokers: usize) {
+    let run_with = |seed, bug| run_scenario(Scenario::with_brokers(seed, brokers), bug);
+    for &(bug, seeds_max) in bugs {
         // A broken invariant in the broker counts as well.
         let is_clean = |seed: &u64| {
             catch_unwind(AssertUnwindSafe(|| run_with(*seed, Some(bug))))

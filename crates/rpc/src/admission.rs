@@ -55,7 +55,8 @@ pub(crate) fn judge(hello: &Hello, facts: &Facts<'_>) -> Result<u16, String> {
         return Err(replaced(from));
     }
     if is_replaced(own.registration, hello.wanted.registration) {
-        return Err(replaced(own));
+        let starting = || "the broker at this address is still starting".to_owned();
+        return Err(if own.node.is_none() { starting() } else { replaced(own) });
     }
     if hello.wanted.shard.0 >= facts.shards {
         let (own, shards) = (name(own), facts.shards);

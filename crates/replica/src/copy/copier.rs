@@ -156,6 +156,17 @@ impl<'a> Copier<'a> {
     /// Replaces the segment that holds the offset `at`, and returns the offset at its end. With
     /// `keeps_readable`, only the pieces that cannot be read here are requested.
     pub(super) async fn replace(&mut self, at: Offset, keeps_readable: bool) -> Result<Offset, CopyError> {
+        // Each replaced segment makes this log dirty, so compaction often rewrites the next one
+        // during its copy. A refill that began again for this reason would never end.
+        loop {
+            if let Some(end) = self.try_replace(at, keeps_readable).await? {
+                return Ok(end);
+            }
+        }
+    }
+
+    /// Like [`Copier::replace`], but returns `None` if the segment has changed during the copy.
+    async fn try_replace(&mut self, at: Offset, keeps_readable: bool) -> Result<Option<Offset>, CopyError> {
         let log = self.replica.log();
         let mut copy = log.begin_replacement(at).await?.ok_or(CopyError::Outdated)?;
         let until = copy.until().expect("a replacement ends where its segment ends");
@@ -177,7 +188,7 @@ impl<'a> Copier<'a> {
             }
         }
         copy.finish().await?;
-        if log.replace_segment(copy).await? { Ok(until.offset) } else { Err(CopyError::Outdated) }
+        Ok(log.replace_segment(copy).await?.then_some(until.offset))
     }
 }
 

@@ -36,6 +36,7 @@ mod metadata;
 mod offsets;
 mod partitioner;
 mod producer;
+mod replicas;
 
 pub use client::{Client, ClientConfig, ConnectionChange, Target};
 pub use error::ClientError;

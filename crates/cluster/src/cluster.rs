@@ -448,6 +448,8 @@ fn position(replica: &Replica) -> ReplicaPosition {
         start: replica.log_start(),
         committed: replica.committed_end(),
         end: log.end_offset(),
+        is_voter: replica.members().voters.iter().any(|voter| voter.replica == log.id().replica),
+        voters: replica.members().voters.len(),
         bytes: log.size_bytes(),
     }
 }

@@ -19,13 +19,13 @@
 //!
 //! 1. The state and its changes: [`state`], [`brokers`], [`change`].
 //! 2. Pure decisions: [`plan`] with `spread`, `admission`, [`command`], `replica_ids`, `voters`,
-//!    [`placement`].
+//!    [`placement`], [`health`].
 //! 3. The log: [`controller`], `events` (log lines about changes).
 //! 4. One shard: `view` (its read copy of the metadata, with [`status`] and `configs`),
 //!    `reconciler` (brings the shard to the desired state), [`cluster`] (its part of the service),
 //!    `leading` (the duties of its leaders).
 //! 5. One broker: `options`, [`identity`], `peers` and `transport` (the other brokers), [`node`]
-//!    (start and stop), `housekeeping`, [`damage`].
+//!    (start and stop), `housekeeping`, [`damage`], [`survey`] (for operators).
 
 mod admission;
 pub mod brokers;
@@ -36,6 +36,7 @@ mod configs;
 pub mod controller;
 pub mod damage;
 mod events;
+pub mod health;
 mod housekeeping;
 pub mod identity;
 mod leading;
@@ -51,6 +52,7 @@ mod replica_ids;
 mod spread;
 pub mod state;
 pub mod status;
+pub mod survey;
 mod transport;
 mod view;
 mod voters;
@@ -61,6 +63,7 @@ pub use identity::Identity;
 pub use limits::ClientLimits;
 pub use options::{ClusterOptions, Peering, Rescue};
 pub use peers::messages::ReplicaPosition;
+pub use transport::replication_bytes;
 
 /// Kafka's topic of group state and committed offsets.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";

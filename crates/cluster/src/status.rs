@@ -9,6 +9,7 @@
 //! decreases.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use ailurus_base::HashMap;
 use ailurus_model::{NodeId, ReplicaId, ShardId, Term, TopicIdPartition};
@@ -30,6 +31,18 @@ pub enum Presence {
     Stopping,
     /// The broker does not answer this broker.
     Unreachable,
+}
+
+impl fmt::Display for Presence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Presence::Starting => "starting",
+            Presence::Serving => "serving",
+            Presence::DiskFull => "out of disk space",
+            Presence::Stopping => "stopping",
+            Presence::Unreachable => "unreachable",
+        })
+    }
 }
 
 /// The presence of a broker, and when this broker first saw it.

@@ -22,6 +22,13 @@ const QUEUE_BYTES_MAX: u64 = 1 << 20;
 /// The longest pause between two attempts to connect. A broker that returns is found so quickly.
 const CONNECT_PAUSE_MAX: Duration = Duration::from_millis(250);
 
+/// Returns the memory that one shard plans for replication with `peers` other brokers: a full link
+/// and a full connection for each, and the pieces of segments that it copies or serves.
+pub fn replication_bytes(peers: u64) -> u64 {
+    let config = ailurus_replica::Config::default();
+    peers * (config.link_bytes_max as u64 + QUEUE_BYTES_MAX) + config.copies_max * u64::from(config.piece_bytes)
+}
+
 /// The connections of a broker with other brokers. Shard 0 holds this value.
 pub(crate) struct Transport {
     pub(crate) rpcs: Sharded<Rpc>,

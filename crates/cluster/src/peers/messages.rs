@@ -104,6 +104,10 @@ pub struct ReplicaPosition {
     pub committed: Offset,
     /// The log end offset.
     pub end: Offset,
+    /// Whether the replica is a voter, according to its own log.
+    pub is_voter: bool,
+    /// The number of voters, according to the replica's log.
+    pub voters: usize,
     /// The size of the log in bytes.
     pub bytes: u64,
 }

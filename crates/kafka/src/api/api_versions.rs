@@ -24,11 +24,12 @@ macro_rules! not_served {
 }
 pub(crate) use not_served;
 
-/// Returns the APIs that the response lists. SkipDamage, a request that only Ailurus has, is left
-/// out: only Ailurus's own client knows its key, and it sends the request without asking for the
-/// versions.
+/// Returns the APIs that the response lists. The requests that only Ailurus has are left out: only
+/// Ailurus's own client knows their keys, and it sends them without asking for the versions.
 fn served() -> Vec<ApiVersion> {
-    let apis = ApiKey::ALL.iter().filter(|api| !matches!(api, not_served!() | ApiKey::SkipDamage));
+    let apis = ApiKey::ALL.iter().filter(|api| {
+        !matches!(api, not_served!() | ApiKey::SkipDamage | ApiKey::DescribeHealth | ApiKey::RecoverPartition)
+    });
     let version = |api: &ApiKey| {
         let range = api.advertised();
         ApiVersion { api_key: api.code(), min_version: *range.start(), max_version: *range.end() }

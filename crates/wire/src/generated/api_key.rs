@@ -121,6 +121,11 @@ pub enum ApiKey {
     /// Only Ailurus has this request. It lists the damaged records of a partition, and removes
     /// them.
     SkipDamage = 30000,
+    /// Only Ailurus has this request. It describes the cluster as one broker sees it.
+    DescribeHealth = 30001,
+    /// Only Ailurus has this request. A partition that has lost its majority continues with one
+    /// replica.
+    RecoverPartition = 30002,
 }
 
 impl ApiKey {
@@ -177,6 +182,8 @@ impl ApiKey {
         ApiKey::ListConfigResources,
         ApiKey::DescribeTopicPartitions,
         ApiKey::SkipDamage,
+        ApiKey::DescribeHealth,
+        ApiKey::RecoverPartition,
     ];
 
             #[rustfmt::skip]
@@ -233,6 +240,8 @@ ApiKey::ListTransactions => Facts { name: "ListTransactions", versions: (0, 2), 
 ApiKey::ListConfigResources => Facts { name: "ListConfigResources", versions: (0, 1), advertised: (0, 1), flexible: Some(0) },
 ApiKey::DescribeTopicPartitions => Facts { name: "DescribeTopicPartitions", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::SkipDamage => Facts { name: "SkipDamage", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+ApiKey::DescribeHealth => Facts { name: "DescribeHealth", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+ApiKey::RecoverPartition => Facts { name: "RecoverPartition", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 }
             }
 }

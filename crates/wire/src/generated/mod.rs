@@ -21,6 +21,7 @@ pub mod describe_client_quotas;
 pub mod describe_cluster;
 pub mod describe_configs;
 pub mod describe_groups;
+pub mod describe_health;
 pub mod describe_log_dirs;
 pub mod describe_producers;
 pub mod describe_quorum;
@@ -47,6 +48,7 @@ pub mod offset_delete;
 pub mod offset_fetch;
 pub mod offset_for_leader_epoch;
 pub mod produce;
+pub mod recover_partition;
 pub mod sasl_authenticate;
 pub mod sasl_handshake;
 pub mod skip_damage;
@@ -110,6 +112,8 @@ ListTransactions list_transactions ListTransactionsRequest ListTransactionsRespo
 ListConfigResources list_config_resources ListConfigResourcesRequest ListConfigResourcesResponse,
 DescribeTopicPartitions describe_topic_partitions DescribeTopicPartitionsRequest DescribeTopicPartitionsResponse,
 SkipDamage skip_damage SkipDamageRequest SkipDamageResponse,
+DescribeHealth describe_health DescribeHealthRequest DescribeHealthResponse,
+RecoverPartition recover_partition RecoverPartitionRequest RecoverPartitionResponse,
 
                 }
             };

@@ -1,0 +1,62 @@
+//! Requests about replicas: their order, their health, and the recovery of a lost majority. Only
+//! Ailurus brokers support the last two, and they do not advertise them.
+
+use ailurus_wire::alter_partition_reassignments::{
+    AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
+};
+use ailurus_wire::describe_health::{DescribeHealthRequest, DescribeHealthResponse};
+use ailurus_wire::recover_partition::{RecoverPartitionRequest, RecoverPartitionResponse};
+
+use crate::error::check;
+use crate::{Client, ClientError, Target};
+
+impl Client {
+    /// Sets the replicas of a partition. The first one is the preferred leader.
+    pub async fn reassign(&self, topic: &str, partition: i32, replicas: &[i32]) -> Result<(), ClientError> {
+        let partitions = vec![ReassignablePartition { partition_index: partition, replicas: Some(replicas.to_vec()) }];
+        let request = AlterPartitionReassignmentsRequest {
+            timeout_ms: self.config().timeout_ms(),
+            topics: vec![ReassignableTopic { name: topic.into(), partitions }],
+            ..Default::default()
+        };
+        let what = || format!("{topic} partition {partition}");
+        let attempt = async || {
+            let response = self.call(Target::Controller, &request).await?;
+            check(what, response.error_code, response.error_message.as_deref())?;
+            let mut answers = response.responses.iter().flat_map(|topic| &topic.partitions);
+            answers.try_for_each(|answer| check(what, answer.error_code, answer.error_message.as_deref()))
+        };
+        self.retry(&what(), attempt).await
+    }
+
+    /// Returns the cluster as one broker sees it, with the replicas of `topic`. Returns `None` if
+    /// the broker closes the connection, as brokers do that do not know the request.
+    pub async fn describe_health(&self, topic: Option<&str>) -> Result<Option<DescribeHealthResponse>, ClientError> {
+        let request = DescribeHealthRequest { topic: topic.map(Into::into) };
+        let what = || "the health of the cluster".to_owned();
+        let attempt = async || match self.call_unadvertised(Target::Any, 0, &request).await {
+            Ok(response) => check(what, response.error_code, None).map(|()| Some(response)),
+            Err(ClientError::Lost { .. }) => Ok(None),
+            Err(error) => Err(error),
+        };
+        self.retry(&what(), attempt).await
+    }
+
+    /// Returns the plan by which a partition would continue after the loss of its majority. If this
+    /// plan is passed as `accepted`, the broker performs it. The request is never repeated.
+    pub async fn recover_partition(
+        &self,
+        topic: &str,
+        partition: i32,
+        accepted: Option<&RecoverPartitionResponse>,
+    ) -> Result<RecoverPartitionResponse, ClientError> {
+        let (survivor_id, log_end_offset) = accepted.map_or((-1, -1), |plan| (plan.survivor_id, plan.log_end_offset));
+        let request =
+            RecoverPartitionRequest { topic: topic.into(), partition_index: partition, survivor_id, log_end_offset };
+        let what = || format!("{topic} partition {partition}");
+        let attempt = async || self.call_unadvertised(Target::Controller, 0, &request).await;
+        let response = self.retry_if(&what(), |_| false, attempt).await?;
+        check(what, response.error_code, response.error_message.as_deref())?;
+        Ok(response)
+    }
+}

@@ -1,0 +1,64 @@
+//! Collects the facts that [`crate::health`] judges from the view of one shard.
+
+use std::time::Duration;
+
+use ailurus_model::{NodeId, TopicIdPartition};
+use ailurus_rt as rt;
+
+use crate::cluster::Cluster;
+use crate::controller::Unavailable;
+use crate::health::{Condition, Health, PartitionHealth};
+use crate::state::Topic;
+use crate::status::{PartitionStatus, Presence};
+
+/// Returns the cluster as this broker sees it. The partitions of users' topics come first.
+///
+/// # Errors
+/// [`Unavailable`] if the broker is being stopped.
+pub async fn health(cluster: &Cluster) -> Result<Health, Unavailable> {
+    let quorum = cluster.quorum().await?;
+    let ids: Vec<TopicIdPartition> = {
+        let state = cluster.state();
+        let (internal, users): (Vec<&Topic>, Vec<&Topic>) = state.topics().partition(|topic| topic.is_internal());
+        users.into_iter().chain(internal).flat_map(Topic::iter).map(|(id, _)| id).collect()
+    };
+    let mut partitions = Vec::with_capacity(ids.len());
+    for id in ids {
+        partitions.extend(partition(cluster, id));
+        rt::yield_if_needed().await;
+    }
+    let brokers = cluster.state().nodes().map(|broker| (broker, presence(cluster, broker))).collect();
+    Ok(Health { own: cluster.node(), brokers, controller: quorum.leader, voters: quorum.voters, partitions })
+}
+
+/// Returns one partition as this broker sees it, or `None` if it does not exist.
+pub fn partition(cluster: &Cluster, id: TopicIdPartition) -> Option<PartitionHealth> {
+    let (state, status) = (cluster.state(), cluster.status(id));
+    let (topic, status) = (state.topic_by_id(id.topic)?, status.as_deref());
+    let replica = |broker| (broker, condition(broker, presence(cluster, broker).0, status));
+    Some(PartitionHealth {
+        id,
+        topic: topic.name.clone(),
+        replicas: state.partition(id)?.brokers().map(replica).collect(),
+        in_sync_min: cluster.topic_config(topic).min_insync_replicas as usize,
+        age: status.map(|status| status.since().elapsed()),
+    })
+}
+
+/// Returns what a broker is doing, and for how long. It is unreachable until it first answers.
+fn presence(cluster: &Cluster, broker: NodeId) -> (Presence, Duration) {
+    let status = cluster.broker_status(broker);
+    status.map_or((Presence::Unreachable, Duration::ZERO), |status| (status.presence, status.since.elapsed()))
+}
+
+fn condition(broker: NodeId, presence: Presence, status: Option<&PartitionStatus>) -> Condition {
+    match (presence, status.filter(|status| status.shard_on(broker).is_some())) {
+        (Presence::Unreachable, _) => Condition::Unreachable,
+        (Presence::Starting, None) => Condition::Starting,
+        (_, None) => Condition::Offline,
+        (_, Some(status)) if status.leader().is_some_and(|(leader, _)| leader == broker) => Condition::Leader,
+        (_, Some(status)) if status.in_sync().contains(&broker) => Condition::InSync,
+        (Presence::DiskFull, Some(_)) => Condition::DiskFull,
+        (_, Some(_)) => Condition::Behind,
+    }
+}

@@ -37,6 +37,17 @@ pub enum Need {
     Liveness,
     /// Whether the broker serves clients.
     Health,
+    /// Whether the broker can be restarted now.
+    Restart,
+}
+
+/// The result of a probe that explains itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Verdict {
+    /// Whether the probe succeeds.
+    pub is_ok: bool,
+    /// The body of the response.
+    pub json: String,
 }
 
 /// The gathered data. An `Err` holds a sentence that names the source that did not answer.
@@ -48,6 +59,8 @@ pub enum Facts {
     Metrics(Result<Vec<Family>, String>),
     /// The data for [`Need::Liveness`] and [`Need::Health`]: the number of shards that responded.
     Health(Result<u16, String>),
+    /// The data for [`Need::Restart`].
+    Restart(Result<Verdict, String>),
 }
 
 const PLAIN: &str = "text/plain; charset=utf-8";
@@ -55,7 +68,8 @@ const HTML: &str = "text/html; charset=utf-8";
 const JSON: &str = "application/json";
 
 const INDEX: &str = "<!doctype html><title>Ailurus</title><h1>Ailurus</h1>\
-<ul><li><a href=\"/metrics\">/metrics</a> for Prometheus<li><a href=\"/healthz\">/healthz</a></ul>\n";
+<ul><li><a href=\"/metrics\">/metrics</a> for Prometheus<li><a href=\"/healthz\">/healthz</a>\
+<li><a href=\"/livez\">/livez</a><li><a href=\"/safe-to-restart\">/safe-to-restart</a></ul>\n";
 
 /// Returns the data that a request needs. Only `GET` and `HEAD` requests of known paths need any.
 pub fn need(request: Request<'_>) -> Need {
@@ -63,6 +77,7 @@ pub fn need(request: Request<'_>) -> Need {
         ("GET" | "HEAD", "/metrics") => Need::Metrics,
         ("GET" | "HEAD", "/healthz") => Need::Health,
         ("GET" | "HEAD", "/livez") => Need::Liveness,
+        ("GET" | "HEAD", "/safe-to-restart") => Need::Restart,
         _ => Need::Nothing,
     }
 }
@@ -79,7 +94,10 @@ pub fn answer(request: Request<'_>, facts: Facts) -> Response {
             Response { status: 200, content_type: JSON, body }
         }
         Facts::Metrics(Err(why)) => unavailable(PLAIN, format!("{why}\n")),
-        Facts::Health(Err(why)) => {
+        Facts::Restart(Ok(Verdict { is_ok, json })) => {
+            Response { status: if is_ok { 200 } else { 503 }, content_type: JSON, body: json }
+        }
+        Facts::Health(Err(why)) | Facts::Restart(Err(why)) => {
             // `{:?}` escapes quotes and backslashes as JSON requires, which is enough for these
             // messages.
             unavailable(JSON, format!("{{\"status\":\"unavailable\",\"reason\":{why:?}}}\n"))
@@ -95,7 +113,7 @@ fn unavailable(content_type: &'static str, body: String) -> Response {
 fn answer_unaided(request: Request<'_>) -> Response {
     match (request.method, request.path) {
         ("GET" | "HEAD", "/") => Response { status: 200, content_type: HTML, body: INDEX.to_owned() },
-        (_, "/" | "/metrics" | "/healthz" | "/livez") => {
+        (_, "/" | "/metrics" | "/healthz" | "/livez" | "/safe-to-restart") => {
             Response { status: 405, content_type: PLAIN, body: "Only GET and HEAD are served here.\n".to_owned() }
         }
         _ => Response { status: 404, content_type: PLAIN, body: "Not found. Try /metrics or /healthz.\n".to_owned() },

@@ -1,5 +1,5 @@
 //! The admin HTTP server. It listens on its own port beside the Kafka port and serves `/metrics`
-//! for Prometheus and `/healthz` for health checks.
+//! for Prometheus and the probes `/livez`, `/healthz` and `/safe-to-restart`.
 //!
 //! The server is one ordinary thread with a tokio current-thread runtime, not a shard. The binary
 //! passes closures that provide the data ([`Sources`]). They reach the shards through
@@ -23,6 +23,6 @@ mod metric;
 mod server;
 mod text;
 
-pub use http::{Facts, Need, Request, Response, answer, need};
+pub use http::{Facts, Need, Request, Response, Verdict, answer, need};
 pub use metric::{Family, Histogram, Kind, Number, Sample};
-pub use server::{Admin, AdminError, Bound, Gather, Health, Source, Sources, Unanswered};
+pub use server::{Admin, AdminError, Bound, Gather, Health, Probe, Source, Sources, Unanswered};

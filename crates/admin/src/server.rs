@@ -25,7 +25,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, oneshot};
 use tokio::task::{AbortHandle, JoinSet};
 
-use crate::http::{Facts, Need, Request, Response, answer, need};
+use crate::http::{Facts, Need, Request, Response, Verdict, answer, need};
 use crate::metric::Family;
 
 /// Time limit for gathering data. A scrape that took longer would overlap with the next one.
@@ -55,6 +55,8 @@ pub type Gather<T> = Pin<Box<dyn Future<Output = Result<T, Unanswered>> + Send>>
 pub type Source = Box<dyn Fn() -> Gather<Vec<Family>> + Send + Sync>;
 /// Checks that every shard responds, and returns the number of shards.
 pub type Health = Box<dyn Fn() -> Gather<u16> + Send + Sync>;
+/// A probe that explains its result.
+pub type Probe = Box<dyn Fn() -> Gather<Verdict> + Send + Sync>;
 
 /// The error for a data source that did not answer. The text names the source and the reason.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -67,6 +69,10 @@ pub struct Sources {
     pub metrics: Vec<(&'static str, Source)>,
     /// The source of `/healthz`.
     pub health: Health,
+    /// The source of `/livez`.
+    pub liveness: Health,
+    /// The source of `/safe-to-restart`.
+    pub restart: Probe,
 }
 
 /// The reason why the admin server cannot start.
@@ -259,6 +265,7 @@ fn while_starting(need: Need) -> Facts {
         Need::Nothing => Facts::Nothing,
         Need::Metrics => Facts::Metrics(Err(why)),
         Need::Liveness => Facts::Health(Ok(0)),
+        Need::Restart => Facts::Restart(Err(why)),
         Need::Health => Facts::Health(Err(why)),
     }
 }
@@ -267,7 +274,9 @@ async fn gather(sources: &Sources, need: Need) -> Facts {
     match need {
         Need::Nothing => Facts::Nothing,
         Need::Metrics => Facts::Metrics(in_time("metrics", gather_metrics(sources)).await),
-        Need::Liveness | Need::Health => Facts::Health(in_time("health", (sources.health)()).await),
+        Need::Liveness => Facts::Health(in_time("liveness", (sources.liveness)()).await),
+        Need::Restart => Facts::Restart(in_time("the restart probe", (sources.restart)()).await),
+        Need::Health => Facts::Health(in_time("health", (sources.health)()).await),
     }
 }
 
@@ -314,7 +323,9 @@ mod tests {
         let metrics = vec![("test", source)];
         let bound = Bound::bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let admin = Admin::start(bound).unwrap();
-        admin.attach(Sources { metrics, health });
+        let liveness: Health = Box::new(|| Box::pin(async { Ok(2) }));
+        let restart: Probe = Box::new(|| Box::pin(async { Ok(Verdict { is_ok: true, json: "{}".into() }) }));
+        admin.attach(Sources { metrics, health, liveness, restart });
         admin
     }
 

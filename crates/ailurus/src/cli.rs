@@ -3,7 +3,7 @@
 use clap::{Parser, Subcommand};
 
 use crate::flags::Global;
-use crate::{cluster, config, consume, doctor, group, pages, produce, start, topic};
+use crate::{cluster, config, consume, doctor, group, pages, partition, produce, start, topic};
 
 /// An event-streaming broker that Kafka clients can use, and a command line for any Kafka broker.
 #[derive(Debug, Parser)]
@@ -34,6 +34,9 @@ pub(crate) enum Command {
     /// Create, list, describe, change and delete topics.
     #[command(subcommand, visible_alias = "topics", arg_required_else_help = true)]
     Topic(topic::Topic),
+    /// List and describe partitions, move their leadership, and recover them.
+    #[command(subcommand, visible_alias = "partitions", arg_required_else_help = true)]
+    Partition(partition::Partition),
     /// List, describe and delete consumer groups, and reset their offsets.
     #[command(subcommand, visible_alias = "groups", arg_required_else_help = true)]
     Group(group::Group),

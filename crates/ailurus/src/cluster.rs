@@ -3,6 +3,7 @@
 use ailurus_client::admin::LogDir;
 use ailurus_client::{Broker, Metadata};
 use ailurus_wire::ApiKey;
+use ailurus_wire::describe_health::BrokerHealth;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
@@ -10,7 +11,7 @@ use crate::fault::Fault;
 use crate::health;
 use crate::report::Section;
 use crate::session::Session;
-use crate::units::show_bytes;
+use crate::units::{show_age, show_bytes, show_ids};
 
 /// Commands for clusters.
 #[derive(Debug, Subcommand)]
@@ -58,7 +59,7 @@ impl Cluster {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
         let (json, sections) = match self {
             Cluster::Health => return health::run(session).await,
-            Cluster::Info => info_report(&session.client.metadata(Some(&[]), false).await?),
+            Cluster::Info => info(session).await?,
             Cluster::Metadata(show) => {
                 let mut metadata = session.client.metadata(None, false).await?;
                 metadata.topics.retain(|topic| show.internal || !topic.internal);
@@ -74,6 +75,36 @@ impl Cluster {
         };
         session.output.show(&json, &sections)
     }
+}
+
+/// Describes the nodes that clients see and, for Ailurus, all brokers of the cluster.
+async fn info(session: &Session) -> Result<(Value, Vec<Section>), Fault> {
+    let (mut json, mut sections) = info_report(&session.client.metadata(Some(&[]), false).await?);
+    if let Some(health) = session.client.describe_health(None).await? {
+        json["members"] = health.brokers.iter().map(member_value).collect();
+        let headings = vec!["#BROKER", "CLUSTER ADDRESS", "STATE", "#FOR", "VOTER", "#LEADERS", "#REPLICAS"];
+        sections.push(Section::Table { headings, rows: health.brokers.iter().map(member_row).collect() });
+    }
+    Ok((json, sections))
+}
+
+fn member_value(broker: &BrokerHealth) -> Value {
+    json!({
+        "id": broker.broker_id, "cluster_addr": broker.cluster_address.as_deref(), "state": &*broker.presence,
+        "age_ms": broker.age_ms, "voter": broker.is_voter, "leaders": broker.leaders, "replicas": broker.replicas,
+    })
+}
+
+fn member_row(broker: &BrokerHealth) -> Vec<String> {
+    vec![
+        broker.broker_id.to_string(),
+        broker.cluster_address.as_deref().unwrap_or_default().to_owned(),
+        broker.presence.to_string(),
+        show_age(broker.age_ms),
+        if broker.is_voter { "yes" } else { "no" }.to_owned(),
+        broker.leaders.to_string(),
+        broker.replicas.to_string(),
+    ]
 }
 
 fn info_report(metadata: &Metadata) -> (Value, Vec<Section>) {
@@ -101,9 +132,14 @@ fn metadata_report(metadata: &Metadata) -> (Value, Vec<Section>) {
     let mut rows = Vec::new();
     let mut topics = Vec::new();
     for topic in &metadata.topics {
-        let ids = |ids: &[i32]| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         rows.extend(topic.partitions.iter().map(|p| {
-            vec![topic.name.clone(), p.partition.to_string(), p.leader.to_string(), ids(&p.replicas), ids(&p.isr)]
+            vec![
+                topic.name.clone(),
+                p.partition.to_string(),
+                p.leader.to_string(),
+                show_ids(&p.replicas),
+                show_ids(&p.isr),
+            ]
         }));
         let partitions = topic
             .partitions

@@ -62,7 +62,8 @@ impl Global {
 pub(crate) fn hidden_connection() -> Vec<clap::Arg> {
     let global = Global::augment_args(clap::Command::new("global"));
     let connection = global.get_arguments().filter(|flag| flag.get_help_heading() == Some(CONNECTION));
-    connection.map(|flag| flag.clone().hide(true)).collect()
+    // Without the aliases, because `start` has a flag `--brokers` of its own.
+    connection.map(|flag| flag.clone().hide(true).alias(None)).collect()
 }
 
 /// Parses `NAME=VALUE`, as in `--set retention.ms=7d`.

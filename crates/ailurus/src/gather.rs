@@ -18,7 +18,6 @@ pub(crate) fn gather<S: 'static, R: Send + 'static, T: Send + 'static>(
     sum_up: fn(Vec<R>) -> T,
 ) -> Gather<T> {
     Box::pin(async move {
-        let silent = |shard: u16, why: rt::Refused| Unanswered(format!("shard {shard} did not respond: {why}"));
         let mut calls = Vec::new();
         for shard in 0..outside.shard_count() {
             let ask = ask.clone();
@@ -31,4 +30,20 @@ pub(crate) fn gather<S: 'static, R: Send + 'static, T: Send + 'static>(
         }
         Ok(sum_up(answers))
     })
+}
+
+/// Calls `ask` on the first shard only, for data that is the same on all shards.
+pub(crate) fn ask_first<S: 'static, R: Send + 'static>(
+    outside: Outside,
+    service: Sharded<S>,
+    ask: impl AsyncFn(Rc<S>) -> R + Send + 'static,
+) -> Gather<R> {
+    Box::pin(async move {
+        let call = outside.call(service, ShardId(0), move |part| Box::pin(async move { ask(part).await }));
+        call.map_err(|why| silent(0, why))?.await.map_err(|why| silent(0, why))
+    })
+}
+
+fn silent(shard: u16, why: rt::Refused) -> Unanswered {
+    Unanswered(format!("shard {shard} did not respond: {why}"))
 }

@@ -2,13 +2,14 @@
 
 use ailurus_client::admin::{ConfigEntry, LogDir, Resource};
 use ailurus_client::{Metadata, PartitionMetadata, TopicMetadata};
+use ailurus_wire::describe_health::Finding;
 use serde_json::{Value, json};
 
 use crate::boot::disk_reserve;
 use crate::fault::Fault;
 use crate::report::Section;
 use crate::session::Session;
-use crate::units::{counted, show_bytes};
+use crate::units::{counted, show_age, show_bytes};
 
 /// Maximum number of partitions that one reason names. Further partitions are only counted.
 const NAMED_MAX: usize = 5;
@@ -17,7 +18,13 @@ const NAMED_MAX: usize = 5;
 /// code is added.
 pub(crate) async fn run(session: &Session) -> Result<(), Fault> {
     let metadata = session.client.metadata(None, false).await?;
-    let mut reasons = partition_reasons(&metadata);
+    let health = session.client.describe_health(None).await?;
+    let findings = health.as_ref().map_or(&[][..], |health| &health.findings);
+    let mut reasons = match health {
+        Some(_) => findings.iter().filter(|finding| finding.is_problem).map(explain).collect(),
+        // Other brokers than Ailurus tell only which partitions are affected.
+        None => partition_reasons(&metadata),
+    };
     for broker in &metadata.brokers {
         // A broker that does not answer makes the cluster unhealthy, but does not make this command
         // fail.
@@ -29,9 +36,39 @@ pub(crate) async fn run(session: &Session) -> Result<(), Fault> {
             Err(error) => reasons.push(format!("broker {} did not report the state of its disks: {error}", broker.id)),
         }
     }
-    let (json, sections) = report(&metadata, &reasons);
+    let (mut json, mut sections) = report(&metadata, &reasons);
+    json["findings"] = findings.iter().map(value).collect();
+    let risks = findings.iter().filter(|finding| !finding.is_problem);
+    sections.extend(risks.map(|risk| Section::line(format!("note: {}", explain(risk)))));
     session.output.show(&json, &sections)?;
     if reasons.is_empty() { Ok(()) } else { Err(Fault::reported()) }
+}
+
+fn explain(finding: &Finding) -> String {
+    let Finding { what, why, next, .. } = finding;
+    let age = if finding.age_ms < 0 { String::new() } else { format!(" (for {})", show_age(finding.age_ms)) };
+    let partitions = match finding.partition_count {
+        0 => age,
+        count => {
+            format!(" in {}{age}: {}", counted(count.into(), "partition"), some_of(&finding.partitions, count as usize))
+        }
+    };
+    format!("{what}{partitions}\n    why:  {why}\n    next: {next}")
+}
+
+fn value(finding: &Finding) -> Value {
+    let partitions: Vec<&str> = finding.partitions.iter().map(|name| &**name).collect();
+    json!({
+        "problem": finding.is_problem, "what": &*finding.what, "why": &*finding.why, "next": &*finding.next,
+        "age_ms": (finding.age_ms >= 0).then_some(finding.age_ms), "count": finding.partition_count,
+        "partitions": partitions,
+    })
+}
+
+/// Names the first of `count` partitions.
+fn some_of(partitions: &[impl ToString], count: usize) -> String {
+    let named = partitions.iter().take(NAMED_MAX).map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    if count > NAMED_MAX { format!("{named} and {} more", count - NAMED_MAX) } else { named }
 }
 
 fn report(metadata: &Metadata, reasons: &[String]) -> (Value, Vec<Section>) {
@@ -69,11 +106,8 @@ fn partition_reasons(metadata: &Metadata) -> Vec<String> {
     ];
     let reason = |(one, several, partitions): (&str, &str, Vec<String>)| {
         let verb = if partitions.len() == 1 { one } else { several };
-        let more = partitions.len().saturating_sub(NAMED_MAX);
-        let named = partitions.iter().take(NAMED_MAX).cloned().collect::<Vec<_>>().join(", ");
-        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-        (!partitions.is_empty())
-            .then(|| format!("{} {verb}: {named}{more}", counted(partitions.len() as i64, "partition")))
+        let named = some_of(&partitions, partitions.len());
+        (!partitions.is_empty()).then(|| format!("{} {verb}: {named}", counted(partitions.len() as i64, "partition")))
     };
     kinds.into_iter().filter_map(reason).collect()
 }

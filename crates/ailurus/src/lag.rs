@@ -1,8 +1,8 @@
 //! Consumer lag in `/metrics`, under the names that kafka_exporter uses.
 //!
-//! A scrape first asks every shard for the readable offsets of its partitions. Then it asks the
-//! shards that coordinate groups to compare these with the committed offsets. Only sums per group
-//! and topic leave a shard.
+//! A scrape first collects the readable offsets of all partitions, from the shards and brokers that
+//! lead them. Then it asks the shards that coordinate groups to compare these with the committed
+//! offsets. Only sums per group and topic leave a shard.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ use ailurus_coordinator::{GroupLag, Readable};
 use ailurus_kafka::KafkaShard;
 use ailurus_rt::{self as rt, Outside, Sharded};
 
-use crate::gather::gather;
+use crate::gather::{ask_first, gather};
 
 /// Maximum number of pairs of group and topic in `/metrics`. Clients choose the names of groups,
 /// and each pair is a time series for the monitoring system. Beyond this limit, the pairs with the
@@ -32,8 +32,9 @@ pub(crate) fn gather_lag(
     kafka: Sharded<KafkaShard>,
 ) -> Gather<Vec<Family>> {
     Box::pin(async move {
-        let readable = gather(outside.clone(), cluster, async |part| readable_here(&part).await, merge).await?;
-        let readable = Arc::new(readable);
+        let mut parts = gather(outside.clone(), cluster, async |part| readable_here(&part).await, |all| all).await?;
+        parts.push(ask_first(outside.clone(), cluster, async |part| readable_elsewhere(&part).await).await?);
+        let readable = Arc::new(merge(parts));
         let lags = async move |part: Rc<KafkaShard>| part.group_lags(&readable).await;
         gather(outside, kafka, lags, |lags| families(lags.concat())).await
     })
@@ -41,7 +42,7 @@ pub(crate) fn gather_lag(
 
 type Part = BTreeMap<String, Vec<(i32, Range<i64>)>>;
 
-/// Returns the range of readable offsets of each partition on this shard.
+/// Returns the range of readable offsets of each partition that this shard leads.
 async fn readable_here(cluster: &Rc<Cluster>) -> Part {
     let mut topics = Part::new();
     for partition in cluster.partitions() {
@@ -57,6 +58,24 @@ async fn readable_here(cluster: &Rc<Cluster>) -> Part {
             Some(partitions) => partitions.push(entry),
             None => drop(topics.insert(topic.name.to_string(), vec![entry])),
         }
+    }
+    topics
+}
+
+/// Returns the range of readable offsets of each partition that another broker leads.
+async fn readable_elsewhere(cluster: &Rc<Cluster>) -> Part {
+    let leader = |id| cluster.leader(id).map(|(broker, _)| broker).filter(|broker| *broker != cluster.node());
+    let mut ids: Vec<_> = cluster.state().topics().flat_map(|topic| topic.iter()).map(|(id, _)| id).collect();
+    ids.retain(|id| leader(*id).is_some());
+    let mut topics = Part::new();
+    for at in cluster.positions(ids).await.iter().filter(|at| leader(at.partition) == Some(at.broker)) {
+        if let Some(topic) = cluster.state().topic_by_id(at.partition.topic) {
+            topics
+                .entry(topic.name.to_string())
+                .or_default()
+                .push((at.partition.partition.0, at.start.0..at.committed.0));
+        }
+        rt::yield_if_needed().await;
     }
     topics
 }

@@ -14,9 +14,11 @@
 //! - The syntax of arguments: [`units`], [`position`], [`template`], [`message`], [`resolve`],
 //!   [`names`].
 //! - The commands: [`topic`] with [`damage`], [`group`], [`produce`], [`consume`], [`cluster`] with
-//!   [`health`], [`config`], [`doctor`], [`pages`].
-//! - The broker: [`start`], [`boot`], [`access`], [`memory`], [`banner`], [`metrics`] with
-//!   [`gather`] and [`lag`].
+//!   [`health`], [`partition`], [`config`], [`doctor`], [`pages`].
+//! - The broker: [`start`], [`boot`] with [`broken`], [`addresses`] and [`peering`], [`access`],
+//!   [`memory`], [`banner`], [`probes`], [`metrics`] with [`gather`], [`lag`] and
+//!   [`cluster_metrics`].
+//! - Other kinds of start: [`dev_cluster`], [`rescue`].
 
 mod access;
 mod addresses;
@@ -25,10 +27,12 @@ mod boot;
 mod broken;
 mod cli;
 mod cluster;
+mod cluster_metrics;
 mod config;
 mod consent;
 mod consume;
 mod damage;
+mod dev_cluster;
 mod doctor;
 mod fault;
 mod flags;
@@ -41,10 +45,13 @@ mod message;
 mod metrics;
 mod names;
 mod pages;
+mod partition;
 mod peering;
 mod position;
+mod probes;
 mod produce;
 mod report;
+mod rescue;
 mod resolve;
 mod session;
 mod start;
@@ -73,6 +80,7 @@ fn main() -> ExitCode {
         Command::Start(start) => start::run(&global, &start),
         Command::Doctor(doctor) => doctor::run(&global, doctor),
         Command::Topic(verb) => session::run(global, async move |session| verb.run(&session).await),
+        Command::Partition(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Group(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Produce(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Consume(verb) => session::run(global, async move |session| verb.run(&session).await),

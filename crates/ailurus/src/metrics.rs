@@ -18,7 +18,7 @@ use ailurus_storage::StorageStats;
 use ailurus_wire::ApiKey;
 
 use crate::gather::gather;
-use crate::lag;
+use crate::{cluster_metrics, lag, probes};
 
 /// The first bucket of a histogram of times, up to 2^10 ns, about a microsecond.
 const BUCKET_FIRST: usize = 9;
@@ -94,10 +94,13 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> 
                 "shards",
                 Box::new(move || gather(shards.clone(), cluster, async |part| ask_shard(&part).await, shard_families)),
             ),
+            ("cluster", Box::new(move || cluster_metrics::gather_all(health.clone(), cluster))),
             ("groups", Box::new(move || lag::gather_lag(groups.clone(), cluster, kafka))),
             ("kafka", Box::new(move || gather(faces.clone(), kafka, async |part| ask_face(&part), face_families))),
         ],
-        health: Box::new(move || gather(health.clone(), cluster, async |_| (), |answers| answers.len() as u16)),
+        health: probes::serving(cluster),
+        liveness: probes::liveness(cluster),
+        restart: probes::restart(cluster),
     }
 }
 
@@ -507,7 +510,9 @@ fn seconds(times: &rt::Histogram) -> Histogram {
 #[cfg(test)]
 mod tests {
     use ailurus_admin::Kind;
+    use ailurus_cluster::health::Health;
     use ailurus_coordinator::{GroupLag, TopicLag};
+    use ailurus_model::NodeId;
 
     use super::*;
 
@@ -544,6 +549,10 @@ mod tests {
         families.extend(shard_families(vec![shard]));
         let topic = TopicLag { topic: "t".to_owned(), committed: 0, lag: 0 };
         families.extend(lag::families(vec![GroupLag { group: "g".to_owned(), members: 1, topics: vec![topic] }]));
+        let (own, brokers) = (NodeId(1), BTreeMap::new());
+        let health = Health { own, brokers, controller: None, voters: Vec::new(), partitions: Vec::new() };
+        families.extend(cluster_metrics::health_families(&health));
+        families.extend(cluster_metrics::counter_families(Vec::new()));
         families.sort_by_key(|family| family.name);
         families
     }
@@ -570,7 +579,7 @@ mod tests {
 The broker serves all metrics at `http://<admin address>/metrics`, in the text format of Prometheus or, if a client asks for it, of
 OpenMetrics. Metrics that Kafka has, too, have the names that jmx_exporter commonly gives them, and metrics of consumer groups have those
 of kafka_exporter. All other names begin with `ailurus_`. Counters begin at 0 when the process starts. This page is written by
-`AILURUS_WRITE_PAGES=1 cargo test -p ailurus`. The texts are in `crates/ailurus/src/metrics.rs`.
+`AILURUS_WRITE_PAGES=1 cargo test -p ailurus`. The texts are in `crates/ailurus/src/metrics.rs` and `cluster_metrics.rs`.
 
 | name | kind | labels | what it says |
 |---|---|---|---|

@@ -17,10 +17,12 @@ use clap::{Args, ValueEnum};
 use crate::banner::{Banner, Mode};
 use crate::boot::{self, Plan};
 use crate::broken::Broken;
+use crate::consent::Consent;
 use crate::flags::{Global, hidden_connection};
 use crate::memory::{self, MemoryPlan, Part};
 use crate::report::{Output, print, tell};
 use crate::units::show_bytes;
+use crate::{dev_cluster, rescue, session};
 
 /// Environment variables with the prefix `AILURUS_` that are not settings.
 const NOT_SETTINGS: &[&str] = &["AILURUS_BOOTSTRAP", "AILURUS_CONFIG", "AILURUS_LOG", "AILURUS_MODE"];
@@ -34,8 +36,10 @@ const CLUSTER: &str = "Cluster";
 /// Run a broker.
 #[derive(Clone, Debug, Args)]
 #[command(args(hidden_connection()))]
+#[command(mut_arg("yes", only_for_rescue), mut_arg("dry_run", only_for_rescue))]
 #[command(after_help = "Examples:\n  \
     ailurus start --mode dev\n  \
+    ailurus start --mode dev --brokers 3\n  \
     ailurus start --data-dir /var/lib/ailurus --kafka-addr 0.0.0.0:9092\n  \
     ailurus start --node-id 1 --cluster-addr a:7092 --seeds a:7092,b:7092,c:7092\n  \
     ailurus start --config /etc/ailurus.toml --set num.partitions=4\n\n\
@@ -101,6 +105,24 @@ pub(crate) struct Start {
     /// Any setting; can be repeated.
     #[arg(short, long = "set", value_name = "NAME=VALUE")]
     sets: Vec<String>,
+    /// With --mode dev: run a cluster of this many brokers on the loopback address. Their ports
+    /// count up from those of one broker.
+    #[arg(long, value_name = "N", help_heading = CLUSTER, value_parser = clap::value_parser!(u16).range(1..=9))]
+    #[arg(conflicts_with_all = ["node_id", "cluster_addr", "advertise_cluster_addr", "advertise_kafka_addr", "seeds"])]
+    brokers: Option<u16>,
+    /// The process that has started this broker for --brokers.
+    #[arg(long, value_name = "PID", hide = true)]
+    parent: Option<i32>,
+    /// After most brokers have lost their data for good: prepare the cluster to continue with the
+    /// data of this broker alone, and end. Shows what may be lost, and asks first.
+    #[arg(long, help_heading = CLUSTER, conflicts_with = "brokers")]
+    rescue: bool,
+    #[command(flatten)]
+    consent: Consent,
+}
+
+fn only_for_rescue(flag: clap::Arg) -> clap::Arg {
+    flag.requires("rescue").help_heading(CLUSTER)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -121,11 +143,13 @@ impl ModeArg {
 pub(crate) fn run(global: &Global, start: &Start) -> ExitCode {
     let output = Output::new(global.format);
     // This must come first: in a container, the kernel drops signals to process 1 that have no
-    // handler.
-    if let Err(error) = rt::catch_shutdown_signals() {
+    // handler. A rescue asks a question, which Ctrl-C must interrupt.
+    if !start.rescue
+        && let Err(error) = rt::catch_shutdown_signals()
+    {
         tracing::warn!(%error, "signals cannot be handled, so the broker will not stop in an orderly way");
     }
-    let outcome = start.plan().and_then(|plan| serve(plan, output));
+    let outcome = start.plan().and_then(|plan| start.perform(plan, output));
     match outcome {
         Ok(code) => code,
         Err(broken) => {
@@ -136,9 +160,30 @@ pub(crate) fn run(global: &Global, start: &Start) -> ExitCode {
 }
 
 impl Start {
+    fn perform(&self, plan: Plan, output: Output) -> Result<ExitCode, Broken> {
+        raise_file_limit();
+        self.parent.map_or(Ok(()), dev_cluster::end_with)?;
+        match self.children() {
+            Some(_) if self.mode != ModeArg::Dev => Err(Broken::settings("--brokers needs --mode dev")
+                .hint("in production, start one broker on each machine with --cluster-addr and --seeds")),
+            Some(count) => {
+                let reactor = rt::Config { shards: 1, pin: false, ..rt::Config::small() };
+                on_reactor(reactor, async move || dev_cluster::run(plan, count, output).await)?;
+                Ok(ExitCode::SUCCESS)
+            }
+            None if self.rescue => run_rescue(plan, self.consent, output),
+            None => on_reactor(reactor(&plan.config, &plan.memory), async move || serve(plan, output).await),
+        }
+    }
+
+    /// Returns the number of brokers that this process is to start as its children.
+    fn children(&self) -> Option<u16> {
+        self.brokers.filter(|_| self.parent.is_none())
+    }
+
     fn plan(&self) -> Result<Plan, Broken> {
         let mut settings = self.settings(std::env::vars_os())?;
-        let available = memory::available();
+        let available = memory::available().map(|bytes| bytes / u64::from(self.children().unwrap_or(1)));
         let memory = memory::divide(&mut settings, available, cpus_usable()).map_err(|error| {
             Broken::settings(error).hint("increase --memory, reduce --shards, or reduce the configured parts")
         })?;
@@ -258,11 +303,12 @@ fn reactor(config: &BrokerConfig, memory: &MemoryPlan) -> rt::Config {
     }
 }
 
-/// Runs the broker until a signal stops it.
-fn serve(plan: Plan, output: Output) -> Result<ExitCode, Broken> {
-    raise_file_limit();
-    let reactor = reactor(&plan.config, &plan.memory);
-    match rt::run(reactor, move || serve_on_shard(plan, output)) {
+/// Runs `main` on shard 0 of a new reactor.
+fn on_reactor<T: Send + 'static>(
+    config: rt::Config,
+    main: impl AsyncFnOnce() -> Result<T, Broken> + Send + 'static,
+) -> Result<T, Broken> {
+    match rt::run(config, move || async move { main().await }) {
         Ok(outcome) => outcome,
         Err(rt::Error::Config(why)) => Err(Broken::settings(why)),
         Err(error) => {
@@ -271,7 +317,21 @@ fn serve(plan: Plan, output: Output) -> Result<ExitCode, Broken> {
     }
 }
 
-async fn serve_on_shard(plan: Plan, output: Output) -> Result<ExitCode, Broken> {
+/// Plans a rescue, and performs it if the user agrees. Each step opens the data directory anew.
+fn run_rescue(mut plan: Plan, consent: Consent, output: Output) -> Result<ExitCode, Broken> {
+    plan.config.admin_listener = None;
+    let broker = plan.clone();
+    let ask = async move || Ok(rescue::confirm(&rescue::plan(&broker).await?, consent, output).await);
+    let confirmed = on_reactor(reactor(&plan.config, &plan.memory), ask)?;
+    if confirmed == Ok(true) {
+        on_reactor(reactor(&plan.config, &plan.memory), async move || rescue::perform(&plan).await)?;
+        tell(&"rescued: start this broker without --rescue, and then the others with empty data directories");
+    }
+    Ok(session::finish(confirmed.map(drop)))
+}
+
+/// Runs the broker until a signal stops it.
+async fn serve(plan: Plan, output: Output) -> Result<ExitCode, Broken> {
     let began = rt::now();
     let Some(broker) = race(boot::up(&plan), rt::shutdown_signal()).await else {
         tracing::info!("stopped before the broker served clients");

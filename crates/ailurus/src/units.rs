@@ -112,6 +112,20 @@ pub(crate) fn show_bytes(bytes: u64) -> String {
     format!("{:.1} {}", bytes as f64 / (1u64 << (10 * step)) as f64, UNITS[step - 1])
 }
 
+/// Formats a time in milliseconds in a unit that suits it, rounded down.
+pub(crate) fn show_age(ms: i64) -> String {
+    match ms / 1000 {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds @ 120..7200 => format!("{} min", seconds / 60),
+        seconds => format!("{} h", seconds / 3600),
+    }
+}
+
+/// Formats ids as `1,2,3`.
+pub(crate) fn show_ids(ids: &[impl ToString]) -> String {
+    ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -13,8 +13,8 @@ pub enum Profile {
     /// Kafka's defaults.
     #[default]
     Production,
-    /// Settings for a developer's machine: topics are created automatically with one replica, and
-    /// consumer groups start without delay. Durability is the same as in production.
+    /// Settings for a developer's machine: topics are created automatically, and consumer groups
+    /// start without delay. Durability is the same as in production.
     Dev,
 }
 
@@ -32,12 +32,7 @@ impl Profile {
     pub fn settings(self) -> &'static [(&'static str, &'static str)] {
         match self {
             Profile::Production => &[],
-            Profile::Dev => &[
-                ("auto.create.topics.enable", "true"),
-                ("default.replication.factor", "1"),
-                ("group.initial.rebalance.delay.ms", "0"),
-                ("offsets.topic.replication.factor", "1"),
-            ],
+            Profile::Dev => &[("auto.create.topics.enable", "true"), ("group.initial.rebalance.delay.ms", "0")],
         }
     }
 }

@@ -85,6 +85,7 @@ fn chosen(settings: &BrokerSettings, shards: u64) -> Chosen {
     let reserve = settings.config().offsets_topic_num_partitions as u64;
     let parts = [
         (Part::Requests, value("queued.max.request.bytes").map(requests_part)),
+        (Part::Replication, replication_part(settings, shards)),
         (Part::Tails, each("storage.tail.max.bytes")),
         (Part::Cache, each("storage.cache.bytes")),
         (Part::Journal, each("storage.write.caching.max.bytes").map(|bytes| bytes.saturating_mul(JOURNAL_COMMITS))),
@@ -95,6 +96,15 @@ fn chosen(settings: &BrokerSettings, shards: u64) -> Chosen {
         ),
     ];
     parts.into_iter().filter_map(|(part, bytes)| Some((part, bytes?))).collect()
+}
+
+/// Returns the memory for replication if the settings prepare the broker for a cluster. The number
+/// of other brokers is not known before the start, so it is taken from the seeds.
+fn replication_part(settings: &BrokerSettings, shards: u64) -> Option<u64> {
+    let config = settings.config();
+    let peers = config.cluster_seeds.len().max(3) as u64 - 1;
+    let is_member = config.cluster_listener.is_some() || !config.cluster_seeds.is_empty();
+    is_member.then(|| shards * ailurus_cluster::replication_bytes(peers))
 }
 
 /// Returns the paths of the files with the memory limits of the groups in `/proc/self/cgroup` and

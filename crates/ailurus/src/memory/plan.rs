@@ -76,11 +76,13 @@ pub(crate) enum Part {
     Producers,
     /// Open partitions and their metadata: `max.partitions`.
     Partitions,
+    /// Entries on their way to and from other brokers. Only a broker with cluster settings has it.
+    Replication,
 }
 
 impl Part {
     /// All parts, in display order.
-    pub(crate) const ALL: [Part; 12] = [
+    pub(crate) const ALL: [Part; 13] = [
         Part::Program,
         Part::Partitions,
         Part::Connections,
@@ -93,6 +95,7 @@ impl Part {
         Part::Groups,
         Part::Sessions,
         Part::Producers,
+        Part::Replication,
     ];
 
     /// Returns the name of the part in reports and in JSON output.
@@ -109,6 +112,7 @@ impl Part {
             Part::Groups => "groups",
             Part::Sessions => "sessions",
             Part::Producers => "producers",
+            Part::Replication => "replication",
             Part::Partitions => "partitions",
         }
     }
@@ -134,6 +138,7 @@ impl Part {
             Part::Groups => whole(2, 4, 64, 256),
             Part::Sessions => each([1, 1, 8, 48]),
             Part::Producers => each([1, 2, 16, 64]),
+            Part::Replication => [0; 4],
             // This part also receives memory that no other part can use.
             Part::Partitions => [3, 32, 256, 512].map(|mib| mib * MIB),
         }

@@ -78,12 +78,25 @@ impl Broker {
         Broker { child, banner: Value::Null }
     }
 
-    fn of(command: &mut Command) -> Broker {
-        let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
+    /// Starts a broker that may have to wait for others. [`Broker::ready`] must follow.
+    pub(crate) fn launch(dir: &Path, more: &[&str]) -> Broker {
+        Broker::spawn(start_command("64MiB", dir).args(more))
+    }
+
+    /// Waits for the banner.
+    pub(crate) fn ready(mut self) -> Broker {
         let mut line = String::new();
-        BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        let banner = serde_json::from_str(&line).unwrap_or_else(|error| panic!("no banner but {line:?}: {error}"));
-        Broker { child, banner }
+        BufReader::new(self.child.stdout.take().unwrap()).read_line(&mut line).unwrap();
+        self.banner = serde_json::from_str(&line).unwrap_or_else(|error| panic!("no banner but {line:?}: {error}"));
+        self
+    }
+
+    fn spawn(command: &mut Command) -> Broker {
+        Broker { child: command.stdout(Stdio::piped()).spawn().unwrap(), banner: Value::Null }
+    }
+
+    fn of(command: &mut Command) -> Broker {
+        Broker::spawn(command).ready()
     }
 
     pub(crate) fn address(&self) -> &str {

@@ -94,7 +94,7 @@ settings! {
 
     "Number of partitions of a topic that is created without a number."
     num_partitions: i32 = "num.partitions" { default: Some("1"), valid: AtLeast(1), example: "4" }
-    "Number of replicas of a topic that is created without a number."
+    "Number of replicas of a topic that is created without a number. In a cluster of at least three brokers, the default is 3."
     default_replication_factor: i32 = "default.replication.factor" { default: Some("1"), valid: AtLeast(1), example: "3" }
     "Whether a topic is created when a client uses one that does not exist."
     auto_create_topics_enable: bool = "auto.create.topics.enable" { default: Some("true"), example: "false" }

@@ -1,0 +1,199 @@
+//! `ailurus start --mode dev --brokers N`: runs a cluster on one machine, to try things out.
+//!
+//! Each broker is a child process with the command line of its parent, and with an id, ports and a
+//! directory of its own. A broker that is killed is started again. No broker outlives the parent.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use ailurus_client::{Client, ClientConfig, address};
+use ailurus_rt as rt;
+use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_death_signal};
+use serde_json::{Value, json};
+
+use crate::addresses::{PORT_WAIT, bind};
+use crate::boot::Plan;
+use crate::broken::{Broken, cannot_listen};
+use crate::peering::default_port;
+use crate::report::{Output, Section, print, render, tell};
+
+/// The interval at which the parent looks at its children.
+const INTERVAL: Duration = Duration::from_millis(100);
+/// Time for which a broker stays down, so that the cluster can be watched without it.
+const RESTART_AFTER: Duration = Duration::from_secs(10);
+
+/// The addresses of one broker.
+struct Ports {
+    kafka: SocketAddr,
+    cluster: SocketAddr,
+    admin: Option<SocketAddr>,
+}
+
+/// The process of one broker.
+struct Process {
+    id: u16,
+    ports: Ports,
+    command: Command,
+    child: Child,
+    /// Set while the broker is down.
+    restart_at: Option<rt::Instant>,
+}
+
+/// Makes this process stop when the process `parent` ends, even if that one is killed.
+pub(crate) fn end_with(parent: i32) -> Result<(), Broken> {
+    set_parent_process_death_signal(Some(Signal::TERM)).map_err(|error| system(error.into()))?;
+    match Pid::as_raw(getppid()) == parent {
+        true => Ok(()),
+        false => Err(Broken::new(rt::Fatal::System, "the process that started this broker has ended")),
+    }
+}
+
+/// Runs `count` brokers until a signal arrives or one of them fails.
+pub(crate) async fn run(plan: Plan, count: u16, output: Output) -> Result<(), Broken> {
+    let all = choose_ports(&plan, count).await?;
+    let seeds = all.iter().map(|ports| ports.cluster.to_string()).collect::<Vec<_>>().join(",");
+    let mut processes = Vec::new();
+    for (id, ports) in (1..).zip(all) {
+        let mut command = command(&plan, id, &ports, &seeds).map_err(system)?;
+        processes.push(Process { id, ports, child: command.spawn().map_err(system)?, command, restart_at: None });
+    }
+    let outcome = supervise(&mut processes, output).await;
+    for process in &mut processes {
+        if process.child.try_wait().map_err(system)?.is_none() {
+            kill_process(Pid::from_child(&process.child), Signal::TERM).map_err(|error| system(error.into()))?;
+        }
+    }
+    while processes.iter_mut().any(|process| matches!(process.child.try_wait(), Ok(None))) {
+        rt::sleep(INTERVAL).await;
+    }
+    outcome
+}
+
+fn system(error: io::Error) -> Broken {
+    Broken::new(rt::Fatal::System, format!("cannot control the processes of the brokers: {error}"))
+}
+
+/// Returns free loopback addresses, with ports that count up from those in the settings.
+async fn choose_ports(plan: &Plan, count: u16) -> Result<Vec<Ports>, Broken> {
+    let config = &plan.config;
+    let kafka = config.listeners.first().ok_or_else(|| Broken::settings("listeners: the address is missing"))?.port;
+    let admin = config.admin_listener.as_deref().map(address::parse).transpose().map_err(Broken::settings)?;
+    let stride = if config.shard_direct { config.shards as u16 } else { 1 };
+    let (mut all, mut reserved) = (Vec::new(), Vec::new());
+    let mut reserve = async |first: u16, step: u16, flag: &str| {
+        let port = if first == 0 { Some(0) } else { first.checked_add(step) };
+        let port = port.ok_or_else(|| Broken::settings(format!("{flag}: too few ports follow {first}")))?;
+        let addr = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        let listener = bind(addr, PORT_WAIT).await.map_err(|error| cannot_listen(addr, &error, flag))?;
+        let addr = listener.local_addr();
+        reserved.push(listener);
+        Ok::<_, Broken>(addr)
+    };
+    for place in 0..count {
+        all.push(Ports {
+            kafka: reserve(kafka, place * stride, "--kafka-addr").await?,
+            cluster: reserve(default_port(kafka), place, "--kafka-addr").await?,
+            admin: match admin {
+                Some((_, first)) => Some(reserve(first, place, "--admin-addr").await?),
+                None => None,
+            },
+        });
+    }
+    Ok(all)
+}
+
+fn command(plan: &Plan, id: u16, ports: &Ports, seeds: &str) -> io::Result<Command> {
+    #[allow(clippy::disallowed_methods, reason = "the parent serves no clients, and is never simulated")]
+    let mut command = Command::new(std::env::current_exe()?);
+    command.args(std::env::args_os().skip(1)).args(["--parent", &std::process::id().to_string()]);
+    let settings = [
+        format!("node.id={id}"),
+        format!("log.dirs={}/broker-{id}", plan.config.log_dirs.join(",")),
+        format!("listeners=PLAINTEXT://{}", ports.kafka),
+        format!("advertised.listeners=PLAINTEXT://{}", ports.kafka),
+        format!("admin.listener={}", ports.admin.map(|addr| addr.to_string()).unwrap_or_default()),
+        format!("cluster.listener={}", ports.cluster),
+        format!("cluster.seeds={seeds}"),
+        format!("memory.bytes={}", plan.memory.limit()),
+        "shard.pin=false".to_owned(),
+    ];
+    command.args(settings.iter().flat_map(|setting| ["--set", setting]));
+    // All brokers log to one terminal, where each event would appear several times.
+    command.env("AILURUS_LOG", std::env::var_os("AILURUS_LOG").unwrap_or_else(|| "warn".into()));
+    command.stdin(Stdio::null()).stdout(Stdio::null());
+    Ok(command)
+}
+
+async fn supervise(processes: &mut [Process], output: Output) -> Result<(), Broken> {
+    let mut signal = std::pin::pin!(rt::shutdown_signal());
+    let mut serving = 0;
+    while rt::timeout(INTERVAL, signal.as_mut()).await.is_err() {
+        processes.iter_mut().try_for_each(Process::keep_running)?;
+        while serving < processes.len() && processes[serving].serves().await {
+            serving += 1;
+            if serving == processes.len() {
+                // The brokers also serve if the banner cannot be written.
+                let _ = print(banner(processes, output).as_bytes());
+            }
+        }
+    }
+    Ok(())
+}
+
+impl Process {
+    async fn serves(&self) -> bool {
+        let bootstrap = vec![self.ports.kafka.to_string()];
+        let client = Client::new(ClientConfig { bootstrap, timeout: INTERVAL, ..ClientConfig::default() });
+        client.broker_versions().await.is_ok()
+    }
+
+    /// Starts the broker again some time after a signal has ended it.
+    ///
+    /// # Errors
+    /// The broker has ended with an error of its own.
+    fn keep_running(&mut self) -> Result<(), Broken> {
+        let (id, Some(status)) = (self.id, self.child.try_wait().map_err(system)?) else { return Ok(()) };
+        if status.code().is_some_and(|code| code != 0 && code != rt::Fatal::Killed as i32) {
+            return Err(Broken::new(rt::Fatal::System, format!("broker {id} has failed ({status})")));
+        }
+        match self.restart_at {
+            None => {
+                self.restart_at = Some(rt::now() + RESTART_AFTER);
+                tell(&format!("broker {id} has ended, and starts again in {} s", RESTART_AFTER.as_secs()));
+            }
+            Some(at) if rt::now() >= at => {
+                (self.child, self.restart_at) = (self.command.spawn().map_err(system)?, None);
+                tell(&format!("broker {id} starts again with pid {}", self.child.id()));
+            }
+            Some(_) => {}
+        }
+        Ok(())
+    }
+}
+
+fn banner(processes: &[Process], output: Output) -> String {
+    let bootstrap = processes.iter().map(|process| process.ports.kafka.to_string()).collect::<Vec<_>>().join(",");
+    if output.is_json() {
+        let value = |Process { id, ports, child, .. }: &Process| json!({ "node": id, "pid": child.id(), "kafka": ports.kafka, "admin": ports.admin });
+        return format!(
+            "{}\n",
+            json!({ "kafka": bootstrap, "brokers": processes.iter().map(value).collect::<Value>() })
+        );
+    }
+    let row = |Process { id, ports, child, .. }: &Process| {
+        let admin = ports.admin.map_or("off".to_owned(), |addr| format!("http://{addr}"));
+        vec![id.to_string(), child.id().to_string(), ports.kafka.to_string(), ports.cluster.to_string(), admin]
+    };
+    let headings = vec!["#BROKER", "#PID", "KAFKA", "CLUSTER", "ADMIN"];
+    render(&[
+        Section::line(format!("Ailurus {} is running in dev mode, on loopback only", env!("CARGO_PKG_VERSION"))),
+        Section::Table { headings, rows: processes.iter().map(row).collect() },
+        Section::Facts(vec![
+            ("connect", format!("export AILURUS_BOOTSTRAP={bootstrap}")),
+            ("break", format!("kill -9 {} (it returns after {} s)", processes[0].child.id(), RESTART_AFTER.as_secs())),
+            ("stop", "Ctrl-C".to_owned()),
+        ]),
+    ])
+}

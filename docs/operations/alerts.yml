@@ -15,9 +15,34 @@ groups:
           summary: "{{ $labels.instance }} refuses records: its disk is full"
       - alert: AilurusPartitionsOffline
         expr: sum by (instance) (ailurus_logs_offline) > 0 or kafka_controller_kafkacontroller_offlinepartitionscount > 0
+        for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} partitions offline; the broker's log names them"
+          summary: "{{ $labels.instance }} has {{ $value }} partitions offline; `ailurus cluster health` names them"
+      - alert: AilurusNoController
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The cluster has no controller: topics cannot change, and brokers cannot start"
+      - alert: AilurusUnderMinIsr
+        expr: kafka_server_replicamanager_underminisrpartitioncount > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes with acks=all to {{ $value }} partitions"
+      - alert: AilurusUnderReplicated
+        expr: kafka_server_replicamanager_underreplicatedpartitions > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} leads {{ $value }} partitions with a replica that is not in sync"
+      - alert: AilurusBrokersMissing
+        expr: kafka_controller_kafkacontroller_fencedbrokercount > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} sees {{ $value }} brokers that are unreachable or still starting"
       - alert: AilurusDamagedRecords
         expr: sum by (instance, topic, partition) (ailurus_damaged_offsets) > 0
         labels: { severity: critical }

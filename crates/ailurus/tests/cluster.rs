@@ -7,7 +7,7 @@ use std::net::TcpStream;
 use std::path::PathBuf;
 use std::process::Command;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use support::{Broker, failed_start, fresh, until};
 
 /// Short elections, and little work for each broker.
@@ -101,9 +101,9 @@ fn a_partition_is_recovered_with_consent() {
     brokers[0].out(&words("topic create t"));
     brokers[0].feed(&words("produce t"), "a\nb\n");
     let placed = &brokers[0].json(&words("partition list t"))[0];
-    let is_follower = |id| *id != placed["leader"] && placed["replicas"].as_array().unwrap().contains(id);
+    let is_follower = |id: &Value| *id != placed["leader"] && placed["replicas"].as_array().unwrap().contains(id);
     let lost: Vec<_> =
-        brokers.iter().map(|broker| &broker.banner["node"]).filter(|id| is_follower(*id)).cloned().collect();
+        brokers.iter().map(|broker| &broker.banner["node"]).filter(|id| is_follower(id)).cloned().collect();
     brokers.retain(|broker| !lost.contains(&broker.banner["node"]));
     let broker = &brokers[0];
     until_health(broker, "no leader in 1 partition");

@@ -8,7 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use ailurus_client::{Client, ClientConfig, address};
+use ailurus_client::{Client, ClientConfig};
 use ailurus_rt as rt;
 use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_death_signal};
 use serde_json::{Value, json};
@@ -79,7 +79,11 @@ fn system(error: io::Error) -> Broken {
 async fn choose_ports(plan: &Plan, count: u16) -> Result<Vec<Ports>, Broken> {
     let config = &plan.config;
     let kafka = config.listeners.first().ok_or_else(|| Broken::settings("listeners: the address is missing"))?.port;
-    let admin = config.admin_listener.as_deref().map(address::parse).transpose().map_err(Broken::settings)?;
+    let port_of = |text: &str| {
+        let port = text.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
+        port.ok_or_else(|| Broken::settings(format!("admin.listener: `{text}` has no port")))
+    };
+    let admin = config.admin_listener.as_deref().map(port_of).transpose()?;
     let stride = if config.shard_direct { config.shards as u16 } else { 1 };
     let (mut all, mut reserved) = (Vec::new(), Vec::new());
     let mut reserve = async |first: u16, step: u16, flag: &str| {
@@ -96,7 +100,7 @@ async fn choose_ports(plan: &Plan, count: u16) -> Result<Vec<Ports>, Broken> {
             kafka: reserve(kafka, place * stride, "--kafka-addr").await?,
             cluster: reserve(default_port(kafka), place, "--kafka-addr").await?,
             admin: match admin {
-                Some((_, first)) => Some(reserve(first, place, "--admin-addr").await?),
+                Some(first) => Some(reserve(first, place, "--admin-addr").await?),
                 None => None,
             },
         });

@@ -27,8 +27,8 @@ use crate::transport::Transport;
 
 /// Value of `segment.bytes` for the controller's log.
 const CONTROLLER_SEGMENT_BYTES: u64 = 4 << 20;
-/// Time within which the other brokers elect a controller, if they can.
-const ELECTION_TIME_MAX: Duration = Duration::from_secs(6);
+/// Number of election timeouts within which the other brokers elect a controller, if they can.
+const ELECTION_TIMEOUTS_MAX: u32 = 5;
 
 /// A broker that is registered with the controller.
 pub(super) struct Entered {
@@ -112,7 +112,9 @@ impl Entry<'_> {
 
     /// Returns whether the brokers at `addresses` have a controller other than the broker `own`.
     async fn cluster_works(&self, addresses: Vec<Address>, cluster_id: &str, own: NodeId) -> bool {
-        let time_max = if addresses.is_empty() { Duration::ZERO } else { ELECTION_TIME_MAX };
+        let peering = self.options.peering.as_ref().filter(|_| !addresses.is_empty());
+        let time_max =
+            peering.map_or(Duration::ZERO, |peering| peering.replication.election_timeout * ELECTION_TIMEOUTS_MAX);
         let contacts = Contacts::new(&self.transport.gateway, addresses);
         rt::timeout(time_max, contacts.until_other_controller(cluster_id, own)).await.is_ok()
     }

@@ -589,7 +589,7 @@ mod tests {
         let defaults = Defaults::new(&settings);
         let mut state = state();
         let mut create = |name: &str, partitions| {
-            let topic = NewTopic { partitions: Some(partitions), ..named(name) };
+            let topic = NewTopic { partitions: Some(partitions), replication_factor: Some(2), ..named(name) };
             let id = TopicId(100 + state.topics().len() as u128);
             create_topic(&state, &topic, id, &mut ids(&state), &defaults).map(|changes| state.apply(&Delta { changes }))
         };

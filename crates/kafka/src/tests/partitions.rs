@@ -38,7 +38,9 @@ async fn deleted(broker: Broker, request: &DeleteRecordsRequest) -> Vec<Result<i
 
 #[test]
 fn records_of_many_partitions_are_deleted_with_few_flushes() {
-    on_shards(2, |broker| async move {
+    // On a disk without latency, the number of flushes would depend on when the request yields.
+    let disk = DiskFaults { latency: Duration::from_millis(5), ..DiskFaults::default() };
+    on_machine(SimConfig { shards: 2, disk, ..SimConfig::default() }, |broker| async move {
         broker.create("t", MANY, &[]).await;
         for partition in 0..MANY {
             broker.produce("t", partition, &[(None, b"a"), (None, b"b")]).await;

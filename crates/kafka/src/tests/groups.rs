@@ -19,7 +19,7 @@ use super::{Broker, for_seeds, on_shards};
 
 const SESSION: Duration = Duration::from_secs(10);
 
-fn join_as(member_id: &str) -> JoinGroupRequest {
+pub(super) fn join_as(member_id: &str) -> JoinGroupRequest {
     let protocol = JoinGroupRequestProtocol { name: "range".into(), ..Default::default() };
     JoinGroupRequest {
         group_id: "g".into(),

@@ -7,6 +7,7 @@ mod admin;
 mod brokers;
 mod caching;
 mod clients;
+mod cluster;
 mod fetch;
 mod groups;
 mod memory;
@@ -14,6 +15,7 @@ mod nodes;
 mod partitions;
 mod produce;
 mod sockets;
+mod trio;
 
 use std::net::Ipv4Addr;
 use std::rc::Rc;
@@ -23,7 +25,7 @@ use std::time::Duration;
 use ailurus_client::ClientError;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::NewTopic;
-use ailurus_cluster::{Cluster, ClusterOptions, node};
+use ailurus_cluster::{Cluster, ClusterOptions, Peering, brokers as registry, node};
 use ailurus_coordinator::Groups;
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_record::BatchBuilder;
@@ -84,29 +86,35 @@ struct Broker {
 impl Broker {
     /// Starts a broker for clients on the same machine.
     async fn start(settings: &[(&str, &str)]) -> Broker {
-        Broker::start_as("localhost", settings).await
+        Broker::start_as("localhost", settings, None).await
     }
 
     /// Starts a broker that advertises this host name to its clients.
-    async fn start_as(host: &str, settings: &[(&str, &str)]) -> Broker {
+    async fn start_as(host: &str, settings: &[(&str, &str)], peering: Option<Peering>) -> Broker {
         rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
         let mut layers = BrokerSettings::default();
         for (name, value) in settings {
             layers.set(Layer::Flags, name, value).unwrap();
         }
+        let is_direct = layers.config().shard_direct;
+        let nodes_count = if is_direct { rt::shard_count() } else { 1 };
+        let registered = |shard| registry::Endpoint {
+            listener: if is_direct { registry::Listener::Shard(shard) } else { registry::Listener::Broker },
+            host: host.into(),
+            port: PORT + shard,
+        };
         let options = ClusterOptions {
             settings: Arc::new(layers),
             storage: StorageConfig::tiny("/data"),
             limits: Default::default(),
-            peering: None,
-            endpoints: Vec::new(),
+            peering,
+            endpoints: (0..nodes_count).map(registered).collect(),
         };
         let cluster = node::start(options).await.unwrap();
         let groups = Groups::start(cluster).await;
-        let is_direct = cluster.local().settings().shard_direct;
         let mut listeners = Vec::new();
         let mut endpoints = Vec::new();
-        for port in (PORT..).take(if is_direct { rt::shard_count().into() } else { 1 }) {
+        for port in PORT..PORT + nodes_count {
             listeners.push(Listener::bind((Ipv4Addr::UNSPECIFIED, port).into()).await.unwrap());
             endpoints.push(Endpoint { host: host.into(), port });
         }

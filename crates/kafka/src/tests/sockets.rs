@@ -18,7 +18,7 @@ const RECORDS: i64 = 200;
 
 /// Runs a broker until the machine crashes.
 async fn broker() {
-    Broker::start_as(HOST, &[]).await;
+    Broker::start_as(HOST, &[], None).await;
     std::future::pending::<()>().await;
 }
 

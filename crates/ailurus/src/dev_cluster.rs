@@ -125,7 +125,7 @@ fn command(plan: &Plan, id: u16, ports: &Ports, seeds: &str) -> io::Result<Comma
     ];
     command.args(settings.iter().flat_map(|setting| ["--set", setting]));
     // All brokers log to one terminal, where each event would appear several times.
-    command.env("AILURUS_LOG", std::env::var_os("AILURUS_LOG").unwrap_or_else(|| "warn".into()));
+    command.env("AILURUS_LOG", std::env::var_os("AILURUS_LOG").unwrap_or_else(|| "warn,ailurus_rpc=error".into()));
     command.stdin(Stdio::null()).stdout(Stdio::null());
     Ok(command)
 }

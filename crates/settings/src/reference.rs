@@ -28,7 +28,7 @@ refused, because it is ambiguous: a megabyte can be 1000 or 1024 kilobytes. Othe
 put a name in quotes if another name begins with it: `\"max.connections\" = 1000`.
 
 A file whose name ends in `.properties` is read in the same way as by Apache Kafka. The broker logs the settings that have no
-effect on a single broker. It refuses settings that it would be unsafe to ignore, such as those of TLS, SASL and ACLs.
+effect in Ailurus. It refuses settings that it would be unsafe to ignore, such as those of TLS, SASL and ACLs.
 ";
 
 /// Returns the complete page in Markdown.

@@ -5,13 +5,17 @@
     reason = "the program around the simulation runs on the developer's machine"
 )]
 
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use ailurus_sim::Report;
 use clap::Parser;
+
+/// Number of seeds that one process runs. A simulated crash leaks the memory that only an orderly
+/// stop would free, a few megabytes per seed.
+const SEEDS_PER_PROCESS: u64 = 100;
 
 /// Runs whole clusters in one thread, each from a seed, and checks what their clients saw.
 #[derive(Parser)]
@@ -42,9 +46,12 @@ struct Options {
 fn main() -> ExitCode {
     let options = Options::parse();
     let bug = options.plant.clone().map(|name| &*name.leak());
+    let since_1970 = || std::time::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs());
+    let first = options.first.unwrap_or_else(since_1970);
     match options.seed {
         Some(seed) => replay(seed, bug),
-        None => explore(&options, bug),
+        None if options.minutes.is_some() || options.count > SEEDS_PER_PROCESS => explore_in_processes(&options, first),
+        None => explore(&options, first, bug),
     }
 }
 
@@ -80,25 +87,39 @@ struct Totals {
     failed: Mutex<Vec<u64>>,
 }
 
+/// Runs any number of seeds, in one new process after the other.
+fn explore_in_processes(options: &Options, first: u64) -> ExitCode {
+    let (start, mut done, mut is_clean) = (Instant::now(), 0, true);
+    let total = if options.minutes.is_some() { u64::MAX } else { options.count };
+    let program = std::env::current_exe().expect("the program has a path");
+    while done < total && options.minutes.is_none_or(|minutes| start.elapsed().as_secs() < 60 * minutes) {
+        let count = SEEDS_PER_PROCESS.min(total - done);
+        let status = Command::new(&program)
+            .args([format!("--first={}", first + done), format!("--count={count}")])
+            .args(options.twice.then_some("--twice"))
+            .args(options.threads.map(|threads| format!("--threads={threads}")))
+            .args(options.plant.as_ref().map(|bug| format!("--plant={bug}")))
+            .status();
+        is_clean &= status.expect("the program can start itself").success();
+        done += count;
+    }
+    println!("{done} seeds from {first} on in all, {}", if is_clean { "no violation" } else { "some have failed" });
+    if is_clean { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
 /// Runs many seeds on all cores.
-fn explore(options: &Options, bug: Option<&'static str>) -> ExitCode {
+fn explore(options: &Options, first: u64, bug: Option<&'static str>) -> ExitCode {
     let start = Instant::now();
-    let since_1970 = || std::time::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs());
-    let first = options.first.unwrap_or_else(since_1970);
     println!("the first seed is {first}");
     let next = AtomicU64::new(first);
     let totals = Totals::default();
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let is_over = |seed: u64| match options.minutes {
-        Some(minutes) => start.elapsed() >= Duration::from_secs(60 * minutes),
-        None => seed >= first + options.count,
-    };
     std::thread::scope(|scope| {
         for _ in 0..options.threads.unwrap_or(cores) {
             scope.spawn(|| {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if is_over(seed) {
+                    if seed >= first + options.count {
                         return;
                     }
                     try_seed(seed, bug, options.twice, &totals);

@@ -36,6 +36,13 @@ const STEPS: &[Step] = &[
         summary: last_line,
     },
     Step {
+        name: "clusters",
+        about: "10,000 seeds of simulated clusters of one, three and five brokers; no property is violated",
+        command: "cargo xtask sim --first 0 --count 10000",
+        minutes_max: 240,
+        summary: last_line,
+    },
+    Step {
         name: "raft",
         about: "the consensus core under attack for 10^10 steps, without a violation; all planted bugs are found",
         command: "AILURUS_RAFT_STEPS=10000000000 AILURUS_RAFT_BUGS=all AILURUS_RAFT_THREADS=2 cargo test --release -p ailurus-raft -- --nocapture",
@@ -296,6 +303,6 @@ mod tests {
     #[test]
     fn an_unknown_step_is_named_with_the_known_ones() {
         let refused = prove(Path::new("nowhere"), &["seed".to_owned()]).expect_err("there is no such step");
-        assert!(refused.starts_with("no step seed; there are: seeds, sim, raft, "), "{refused}");
+        assert!(refused.starts_with("no step seed; there are: seeds, sim, clusters, raft, "), "{refused}");
     }
 }

@@ -73,7 +73,10 @@ pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), Start
         host: host.clone(),
         port: *port,
     };
-    rt::fs::create_dir_all(DATA_DIR.as_ref()).await.expect("the disk takes names");
+    // The disk may have faults from the first moment.
+    while rt::fs::create_dir_all(DATA_DIR.as_ref()).await.is_err() {
+        rt::sleep(STOP_INTERVAL).await;
+    }
     let mut storage = StorageConfig::tiny(DATA_DIR);
     if seeds.is_some() {
         (storage.housekeeping_interval, storage.clean_interval) = (BACKGROUND_INTERVAL, BACKGROUND_INTERVAL);

@@ -7,7 +7,7 @@ pub const BUGS: [(&str, u64); 5] = [
     ("acknowledge records before they are flushed", 40),
     ("forget some notifications", 10),
     ("store a repeated batch again", 40),
-    ("confirm offsets before they are stored", 100),
+    ("confirm offsets before they are stored", 250),
 ];
 
 /// Like [`BUGS`], for clusters of three brokers.

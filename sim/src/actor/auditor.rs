@@ -12,7 +12,7 @@ use crate::history::{Content, RecordId, TopicPartition};
 /// Creates the topics of the plan.
 ///
 /// # Errors
-/// Returns the error of the broker. Brokers have no faults yet at this time.
+/// Returns the error of the broker. Brokers have no faults at this time.
 pub async fn create_topics(context: Context) -> Result<(), ClientError> {
     let own = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
     let topics = context.topics.iter().map(|topic| NewTopic {

@@ -97,7 +97,10 @@ impl CatchUp<'_> {
         let (is_last, state) = loop {
             let (piece, is_last, state) = match response {
                 PieceResponse::Piece { piece, is_last, state } => (piece, is_last, state),
-                PieceResponse::Deleted { .. } => return Ok(false),
+                PieceResponse::Deleted { first, log_start, state } => {
+                    drop(copy);
+                    return self.restart(first, log_start, state).await.map(|()| false);
+                }
                 PieceResponse::Unavailable(reason) => return Err(CopyError::Unavailable(reason)),
             };
             self.check_leader()?;

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use ailurus_model::Offset;
 use ailurus_storage::{Log, Piece, Position, ReadError};
 
 use crate::format::pieces::{PieceRequest, PieceResponse};
@@ -23,9 +24,10 @@ pub(crate) async fn answer(replica: &Replica, request: PieceRequest) -> PieceRes
 }
 
 async fn from_log(log: &Rc<Log>, request: PieceRequest) -> PieceResponse {
-    let first = log.first_boundary();
-    if request.from.index < first.index {
-        return PieceResponse::Deleted { first, log_start: log.log_start().offset, state: log.state_at(first) };
+    let deleted =
+        |first| PieceResponse::Deleted { first, log_start: log.log_start().offset, state: log.state_at(first) };
+    if request.from.index < log.first_boundary().index {
+        return deleted(log.first_boundary());
     }
     match read(log, request).await {
         Ok(piece) => PieceResponse::Piece {
@@ -33,7 +35,19 @@ async fn from_log(log: &Rc<Log>, request: PieceRequest) -> PieceResponse {
             state: (piece.ends_segment && request.until.is_none()).then(|| log.state_at(piece.end)),
             piece,
         },
+        // Damage in deleted records is never repaired, so the other replica continues after it.
+        Err(ReadError::Damaged(damage)) if damage.to <= log.log_start().offset => deleted(boundary_at(log, damage.to)),
         Err(error) => PieceResponse::Unavailable(error.to_string()),
+    }
+}
+
+/// Returns the position of the entry that begins at `offset`, limited to the stored and drained
+/// entries.
+fn boundary_at(log: &Log, offset: Offset) -> Position {
+    match (log.first_boundary(), log.drained()) {
+        (first, _) if offset <= first.offset => first,
+        (_, drained) if offset >= drained.offset => drained,
+        _ => log.start_at(offset),
     }
 }
 

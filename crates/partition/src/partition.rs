@@ -4,7 +4,7 @@ use std::cell::{Cell, OnceCell, Ref, RefCell, RefMut};
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_model::{NodeId, Offset, Term, TopicIdPartition, Voter};
+use ailurus_model::{Index, NodeId, Offset, Term, TopicIdPartition, Voter};
 use ailurus_record::{BatchHeader, VerifiedBatch};
 use ailurus_replica::{AckOutcome, Host, LeadError, Observer, Receipt, Refused, Registration, Replica, Role, Waiter};
 use ailurus_rt as rt;
@@ -338,23 +338,34 @@ impl Partition {
 /// Rebuilds the state of producers from the last checkpoint and every readable batch after it. Also
 /// returns whether the log may lack batches although the checkpoint does not record that.
 async fn rebuild(log: &Rc<Log>) -> Result<(Producers, bool), ailurus_storage::ReadError> {
-    let (mut producers, from) = match log.recovered_state() {
-        Some((index, state)) => match producers::decode(&state) {
-            Some(producers) => (producers, index.next()),
-            None => (Producers::default(), log.log_start().index),
-        },
-        None => (Producers::default(), log.log_start().index),
-    };
+    let saved = log.recovered_state().and_then(|(index, state)| Some((producers::decode(&state)?, index.next())));
+    let (mut producers, from) = saved.unwrap_or((Producers::default(), Index::ZERO));
     let was_incomplete = producers.is_incomplete();
+    // Batches that were deleted since the checkpoint still count for their producers. They are in
+    // the tail, unless the storage has drained or dropped them since it was opened.
+    let lacks_deleted = !producers.is_empty() && from < log.log_start().index.min(log.drained().index);
     let (committed, now_ms) = (log.offset_after(log.last_committed()), rt::unix_ms());
-    let is_whole = log.replay(from, |header| {
+    let mut replay = |header: &BatchHeader| {
         if let Some(batch) = ProducerBatch::of(header) {
             producers.replay(&batch, header.last_offset(), committed, now_ms);
         }
-    });
-    if !is_whole.await? || log.may_have_lost() {
+    };
+    replay_deleted(log, from, &mut replay);
+    if !log.replay(from, replay).await? || lacks_deleted || log.may_have_lost() {
         producers.note_loss();
     }
     let is_news = producers.is_incomplete() && !was_incomplete;
     Ok((producers, is_news))
+}
+
+/// Calls `visit` with each batch of the tail that lies between `from` and the log start.
+fn replay_deleted(log: &Log, from: Index, mut visit: impl FnMut(&BatchHeader)) {
+    let start = log.log_start().offset;
+    log.visit_tail(from.plus(-1), |frame, end| {
+        let is_deleted = end.offset <= start;
+        if let Some(header) = frame.header().batch.filter(|_| is_deleted) {
+            visit(&header);
+        }
+        is_deleted
+    });
 }

@@ -78,9 +78,14 @@ impl DataDir {
                 );
             }
         }
+        // A start that was killed may have left names that are not durable, here and in `journal`.
+        rt::fs::sync_dir(dir).await.map_err(StorageError::io("a flush", dir))?;
         remove_dir(&dir.join("journal.retired")).await?;
         match read_layout(dir).await? {
-            Some(layout) if layout.shards == shards => {}
+            Some(layout) if layout.shards == shards => {
+                let journals = dir.join("journal");
+                rt::fs::sync_dir(&journals).await.map_err(StorageError::io("a flush", &journals))?;
+            }
             Some(layout) => {
                 retire(config, layout).await.map_err(|error| match error.is_full() {
                     true => StorageError::NoSpaceToMove { path: dir.clone(), found: layout.shards, expected: shards },

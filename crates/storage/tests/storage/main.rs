@@ -21,6 +21,7 @@ mod caching;
 mod cleaning;
 mod files;
 mod holding;
+mod killed_start;
 mod placement;
 mod scrubbing;
 mod set_aside;

@@ -351,7 +351,11 @@ fn append(dice: &mut Dice, log: &Rc<Log>, model: &mut Model, term: Term) {
     }
     let base = log.end_offset();
     let (header, bytes) = batch(dice, base, term);
-    let last = log.append(term, Entry::Batch { header, bytes: bytes.clone() }).expect("it is taken");
+    let last = match log.append(term, Entry::Batch { header, bytes: bytes.clone() }) {
+        // Too many entries are not committed yet. The log is unchanged.
+        Err(ailurus_storage::StorageError::Stalled) => return,
+        appended => appended.expect("it is taken"),
+    };
     assert_eq!(last, log.frontiers().appended);
     model.ops.push(Op::Batch { base, last, term, bytes, truncations });
 }

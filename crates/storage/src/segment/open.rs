@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 
 use ailurus_model::{Index, Offset, ReplicaId};
-use ailurus_rt::{IoClass, fs};
+use ailurus_rt::{DmaBuf, File, IoClass, fs};
 
 use super::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
 use super::header::{FILE_HEADER_LEN, FileHeader};
@@ -276,8 +276,8 @@ impl SegmentSet {
         }
         let file = self.shard.file(id, &path).await.map_err(SegmentError::io("open", &path))?;
         let mut walker = Walker::new(Walk {
-            file,
-            path,
+            file: file.clone(),
+            path: path.clone(),
             seal: summary.seal,
             position: summary.bytes,
             limit: allocated,
@@ -295,6 +295,21 @@ impl SegmentSet {
             }
             self.state.borrow_mut().push(&walked.header);
             ailurus_rt::yield_if_needed().await;
+        }
+        let end = self.state.borrow().growing().map_or(0, |growing| growing.summary().bytes);
+        self.write_again(&file, summary.bytes, end).await.map_err(SegmentError::io("write", &path))
+    }
+
+    /// Writes the blocks with the bytes `from..to` again. If their flush failed in an earlier
+    /// process, they can still be read, but no later flush would make them durable.
+    async fn write_again(&self, file: &File, mut from: u64, to: u64) -> std::io::Result<()> {
+        while from < to {
+            let start = from / BLOCK * BLOCK;
+            let len = (to - start).min(self.shard.limits.read_bytes.1 as u64).next_multiple_of(BLOCK);
+            let (read, mut blocks) = file.read_at(IoClass::Raft, start, DmaBuf::new(len as usize)).await;
+            blocks.set_len(read?.next_multiple_of(BLOCK as usize).min(len as usize));
+            file.write_at(IoClass::Raft, start, blocks).await.0?;
+            from = start + len;
         }
         Ok(())
     }

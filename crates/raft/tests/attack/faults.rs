@@ -23,6 +23,8 @@ pub(crate) struct Faults {
     pub(crate) change: u64,
     /// Committed entries are removed from the beginning of a log.
     pub(crate) trim: u64,
+    /// A replica is sent a copy that it has not asked for, as if its request was long ago.
+    pub(crate) copy: u64,
     /// A reader asks for a position.
     pub(crate) read: u64,
     /// A message is lost.
@@ -43,6 +45,7 @@ const USUAL: Faults = Faults {
     transfer: 2,
     change: 2,
     trim: 2,
+    copy: 0,
     read: 3,
     lose: 30,
     repeat: 10,
@@ -51,7 +54,7 @@ const USUAL: Faults = Faults {
 
 /// Worlds that differ in what happens most. A kind of fault that finds one bug can hide another, so
 /// no mixture is enough.
-const PROFILES: [Faults; 6] = [
+const PROFILES: [Faults; 7] = [
     USUAL,
     // Leaders change all the time, and commit little in between.
     Faults { time: 250, propose: 10, flush: 250, cut: 15, crash: 4, ..USUAL },
@@ -61,6 +64,8 @@ const PROFILES: [Faults; 6] = [
     Faults { park: 50, repeat: 50, lose: 0, crash: 1, ..USUAL },
     // Members come and go.
     Faults { change: 10, transfer: 5, trim: 5, flush: 250, ..USUAL },
+    // Copies reach replicas that are terms behind, and that crash before they have stored them.
+    Faults { copy: 40, time: 150, flush: 100, cut: 10, crash: 10, ..USUAL },
     // Little happens, in few replicas, so that rare orders of the same events occur.
     Faults { propose: 4, time: 150, flush: 250, cut: 10, crash: 4, change: 0, trim: 0, read: 0, ..USUAL },
 ];

@@ -187,11 +187,11 @@ impl Host {
         self.store(Operation::RemovePrefix(last));
     }
 
-    /// Returns the committed part of the log from a place on.
-    pub(crate) fn copy(&self, start: usize) -> Log {
+    /// Returns the part of the log between two places.
+    pub(crate) fn copy(&self, start: usize, end: usize) -> Log {
         let mut copy = self.log.clone();
-        copy.truncate(self.log.index_before(self.committed));
-        copy.remove_prefix(self.log.index_before(start.clamp(self.log.start(), self.committed)));
+        copy.truncate(self.log.index_before(end));
+        copy.remove_prefix(self.log.index_before(start));
         copy
     }
 

@@ -30,7 +30,7 @@ use world::{Totals, World};
 const STEPS_PER_SEED: u64 = 5_000;
 
 /// A long run tells after so many seeds that it still runs.
-const SEEDS_PER_REPORT: u64 = 200_000;
+const SEEDS_PER_REPORT: u64 = 50_000;
 
 fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok().map(|value| value.parse().expect("a number"))

@@ -174,6 +174,8 @@ impl World {
             self.change_members(leader);
         } else if is(f.trim) {
             self.trim(place);
+        } else if is(f.copy) && leader != place {
+            self.send_copy(leader, self.hosts[place].id);
         } else if is(f.read) {
             // The token is the number of entries that the reader must not miss.
             self.event(leader, Event::Read { token: self.truth.committed.len() as u64 });
@@ -435,11 +437,7 @@ impl World {
                 self.totals.reads += 1;
                 self.truth.on_read(&host.log, token, index);
             }
-            Action::Copy { to } => {
-                let start = host.log.start() + self.random.below(host.log.end() as u64 + 1) as usize;
-                let content = Content::Copy(host.raft.as_ref().unwrap().term(), Rc::new(host.copy(start)));
-                self.packets.push(Packet { from: host.id, to, content });
-            }
+            Action::Copy { to } => self.send_copy(place, to),
             Action::Changed { .. } | Action::Refused(_) => {}
         }
     }
@@ -469,6 +467,16 @@ impl World {
             _ => Vec::new(),
         };
         self.packets.push(Packet { from: host.id, to, content: Content::Message(message, entries) });
+    }
+
+    /// Sends any part of the committed entries.
+    fn send_copy(&mut self, place: usize, to: ReplicaId) {
+        let host = &self.hosts[place];
+        let Some(raft) = &host.raft else { return };
+        let mut up_to = |end: usize| end - self.random.below((end - host.log.start()) as u64 + 1) as usize;
+        let end = up_to(host.committed);
+        let content = Content::Copy(raft.term(), Rc::new(host.copy(up_to(end), end)));
+        self.packets.push(Packet { from: host.id, to, content });
     }
 
     fn on_committed(&mut self, place: usize, last: Index) {

@@ -25,6 +25,8 @@ pub(crate) struct Faults {
     pub(crate) trim: u64,
     /// A replica is sent a copy that it has not asked for, as if its request was long ago.
     pub(crate) copy: u64,
+    /// A host holds entries back or releases them, hastens an election, or changes an option.
+    pub(crate) interfere: u64,
     /// A reader asks for a position.
     pub(crate) read: u64,
     /// A message is lost.
@@ -46,6 +48,7 @@ const USUAL: Faults = Faults {
     change: 2,
     trim: 2,
     copy: 0,
+    interfere: 3,
     read: 3,
     lose: 30,
     repeat: 10,
@@ -75,8 +78,8 @@ impl Faults {
     /// missing.
     pub(crate) fn draw(random: &mut Random) -> Faults {
         let mut faults = PROFILES[random.below(PROFILES.len() as u64) as usize];
-        let Faults { crash, cut, transfer, change, trim, read, lose, repeat, park, .. } = &mut faults;
-        for rate in [crash, cut, transfer, change, trim, read, lose, repeat, park] {
+        let Faults { crash, cut, transfer, change, trim, interfere, read, lose, repeat, park, .. } = &mut faults;
+        for rate in [crash, cut, transfer, change, trim, interfere, read, lose, repeat, park] {
             *rate = match random.below(8) {
                 0 | 1 => 0,
                 2 => *rate * 5,

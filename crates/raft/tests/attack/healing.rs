@@ -30,7 +30,7 @@ impl World {
     /// Ends all faults. Messages and disks are now much faster than the timeouts. New entries must
     /// be committed soon, and reach all members.
     pub(crate) fn heal(&mut self) {
-        (self.cuts, self.slow, self.faults) = (0, 0, Faults::default());
+        (self.cuts, self.slow, self.blocked, self.faults) = (0, 0, 0, Faults::default());
         self.packets.append(&mut self.parked);
         for place in 0..self.hosts.len() {
             if self.hosts[place].raft.is_none() {

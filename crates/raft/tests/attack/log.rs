@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use ailurus_model::Index;
+use ailurus_model::{Index, ReplicaId};
 use ailurus_raft::{Entries, EntryId, Members, MembersHistory, Span, TermTable};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -132,9 +132,20 @@ impl Log {
     }
 }
 
-impl Entries for Log {
+/// The entries of a log as a host offers them to the core.
+pub(crate) struct Offer<'a> {
+    pub(crate) log: &'a Log,
+    /// A bit for each replica from which entries are held back.
+    pub(crate) blocked: u64,
+}
+
+impl Entries for Offer<'_> {
     fn end_of_message(&self, after: Index) -> Index {
-        let place = (self.after(after) + self.per_message).min(self.end()) - 1;
-        self.get(place).expect("there is an entry after `after`").id.index
+        let place = (self.log.after(after) + self.log.per_message).min(self.log.end()) - 1;
+        self.log.get(place).expect("there is an entry after `after`").id.index
+    }
+
+    fn may_send(&self, to: ReplicaId, _after: Index) -> bool {
+        self.blocked >> to.0 & 1 == 0
     }
 }

@@ -137,19 +137,23 @@ impl Truth {
             let is_durable = own.map(|entry| entry.content) == stored.map(|entry| entry.content);
             assert!(is_durable || is_removed(&host.log) || is_removed(&host.disk.log), "{flushed} is not durable");
         }
-        // In later attempts, a message without entries can also be part of a search.
+        if matches!(message.body, Body::TakeOver) {
+            let raft = host.raft.as_ref().expect("it runs");
+            let is_pending = (host.committed..host.log.end())
+                .any(|at| host.log.get(at).is_some_and(|entry| entry.members.is_some()));
+            assert!(!is_pending, "{:?} hands over during a change of members", raft);
+        }
+    }
+
+    /// A message without entries names an entry that its receiver has had (S16). In later attempts,
+    /// or while entries are held back, it can be part of a search instead.
+    pub(crate) fn check_position(&self, host: &Host, to: ReplicaId, message: &Message) {
         if let Body::Append(Append { previous, entries, attempt: 0, .. }) = &message.body
             && entries.is_empty()
             && host.log.after(previous.index) > self.committed.len()
         {
             let content = host.log.at(previous.index).expect("it is in the log").content;
             assert!(self.holders[content as usize - 1] >> place_of(to) & 1 == 1, "{to} never had {previous:?} (S16)");
-        }
-        if matches!(message.body, Body::TakeOver) {
-            let raft = host.raft.as_ref().expect("it runs");
-            let is_pending = (host.committed..host.log.end())
-                .any(|at| host.log.get(at).is_some_and(|entry| entry.members.is_some()));
-            assert!(!is_pending, "{:?} hands over during a change of members", raft);
         }
     }
 

@@ -8,7 +8,7 @@ use ailurus_raft::{Action, Body, Control, EntryId, Event, Members, Message, Opti
 
 use crate::faults::Faults;
 use crate::host::{Host, Proposal};
-use crate::log::{Entry, Log};
+use crate::log::{Entry, Log, Offer};
 use crate::random::Random;
 use crate::truth::Truth;
 
@@ -70,6 +70,8 @@ pub(crate) struct World {
     pub(crate) cuts: u64,
     /// A bit for each machine that seldom runs.
     pub(crate) slow: u64,
+    /// A bit for each replica from which hosts hold entries back.
+    pub(crate) blocked: u64,
     /// Messages with entries do not reach this replica.
     pub(crate) starved: Option<ReplicaId>,
     pub(crate) are_disks_stalled: bool,
@@ -111,6 +113,7 @@ impl World {
             faults,
             cuts: 0,
             slow: 0,
+            blocked: 0,
             starved: None,
             are_disks_stalled: false,
             news_of_leaders: 0,
@@ -176,6 +179,8 @@ impl World {
             self.trim(place);
         } else if is(f.copy) && leader != place {
             self.send_copy(leader, self.hosts[place].id);
+        } else if is(f.interfere) {
+            self.interfere(victim);
         } else if is(f.read) {
             // The token is the number of entries that the reader must not miss.
             self.event(leader, Event::Read { token: self.truth.committed.len() as u64 });
@@ -322,6 +327,21 @@ impl World {
         };
     }
 
+    /// Uses one of the means by which a host influences its replica.
+    fn interfere(&mut self, place: usize) {
+        let host = &mut self.hosts[place];
+        let Some(raft) = &mut host.raft else { return };
+        match self.random.below(4) {
+            0 => raft.stop_waiting(host.now),
+            1 => raft.set_early_answers(self.random.chance(500)),
+            2 => self.blocked = self.random.next(),
+            _ => {
+                self.blocked = 0;
+                self.event(place, Event::Unblocked);
+            }
+        }
+    }
+
     fn change_members(&mut self, place: usize) {
         let Some(raft) = &self.hosts[place].raft else { return };
         let mut members = raft.members().clone();
@@ -372,7 +392,7 @@ impl World {
         if self.is_traced {
             println!("{} at {}: {event:?}", host.id, host.now);
         }
-        raft.step(host.now, event, &host.log, &mut actions);
+        raft.step(host.now, event, &Offer { log: &host.log, blocked: self.blocked }, &mut actions);
         for action in actions.drain(..) {
             if self.is_traced {
                 println!("        {action:?}");
@@ -457,6 +477,9 @@ impl World {
         self.hosts[place].pre_votes += u64::from(matches!(message.body, Body::AskPreVote { .. }));
         let host = &self.hosts[place];
         self.truth.on_sent(host, to, &message);
+        if self.blocked == 0 {
+            self.truth.check_position(host, to, &message);
+        }
         let leads = host.raft.as_ref().is_some_and(|raft| raft.leads_in().is_some());
         self.news_of_leaders += u64::from(leads && matches!(message.body, Body::Append(_)));
         let entries = match &message.body {

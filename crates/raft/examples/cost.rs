@@ -7,6 +7,7 @@
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a program beside the broker")]
 
 use std::alloc::System;
+use std::collections::VecDeque;
 
 use ailurus_model::{Index, ReplicaId};
 use ailurus_raft::{
@@ -36,6 +37,8 @@ impl Entries for Batches {
 struct Broker {
     id: ReplicaId,
     replicas: Vec<Raft>,
+    /// [`Raft::next_time`] of each replica.
+    timers: Vec<u64>,
 }
 
 struct Letter {
@@ -48,7 +51,7 @@ struct Letter {
 struct Cluster {
     now: u64,
     brokers: Vec<Broker>,
-    letters: Vec<Letter>,
+    letters: VecDeque<Letter>,
     actions: Vec<Action>,
     committed: Index,
 }
@@ -66,22 +69,27 @@ impl Cluster {
             };
             Raft::new(id, Options::default(), restored, id.0 + 3 * log as u64, 0)
         };
-        let broker = |id: ReplicaId| Broker { id, replicas: (0..logs).map(|log| replica(id, log)).collect() };
+        let broker = |id: ReplicaId| Broker {
+            id,
+            replicas: (0..logs).map(|log| replica(id, log)).collect(),
+            timers: vec![0; logs],
+        };
         let brokers = voters.into_iter().map(broker).collect();
-        Cluster { now: 0, brokers, letters: Vec::new(), actions: Vec::new(), committed: Index(-1) }
+        Cluster { now: 0, brokers, letters: VecDeque::new(), actions: Vec::new(), committed: Index(-1) }
     }
 
     /// Gives an event to a replica. Its disk is infinitely fast.
     fn event(&mut self, broker: usize, log: usize, event: Event) {
         let mut actions = std::mem::take(&mut self.actions);
-        let Broker { id, replicas } = &mut self.brokers[broker];
+        let Broker { id, replicas, timers } = &mut self.brokers[broker];
         let from = *id;
         let raft = &mut replicas[log];
         raft.step(self.now, event, &Batches, &mut actions);
+        timers[log] = raft.next_time();
         let mut stored = Vec::new();
         for action in actions.drain(..) {
             match action {
-                Action::Send { to, message } => self.letters.push(Letter { log, from, to, message }),
+                Action::Send { to, message } => self.letters.push_back(Letter { log, from, to, message }),
                 Action::Save(state) => stored.push(Event::Saved(state)),
                 Action::Append { .. } | Action::AppendControl { .. } => {
                     stored.push(Event::Flushed { truncations: 0, last: raft.log().last().index });
@@ -94,23 +102,29 @@ impl Cluster {
         stored.into_iter().for_each(|event| self.event(broker, log, event));
     }
 
-    /// Delivers all messages and their answers.
-    fn exchange(&mut self) {
-        while !self.letters.is_empty() {
-            for Letter { log, from, to, message } in std::mem::take(&mut self.letters) {
-                self.event(to.0 as usize - 1, log, Event::Received { from, message });
-            }
+    /// Delivers the messages that are on their way now.
+    fn deliver(&mut self) {
+        for _ in 0..self.letters.len() {
+            let Letter { log, from, to, message } = self.letters.pop_front().unwrap();
+            self.event(to.0 as usize - 1, log, Event::Received { from, message });
         }
     }
 
-    /// Lets time pass in steps of 50 ms, as a host does that looks at all its replicas.
+    /// Delivers all messages and their answers.
+    fn exchange(&mut self) {
+        while !self.letters.is_empty() {
+            self.deliver();
+        }
+    }
+
+    /// Lets time pass in steps of 50 ms, as a host does that looks at all its timers.
     fn run(&mut self, milliseconds: u64) {
         let end = self.now + milliseconds;
         while self.now < end {
             self.now += 50;
             for broker in 0..self.brokers.len() {
                 for log in 0..self.brokers[broker].replicas.len() {
-                    if self.brokers[broker].replicas[log].next_time() <= self.now {
+                    if self.brokers[broker].timers[log] <= self.now {
                         self.event(broker, log, Event::Time);
                     }
                 }
@@ -140,9 +154,7 @@ fn commits() -> f64 {
             cluster.event(leader, 0, Event::Proposed { last });
             cluster.event(leader, 0, Event::Flushed { truncations: 0, last });
         }
-        for Letter { log, from, to, message } in std::mem::take(&mut cluster.letters) {
-            cluster.event(to.0 as usize - 1, log, Event::Received { from, message });
-        }
+        cluster.deliver();
     }
     (cpu_time() - began) * 1e6 / COMMITS as f64
 }
@@ -157,7 +169,7 @@ fn idle(logs: usize) -> (f64, usize) {
     let began = cpu_time();
     cluster.run(SECONDS * 1000);
     let cpu = cpu_time() - began;
-    (cluster.letters, cluster.actions) = (Vec::new(), Vec::new());
+    (cluster.letters, cluster.actions) = (VecDeque::new(), Vec::new());
     let used = memory.change();
     // Both numbers include reallocations.
     let bytes = used.bytes_allocated - used.bytes_deallocated;

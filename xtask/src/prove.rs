@@ -45,8 +45,15 @@ const STEPS: &[Step] = &[
     Step {
         name: "raft",
         about: "the consensus core under attack for 10^10 steps, without a violation; all planted bugs are found",
-        command: "AILURUS_RAFT_STEPS=10000000000 AILURUS_RAFT_BUGS=all AILURUS_RAFT_THREADS=2 cargo test --release -p ailurus-raft -- --nocapture",
+        command: "AILURUS_RAFT_STEPS=10000000000 AILURUS_RAFT_BUGS=all AILURUS_RAFT_THREADS=2 cargo test --release -p ailurus-raft --test attack -- --nocapture",
         minutes_max: 240,
+        summary: raft,
+    },
+    Step {
+        name: "raft-search",
+        about: "every state of three replicas of the consensus core within bounds, without a violation",
+        command: "AILURUS_RAFT_SEARCH=all cargo test --release -p ailurus-raft --test search -- --nocapture",
+        minutes_max: 60,
         summary: raft,
     },
     Step {
@@ -214,7 +221,7 @@ fn last_line(output: &str) -> String {
     output.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default().trim().to_owned()
 }
 
-/// Returns the results of the attack on the consensus core.
+/// Returns the results of the tests of the consensus core.
 fn raft(output: &str) -> String {
     let results = output.lines().filter_map(|line| line.split_once("raft result: ").map(|(_, result)| result));
     results.collect::<Vec<_>>().join("; ")

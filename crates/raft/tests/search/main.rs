@@ -26,7 +26,14 @@ use states::{Mode, Search};
 const QUICK: &[&str] = &["3,2,1,1,nothing", "2,2,0,1,entries", "2,1,0,1,everything"];
 
 /// The bounds of the long run.
-const ALL: &[&str] = &["3,3,1,1,nothing"];
+const ALL: &[&str] = &[
+    "3,3,1,1,nothing",
+    "2,2,2,2,nothing",
+    "3,2,0,1,entries",
+    "1,2,1,1,entries",
+    "3,1,0,1,everything",
+    "2,2,0,1,everything",
+];
 
 /// Planted bugs, each with bounds within which it must be found.
 const BUGS: &[(&str, &str)] = &[

@@ -165,7 +165,8 @@ impl Inbox {
     }
 
     pub(crate) fn pop(&self) -> Option<Inbound> {
-        self.queue.pop()
+        // The queue is usually empty, which `is_empty` finds out sooner than `pop`.
+        if self.queue.is_empty() { None } else { self.queue.pop() }
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -7,7 +7,8 @@ use crate::sim::{MachineId, NetworkFaults, SimNetwork};
 use ailurus_model::ShardId;
 use crossbeam_queue::SegQueue;
 use std::cell::{Cell, RefCell, RefMut};
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +16,7 @@ use std::task::{Wake, Waker};
 
 /// One shard of one process. A later process of the same machine has another number, so that events
 /// of an earlier one never reach it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place {
     pub(crate) machine: MachineId,
     pub(crate) process: u32,
@@ -23,7 +24,7 @@ pub(crate) struct Place {
 }
 
 /// An event that is due at a given time.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Event {
     /// A timer of this shard is due.
     Timer(Place),
@@ -41,7 +42,7 @@ pub(crate) struct Shared {
     /// Decides how long messages between shards take.
     pub(crate) crossing: Random,
     /// Later events by time. Events of the same time happen in the order of their numbers.
-    events: RefCell<BTreeMap<(u64, u64), Event>>,
+    events: RefCell<BinaryHeap<Reverse<(u64, u64, Event)>>>,
     events_made: Cell<u64>,
     network: RefCell<SimNetwork>,
     hash: Cell<u64>,
@@ -127,20 +128,20 @@ impl Shared {
     pub(crate) fn at(&self, due_ns: u64, event: Event) {
         let number = self.events_made.get();
         self.events_made.set(number + 1);
-        self.events.borrow_mut().insert((due_ns, number), event);
+        self.events.borrow_mut().push(Reverse((due_ns, number, event)));
     }
 
     /// Returns when the next event is due.
     pub(crate) fn next_event_ns(&self) -> Option<u64> {
-        let own = self.events.borrow().first_key_value().map(|((due, _), _)| *due);
+        let own = self.events.borrow().peek().map(|Reverse((due_ns, ..))| *due_ns);
         own.into_iter().chain(self.network.borrow().next_event_ns()).min()
     }
 
     /// Removes and returns the next event that is due now, with the time when it was due.
     pub(crate) fn take_due(&self) -> Option<(u64, Event)> {
         let mut events = self.events.borrow_mut();
-        let first = events.first_entry().filter(|first| first.key().0 <= self.now_ns.get())?;
-        Some((first.key().0, first.remove()))
+        events.peek().filter(|Reverse((due_ns, ..))| *due_ns <= self.now_ns.get())?;
+        events.pop().map(|Reverse((due_ns, _, event))| (due_ns, event))
     }
 
     /// Returns the waker with which other shards notify the shard at `place`.
@@ -150,7 +151,8 @@ impl Shared {
 
     /// Removes and returns the next shard that was notified.
     pub(crate) fn take_notified(&self) -> Option<Place> {
-        self.notified.pop()
+        // The queue is usually empty, which `is_empty` finds out sooner than `pop`.
+        if self.notified.is_empty() { None } else { self.notified.pop() }
     }
 }
 

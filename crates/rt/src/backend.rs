@@ -120,7 +120,7 @@ fn wait(proactor: &mut Proactor, most: Duration) -> io::Result<bool> {
 
 fn builder(rung: Rung, entries: u32) -> ProactorBuilder {
     let mut builder = ProactorBuilder::new();
-    // compio's own thread pool is not used. Blocking work runs in `blocking::pool::Pool`, which never
+    // compio's own thread pool is not used. Blocking work runs in `blocking::pool`, which never
     // makes a shard wait for a free place.
     builder.capacity(entries).thread_pool_limit(1);
     match rung {

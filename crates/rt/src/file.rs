@@ -5,6 +5,8 @@
 //! kernel interrupted or shortened is continued. If the future of a write is dropped, the write may
 //! still take effect.
 
+pub(crate) mod options;
+
 use crate::blocking::{run_blocking, run_blocking_as};
 use crate::dma::{DmaBuf, PAGE};
 use crate::driver::Driver;
@@ -24,22 +26,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 pub use crate::disk_queue::IoClass;
-
-/// Options for opening a file. Reading is always allowed.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct OpenOptions {
-    /// Bypasses the page cache. If the file system does not support this, the file uses the page
-    /// cache: see [`File::is_direct`].
-    pub direct: bool,
-    /// Creates the file if it does not exist.
-    pub create: bool,
-    /// Creates the file, and fails with `AlreadyExists` if it exists.
-    pub create_new: bool,
-    /// Allows writes.
-    pub write: bool,
-    /// Truncates the file to zero bytes.
-    pub truncate: bool,
-}
+pub use options::OpenOptions;
 
 /// An open file of this shard. Clones refer to the same open file.
 #[derive(Clone)]

@@ -1,6 +1,6 @@
 //! Open files, locks and operations on the disk of a simulated machine.
 
-use crate::file::OpenOptions;
+use crate::file::options::OpenOptions;
 use crate::sim::SimMachine;
 use crate::sim::disk::{DiskOp, FileId, Flush, OpenMode, SimDisk};
 use crate::time::{Sleep, sleep};

@@ -275,7 +275,7 @@ impl SimNetwork {
     }
 
     /// Returns the addresses of `name`.
-    fn resolve(&self, name: &str) -> io::Result<Vec<IpAddr>> {
+    fn look_up(&self, name: &str) -> io::Result<Vec<IpAddr>> {
         if let Ok(address) = name.parse() {
             return Ok(vec![address]);
         }

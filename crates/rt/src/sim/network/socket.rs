@@ -121,6 +121,6 @@ fn close(close: impl FnOnce(&mut SimNetwork)) {
 /// Returns all addresses of `host`.
 pub(crate) async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     sleep(RESOLVE_TIME).await;
-    let found: Vec<IpAddr> = machine().shared.with_network(|network| network.resolve(host))?;
+    let found: Vec<IpAddr> = machine().shared.with_network(|network| network.look_up(host))?;
     Ok(found.into_iter().map(|ip| SocketAddr::new(ip, port)).collect())
 }

@@ -196,13 +196,13 @@ impl Log {
     /// # Panics
     /// If the copy is not from [`Log::begin_replacement`] of this log.
     pub async fn replace_segment(self: &Rc<Self>, copy: SegmentCopy) -> Result<bool, StorageError> {
-        let SegmentCopy { mut file, replaced, expired_before, compacted_below, .. } = copy;
+        let SegmentCopy { mut file, base, replaced, expired_before, compacted_below } = copy;
         let old =
             replaced.filter(|_| file.belongs_to(&self.segments)).expect("the copy replaces a segment of this log");
         if file.end() != old.until {
             return Err(file.invalid(format!("it ends at {}, the segment at {}", file.end(), old.until)).into());
         }
-        let expiry_max = expired_before.max(compacted_below).max(old.until.offset);
+        let expiry_max = expired_before.max(compacted_below).max(base.offset);
         self.to_completion(async move |log| {
             file.finish().await?;
             Ok(log.segments.replace(&old, &file, expiry_max).await?)

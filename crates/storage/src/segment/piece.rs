@@ -21,7 +21,8 @@ pub struct Piece {
     pub ends_segment: bool,
     /// No tombstone at or after this offset had expired in the log when the read ended.
     pub tombstones_removed_below: Offset,
-    /// When the read began, the log had no value that a tombstone before this offset deletes.
+    /// When the read began, the log had no value that a tombstone before this offset deletes,
+    /// unless a later record of the key has superseded both.
     pub compacted_below: Offset,
 }
 
@@ -68,6 +69,9 @@ impl SegmentSet {
         if source.base.offset == self.start_offset() && from.index < source.base.index.min(stored_from) {
             return Err(self.out_of_range(from));
         }
+        // An extension replaces the file of a growing segment without records before the revision
+        // changes. Its control entries would look damaged in between, and become a gap.
+        let _lock = if source.base.offset == source.end { Some(self.lock().await?) } else { None };
         let until = segment_end.filter(|end| end.index < until.index).unwrap_or(until);
         let (frames, end) = self.frames_between(source, from, until, max_bytes).await?;
         Ok((frames, end, segment_end.is_some_and(|segment_end| segment_end.index == end.index)))

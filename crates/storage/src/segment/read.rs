@@ -407,6 +407,11 @@ impl SegmentSet {
             Some(file) => file,
             None => self.shard.file(id, &path).await.map_err(SegmentError::io("open", &path))?,
         };
+        if !self.state.borrow().has_segment(id, base.offset) {
+            // The path may belong to the file that has replaced the segment. All of its frames
+            // would look damaged. The revision has changed, so the reader tries again.
+            return Err(SegmentError::io("open", &path)(std::io::ErrorKind::NotFound.into()));
+        }
         let from = (position == FILE_HEADER_LEN as u64).then_some(base);
         Ok(Walker::new(Walk { file, path, seal, position, limit, from, span, gaps, class, pieces: (piece, piece) }))
     }

@@ -398,6 +398,14 @@ impl State {
         self.closed_unflushed.retain(|(unflushed, _)| *unflushed != id);
     }
 
+    /// Returns whether the file `id`, which begins at the offset `base`, is still a segment.
+    pub(crate) fn has_segment(&self, id: u64, base: Offset) -> bool {
+        match self.closed.binary_search_by_key(&base, |segment| segment.name.base) {
+            Ok(place) => self.closed[place].id == id,
+            Err(_) => self.growing.as_ref().is_some_and(|growing| growing.id() == id),
+        }
+    }
+
     /// Returns the places of neighbouring segments in the list of closed segments, if all of them
     /// still exist.
     pub(crate) fn places_of(&self, segments: &[Rc<Segment>]) -> Option<Range<usize>> {

@@ -319,7 +319,7 @@ impl Log {
         Ok(())
     }
 
-    /// Writes the commit that replaces the log by one without a tail, and waits until it is durable.
+    /// Writes the commit that replaces the log by one without a tail, and waits for its flush.
     async fn commit_copied(
         self: &Rc<Self>,
         start: LogStart,

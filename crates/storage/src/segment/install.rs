@@ -204,7 +204,7 @@ impl SegmentSet {
         self.sync_dir().await
     }
 
-    /// Returns `result`. Any error takes the log offline, because it is not known which files exist.
+    /// Returns `result`. Any error takes the log offline, because its files are then uncertain.
     fn fail_on_any<T>(&self, result: Result<T, SegmentError>) -> Result<T, SegmentError> {
         result.inspect_err(|_| self.state.borrow_mut().fail())
     }

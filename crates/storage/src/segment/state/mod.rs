@@ -415,8 +415,8 @@ impl State {
         there.iter().zip(segments).all(|(there, wanted)| there.id == wanted.id).then_some(range)
     }
 
-    /// Adds a flushed copy as the last segment, which is closed if it has records. Returns the id of
-    /// the growing segment whose control entries and name the copy has taken over.
+    /// Adds a flushed copy as the last segment, which is closed if it has records. Returns the id
+    /// of the growing segment whose control entries and name the copy has taken over.
     pub(crate) fn extend(&mut self, copy: Growing) -> Option<u64> {
         let (id, old) = (copy.id(), self.growing.take());
         assert_eq!(copy.name().base, self.end.offset, "a copy continues the segments");

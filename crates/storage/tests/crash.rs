@@ -352,8 +352,8 @@ fn append(dice: &mut Dice, log: &Rc<Log>, model: &mut Model, term: Term) {
     let base = log.end_offset();
     let (header, bytes) = batch(dice, base, term);
     let last = match log.append(term, Entry::Batch { header, bytes: bytes.clone() }) {
-        // Too many entries are not committed yet. The log is unchanged.
-        Err(ailurus_storage::StorageError::Stalled) => return,
+        // The dice have not chosen a commit for a long time.
+        Err(ailurus_storage::StorageError::Stalled) if log.last_committed() < log.frontiers().durable => return,
         appended => appended.expect("it is taken"),
     };
     assert_eq!(last, log.frontiers().appended);

@@ -12,7 +12,10 @@ pub(crate) fn thread_cpu_ns() -> u64 {
     time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }
 
+/// Returns the wall clock in milliseconds since 1970, or 0 if it shows an earlier time.
+///
+/// The clock is read through the C library, so that tests can shift it with libfaketime.
+#[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "this is the wall clock of `rt`")]
 pub(super) fn wall_ms() -> i64 {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::Realtime);
-    time.tv_sec * 1000 + time.tv_nsec / 1_000_000
+    std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as i64)
 }

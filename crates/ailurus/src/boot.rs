@@ -442,6 +442,8 @@ fn storage(plan: &Plan, dir: &Path) -> StorageConfig {
         direct_io: config.io_direct,
         clean_interval: config.clean_interval(),
         compaction_map_bytes: config.log_cleaner_dedupe_buffer_size as u64 / u64::from(rt::shard_count()),
+        scrub_interval: u64::try_from(config.storage_scrub_interval_ms).ok().map(Duration::from_millis),
+        scrub_bytes_per_second: config.storage_scrub_bytes_per_second as u64 / u64::from(rt::shard_count()),
         ..StorageConfig::new(dir)
     }
 }

@@ -220,6 +220,7 @@ fn shard_families(shards: Vec<Shard>) -> Vec<Family> {
     families.extend(reactor_families(&shards));
     families.extend(disk_families(&shards));
     families.extend(storage_families(&shards));
+    families.extend(scrub_families(&shards));
     families.push(damage_family(&shards));
     families
 }
@@ -228,8 +229,8 @@ fn shard_families(shards: Vec<Shard>) -> Vec<Family> {
 fn damage_family(shards: &[Shard]) -> Family {
     let family = Family::gauge(
         "ailurus_damaged_offsets",
-        "Number of consecutive damaged offsets that begin with the offset in the label. Only damage that a reader has \
-         found is included.",
+        "Number of consecutive damaged offsets that begin with the offset in the label. Only damage that a reader or \
+         the scrubber has found is included.",
     );
     shards.iter().flat_map(|shard| &shard.damages).fold(family, |family, damage| {
         let Damaged { topic, partition, from, count } = damage;
@@ -465,6 +466,23 @@ fn storage_families(shards: &[Shard]) -> Vec<Family> {
         gauges(shards, "ailurus_disk_full", "1 while appends are refused for lack of disk space.", |s| {
             s.storage.disk_full as f64
         }),
+    ]
+}
+
+fn scrub_families(shards: &[Shard]) -> Vec<Family> {
+    vec![
+        counters(shards, "ailurus_scrub_passes_total", "Completed passes of the scrubber over all segments.", |s| {
+            s.storage.scrub.passes
+        }),
+        counters(shards, "ailurus_scrub_bytes_total", "Bytes of segments that the scrubber has checked.", |s| {
+            s.storage.scrub.bytes
+        }),
+        counters(
+            shards,
+            "ailurus_scrub_errors_total",
+            "Times that the scrubber could not read a segment, or found damage outside of its records.",
+            |s| s.storage.scrub.errors,
+        ),
     ]
 }
 

@@ -40,6 +40,10 @@ fn a_damaged_batch_is_reported_and_can_be_removed() {
     bytes[place] ^= 1;
     std::fs::write(&path, bytes).unwrap();
 
+    let broker = Broker::start(&dir, &["--set", "storage.scrub.interval.ms=1000"]);
+    until("the scrubber finds the damage", || broker.get("/metrics").contains("ailurus_damaged_offsets{"));
+    assert!(broker.end("-TERM").success());
+
     let log = dir.join("log.txt");
     let broker = Broker::with_log("info", &log, &dir, &[]);
     assert_eq!(broker.out(&["consume", "t", "-n", "2"]), "first\nsecond\n", "what comes before the damage");

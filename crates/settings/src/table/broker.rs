@@ -68,6 +68,10 @@ settings! {
     storage_write_caching_max_bytes: i64 = "storage.write.caching.max.bytes" { unit: Bytes, default: Some("16777216"), valid: AtLeast(1 << 16), example: "4194304" }
     "Maximum number of open segment files, per shard."
     storage_handles_max: i32 = "storage.handles.max" { default: Some("1024"), valid: AtLeast(16), example: "4096" }
+    "Interval at which the scrubber reads all segments to find damaged records. The first pass begins five minutes after the start, or after this interval if it is shorter. -1 turns the scrubber off."
+    storage_scrub_interval_ms: i64 = "storage.scrub.interval.ms" { unit: Milliseconds, default: Some("604800000"), valid: ExactlyOrBetween(-1, 1000, 31_536_000_000), example: "86400000" }
+    "Maximum bytes of segments that the scrubber checks per second, for all shards together. Each shard has an equal part. If the rate is too low for `storage.scrub.interval.ms`, a pass takes longer."
+    storage_scrub_bytes_per_second: i64 = "storage.scrub.bytes.per.second" { unit: Bytes, default: Some("8388608"), valid: AtLeast(1 << 16), example: "33554432" }
     "Size of a journal file. Journal files are reused in turn."
     journal_file_bytes: i64 = "journal.file.bytes" { unit: Bytes, default: Some("67108864"), valid: AtLeast(1 << 20), example: "134217728" }
     "Size of a shard's journal from which on the entries in its oldest file are moved to segments. This limits the duration of recovery. The journal becomes larger if the checkpoints of all partitions take more than a quarter of it."

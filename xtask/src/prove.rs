@@ -64,6 +64,13 @@ const STEPS: &[Step] = &[
         summary: raft,
     },
     Step {
+        name: "replica",
+        about: "replicated logs on simulated disks under attack from 20,000 seeds, without a violation; all planted bugs are found",
+        command: "AILURUS_SIM_TIMES=4000 cargo test --profile sim -p ailurus-partition --test replicated attack -- --nocapture",
+        minutes_max: 300,
+        summary: raft,
+    },
+    Step {
         name: "rare",
         about: "every path in the code that is marked as rare is reached by the tests and the simulator",
         command: "cargo xtask rare",
@@ -221,7 +228,7 @@ fn last_line(output: &str) -> String {
     output.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default().trim().to_owned()
 }
 
-/// Returns the results of the tests of the consensus core.
+/// Returns the results of an attack on the consensus core or on the replicated log.
 fn raft(output: &str) -> String {
     let results = output.lines().filter_map(|line| line.split_once("raft result: ").map(|(_, result)| result));
     results.collect::<Vec<_>>().join("; ")

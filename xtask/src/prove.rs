@@ -85,6 +85,13 @@ const STEPS: &[Step] = &[
         summary: last_line,
     },
     Step {
+        name: "faults",
+        about: "500 faults of a cluster under three clients, and the smoke test of Kafka Streams while brokers are killed",
+        command: "compat/run --full faults streams",
+        minutes_max: 300,
+        summary: last_line,
+    },
+    Step {
         name: "clients",
         about: "the main Kafka clients, unmodified",
         command: "compat/run kcat confluent kafka-python aiokafka kafkajs franz-go rdkafka java",

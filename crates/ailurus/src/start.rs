@@ -37,6 +37,7 @@ const CLUSTER: &str = "Cluster";
 #[derive(Clone, Debug, Args)]
 #[command(args(hidden_connection()))]
 #[command(mut_arg("yes", only_for_rescue), mut_arg("dry_run", only_for_rescue))]
+#[allow(clippy::duplicated_attributes, reason = "two flags are changed by the same function")]
 #[command(after_help = "Examples:\n  \
     ailurus start --mode dev\n  \
     ailurus start --mode dev --brokers 3\n  \

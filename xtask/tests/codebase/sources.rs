@@ -88,13 +88,15 @@ fn only_rt_is_built_differently_for_the_simulation() {
 /// The places where an effect (time, randomness, disk, network) may be used without `rt`, which
 /// `clippy.toml` forbids elsewhere. Tests, examples and development tasks may also do so. Each
 /// place states its reason.
-const EFFECTS_ALLOWED: [&str; 12] = [
+const EFFECTS_ALLOWED: [&str; 14] = [
     "crates/rt/src/",
     "crates/base/src/hash.rs",
     // A thread beside the shards.
     "crates/admin/src/server.rs",
     // Code that runs before the reactor, or uses system information that `rt` does not provide.
+    "crates/ailurus/src/addresses.rs",
     "crates/ailurus/src/boot.rs",
+    "crates/ailurus/src/dev_cluster.rs",
     "crates/ailurus/src/memory/mod.rs",
     "crates/ailurus/src/metrics.rs",
     "crates/ailurus/src/start.rs",

@@ -35,15 +35,17 @@ pub(super) fn driver() -> Rc<Driver> {
 /// Binds `addr` and returns the address with its port. The socket does not listen yet.
 pub(super) fn bind(addr: SocketAddr) -> io::Result<(Socket, SocketAddr)> {
     let socket = new_socket(addr, &driver())?;
-    socket.set_reuse_address(true)?;
     if addr.is_ipv6() && addr.ip().is_unspecified() {
         // This overrides the default of the operating system (net.ipv6.bindv6only).
         socket.set_only_v6(false)?;
     }
-    socket.bind(&SockAddr::from(addr))?;
-    // Two sockets that both allow reuse can be bound to the same address as long as neither of them
-    // listens.
-    socket.set_reuse_address(false)?;
+    // Two sockets that are both bound with reuse can share an address as long as neither of them
+    // listens. So reuse is allowed only if connections of an earlier process may still be closing.
+    if socket.bind(&SockAddr::from(addr)).is_err() {
+        socket.set_reuse_address(true)?;
+        socket.bind(&SockAddr::from(addr))?;
+        socket.set_reuse_address(false)?;
+    }
     let addr = socket_addr(socket.local_addr()?)?;
     Ok((socket, addr))
 }

@@ -403,7 +403,12 @@ fn gates_aborts_and_permits() {
             let gate = gate.clone();
             async move { gate.close().await }
         });
-        rt::yield_now().await;
+        let is_closed = async {
+            while !gate.is_closed() {
+                rt::yield_now().await;
+            }
+        };
+        rt::timeout(Duration::from_secs(60), is_closed).await.expect("the closing task runs");
         assert!(gate.enter().is_err() && !closing.is_finished());
         abort.request();
         both(worker, closing).await;

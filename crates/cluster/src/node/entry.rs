@@ -92,13 +92,11 @@ impl Entry<'_> {
     /// broker sets its data aside and returns with an empty directory.
     async fn open_stores(&self) -> Result<Stores, StartError> {
         let config = &self.options.storage;
-        // A wrong identity is reported before a start with another number of shards moves any log.
-        let stored = PartialIdentity::load(&config.dir, self.wanted()).await;
-        if let Err(error @ IdentityError::OtherNode { .. }) = stored {
-            return Err(error.into());
-        }
-        match (Stores::open(config).await, stored) {
-            (Err(error @ StorageError::Corrupt { .. }), Ok(Some(stored))) => {
+        match Stores::open(config).await {
+            Err(error @ StorageError::Corrupt { .. }) => {
+                let Ok(Some(stored)) = PartialIdentity::load(&config.dir, self.wanted()).await else {
+                    return Err(error.into());
+                };
                 if !self.cluster_works(self.seeds().to_vec(), &stored.cluster_id, stored.node).await {
                     return Err(error.into());
                 }
@@ -106,7 +104,7 @@ impl Entry<'_> {
                 tracing::error!(%error, aside = %aside.display(), "the data was set aside; other brokers restore the replicas");
                 Ok(Stores::open(config).await?)
             }
-            (opened, _) => Ok(opened?),
+            opened => Ok(opened?),
         }
     }
 

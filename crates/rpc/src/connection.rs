@@ -220,7 +220,7 @@ impl Connection {
         response_bytes_max: u32,
     ) -> Result<Received, CallError> {
         let is_too_large = request.bytes() as u64 > u64::from(self.theirs.message_bytes_max);
-        if is_too_large || response_bytes_max > self.own.message_bytes_max {
+        if is_too_large || response_bytes_max > self.own.message_bytes_max.min(self.theirs.message_bytes_max) {
             return Err(CallError::TooLarge);
         }
         let cost = calls::cost(request.bytes(), response_bytes_max);

@@ -141,6 +141,9 @@ fn begin(
     id: u32,
     response_bytes_max: u32,
 ) -> Result<(), FrameError> {
+    if response_bytes_max > connection.own_limits().message_bytes_max {
+        return Err(FrameError::Malformed("a request asks for a response beyond the limit for messages"));
+    }
     let space = connection.served.admit(calls::cost(request.bytes(), response_bytes_max));
     let space = space.ok_or(FrameError::Malformed("the requests exceed the limit for calls"))?;
     let Some((channel, handle)) = handlers.for_requests(channel) else {

@@ -98,6 +98,8 @@ fn append(cluster: &mut Cluster, leader: usize, number: i64) -> Answer {
         AppendOutcome::Appended(appended) => (appended.receipt, At),
         AppendOutcome::Duplicate(original) => (original.receipt, Duplicate),
         AppendOutcome::Refused(Refusal::OutOfOrderSequence { .. }) => return OutOfOrder,
+        // Shortly after an election, the missing batch may have gone to another member.
+        AppendOutcome::Refused(Refusal::MayOvertake) if cluster.setup.nodes > 1 => return OutOfOrder,
         AppendOutcome::Refused(other) => panic!("{other:?}"),
     };
     let outcome = cluster.run(leader, 0, async move |partition| partition.until_acked(receipt, Acks::All).await);

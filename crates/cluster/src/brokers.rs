@@ -75,7 +75,7 @@ pub struct Candidate {
     pub wanted: Option<NodeId>,
     /// The id of its data directory.
     pub directory: DirectoryId,
-    /// Its address for other brokers.
+    /// The address to which other brokers connect.
     pub address: Address,
 }
 
@@ -87,11 +87,11 @@ pub struct Founder {
     pub broker: NodeId,
     /// The id of its data directory.
     pub directory: DirectoryId,
-    /// Its address for other brokers at that time.
+    /// The broker's cluster address at the founding.
     pub address: Address,
 }
 
-/// What is needed to connect to another broker.
+/// The address and the identity of another broker.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct KnownBroker {
     pub(crate) broker: NodeId,

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::state::ClusterState;
 
-/// What a broker is doing.
+/// The operating state of a broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Presence {
     /// The broker opens its replicas, and does not accept clients yet.

@@ -7,7 +7,7 @@ use ailurus_storage::Log;
 pub struct Inspection<'a> {
     /// The replica.
     pub own: Voter,
-    /// Its log, which has not failed.
+    /// The replica's log, which has not failed.
     pub log: &'a Log,
     /// The latest term that the replica has seen.
     pub term: Term,

@@ -34,7 +34,7 @@ pub(crate) enum Request {
     Positions(Vec<TopicIdPartition>),
 }
 
-/// What a broker says about itself to any other broker.
+/// A broker's response to a probe.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Profile {
     /// A random number that identifies the running process.
@@ -63,7 +63,7 @@ pub(crate) struct Member {
     pub(crate) controller: Option<NodeId>,
 }
 
-/// What became of a command.
+/// The result of sending a command to the controller.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Outcome {
     /// The command was decided. The state of this revision contains the result.

@@ -39,7 +39,7 @@ pub(crate) struct PartitionRead {
     pub(crate) batches: Vec<Bytes>,
 }
 
-/// What a client is told in place of records.
+/// The answer that a client gets in place of records.
 #[derive(Clone, Copy)]
 pub(crate) enum Advice {
     /// The epoch and end offset at which the client's log diverges from this one (KIP-595).

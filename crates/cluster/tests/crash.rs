@@ -71,6 +71,8 @@ async fn boot(honest: bool) -> Sharded<Cluster> {
     rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
     let mut settings = BrokerSettings::default();
     settings.set(Layer::Flags, "log.segment.bytes", "20000").unwrap();
+    // The records have timestamps of 1970, so retention by time would delete them.
+    settings.set(Layer::Flags, "log.retention.ms", "-1").unwrap();
     let storage = StorageConfig { honest_flush: honest, ..StorageConfig::tiny("/data") };
     let cluster = node::start(ClusterOptions {
         settings: Arc::new(settings),

@@ -35,6 +35,7 @@ const RENEW_INTERVAL: Duration = Duration::from_secs(6);
 /// Performs the duties of this shard's leaders. Runs until the future is dropped.
 pub(crate) async fn run(cluster: Rc<Cluster>) {
     until_several_brokers(cluster.view()).await;
+    let mut looked_at = rt::Instant::ZERO;
     loop {
         let changed = cluster.changed().notified();
         let mut is_done = true;
@@ -47,14 +48,25 @@ pub(crate) async fn run(cluster: Rc<Cluster>) {
                 _ => {}
             }
         }
-        for partition in cluster.partitions().iter().filter(|partition| partition.is_leader()) {
+        let partitions = changeable(&cluster, std::mem::replace(&mut looked_at, rt::now()));
+        for partition in partitions.iter().filter(|partition| partition.is_leader()) {
             is_done &= lead_partition(cluster.view(), partition);
             rt::yield_if_needed().await;
         }
-        cluster.reconciler().report_all();
+        cluster.reconciler().report(&partitions);
         if !is_done || rt::timeout(INTERVAL, changed).await.is_ok() {
             rt::sleep_coarse(INTERVAL_MIN).await;
         }
+    }
+}
+
+/// Returns the partitions for which something may have changed since `looked_at`. For a quiescent
+/// one, only the view can change, or a probation end.
+fn changeable(cluster: &Cluster, looked_at: rt::Instant) -> Vec<Rc<Partition>> {
+    let active = cluster.host().take_active();
+    match looked_at <= cluster.view().changed_at() + PROBATION {
+        true => cluster.partitions(),
+        false => active.into_iter().filter_map(|partition| cluster.partition(partition)).collect(),
     }
 }
 

@@ -362,9 +362,15 @@ impl Reconciler {
     }
 
     /// Reports each replica whose status has changed since its last report.
-    pub(crate) fn report_all(&self) {
+    fn report_all(&self) {
         let reports = self.local.borrow_mut().values_mut().filter_map(|local| self.news(local)).collect();
         self.send_reports(reports);
+    }
+
+    /// Reports those of `partitions` whose status has changed since their last report.
+    pub(crate) fn report(&self, partitions: &[Rc<Partition>]) {
+        let news = |partition: &Rc<Partition>| self.news(self.local.borrow_mut().get_mut(&partition.id())?);
+        self.send_reports(partitions.iter().filter_map(news).collect());
     }
 
     /// Returns the status of a replica, unless this was its last report.

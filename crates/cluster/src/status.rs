@@ -153,6 +153,11 @@ impl Statuses {
         self.brokers.get(&broker).copied()
     }
 
+    /// Returns when the presence of any broker last changed.
+    pub(crate) fn presence_changed_at(&self) -> Instant {
+        self.brokers.values().map(|status| status.since).max().unwrap_or(Instant::ZERO)
+    }
+
     /// Records what a broker is doing.
     pub(crate) fn set_presence(&mut self, broker: NodeId, presence: Presence, now: Instant) {
         if self.broker(broker).is_none_or(|before| before.presence != presence) {

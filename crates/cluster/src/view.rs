@@ -32,6 +32,8 @@ pub(crate) struct View {
     /// Deleted topics that [`View::take_deleted_topics`] has not returned yet, with their names.
     deleted: RefCell<BTreeMap<TopicId, Rc<str>>>,
     changed: Notify,
+    /// The time at which the last delta was applied.
+    applied_at: Cell<rt::Instant>,
 }
 
 impl View {
@@ -48,6 +50,7 @@ impl View {
             configs: RefCell::new(Configs::new(node, settings)),
             deleted: RefCell::default(),
             changed: Notify::new(),
+            applied_at: Cell::new(rt::now()),
         }
     }
 
@@ -142,11 +145,17 @@ impl View {
         &self.changed
     }
 
+    /// Returns when the desired state or the presence of a broker last changed.
+    pub(crate) fn changed_at(&self) -> rt::Instant {
+        self.statuses().presence_changed_at().max(self.applied_at.get())
+    }
+
     /// Applies one committed delta, or the snapshot with which a start begins. `placed` has the
     /// shards of the replicas that the delta places on this broker. Returns the partitions that the
     /// delta creates or deletes, or whose replicas it changes.
     pub(crate) fn apply(&self, delta: &Delta, placed: &[(TopicIdPartition, ShardId)]) -> Vec<TopicIdPartition> {
         let touched = self.touched(delta);
+        self.applied_at.set(rt::now());
         self.state.borrow_mut().apply(delta);
         let state = self.state.borrow();
         self.configs.borrow_mut().apply(&state, delta);

@@ -20,11 +20,12 @@
 //! Reading order: `event` (the interface to the host), `message`, `terms` (the terms of a log),
 //! `members`. Then the state machine: `state` (what a replica knows), `following`, `leading` with
 //! `progress` (the knowledge about one follower), `sending` and `reads`, `membership`, `election`,
-//! and `step`, which gives each event to one of them.
+//! `idle`, and `step`, which gives each event to one of them.
 
 mod election;
 mod event;
 mod following;
+mod idle;
 mod leading;
 mod members;
 mod membership;

@@ -4,7 +4,7 @@
 //! Invariants:
 //! - A row reaches only the replica that it names. Replica ids are never reused, so a row for a
 //!   former replica of the same partition reaches none (S17).
-//! - One timer serves all replicas. It does not run while no replica knows of another one.
+//! - One timer serves all active replicas. It does not run while no replica knows of another one.
 //! - A replica runs one copy at a time.
 
 use std::cell::RefCell;
@@ -13,7 +13,7 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use ailurus_base::HashMap;
-use ailurus_model::{NodeId, ReplicaId, Voter};
+use ailurus_model::{NodeId, ReplicaId, TopicIdPartition, Voter};
 use ailurus_rpc::{Content, Received};
 use ailurus_rt::{self as rt, TaskClass};
 use ailurus_storage::{Log, Storage};
@@ -48,13 +48,9 @@ pub struct Host {
     timer: RefCell<Option<rt::Task<()>>>,
 }
 
-/// The open replicas, and some that were closed since the last [`Replicas::sweep`].
+/// The open replicas, and some that were closed.
 #[derive(Default)]
-struct Replicas {
-    by_id: RefCell<HashMap<ReplicaId, Weak<Replica>>>,
-    /// In the order in which they were opened, which is about their order in memory.
-    in_order: RefCell<Vec<Weak<Replica>>>,
-}
+struct Replicas(RefCell<HashMap<ReplicaId, Weak<Replica>>>);
 
 /// The copies that are in progress on one shard.
 struct Copies {
@@ -121,6 +117,13 @@ impl Host {
         self.copies.throttle.copied_bytes()
     }
 
+    /// Returns the partitions whose replicas were active at any time since the last call. The
+    /// others were quiescent, so their roles, members and in-sync replicas are unchanged.
+    pub fn take_active(&self) -> Vec<TopicIdPartition> {
+        let recent = self.links.activity.borrow_mut().take_recent();
+        recent.into_iter().filter_map(|id| Some(self.replicas.get(id)?.log().id().topic)).collect()
+    }
+
     /// Delivers the rows of a message. Returns false if some are for replicas that are not open on
     /// this shard.
     pub fn receive(&self, from: Endpoint, message: &Received) -> bool {
@@ -140,9 +143,17 @@ impl Host {
     }
 
     fn deliver(&self, now: u64, from: Endpoint, row: Row) -> bool {
+        if let RowBody::Pulse(pulse) = row.body {
+            let is_here = pulse.shard == rt::this_shard();
+            if is_here {
+                self.links.link(from).pulses.borrow_mut().on_pulse(pulse, now);
+            }
+            return is_here;
+        }
         let Some(replica) = self.replicas.get(row.to) else { return false };
         let (sender, term) = (row.from, row.term);
-        if matches!(row.body, RowBody::Behind) && replica.follows(sender, term) {
+        // A copy must not be durable before the term is (S20). The leader repeats the row.
+        if matches!(row.body, RowBody::Behind) && replica.follows(sender, term) && !replica.consensus().is_saving() {
             self.copies.start(replica, Purpose::CatchUp, async move |replica, throttle| {
                 catch_up(replica, sender, term, throttle).await
             });
@@ -184,42 +195,42 @@ impl Host {
 
 impl Replicas {
     fn get(&self, id: ReplicaId) -> Option<Rc<Replica>> {
-        self.by_id.borrow().get(&id).and_then(if_open)
+        self.0.borrow().get(&id).and_then(if_open)
     }
 
     fn all(&self) -> Vec<Rc<Replica>> {
-        self.in_order.borrow().iter().filter_map(if_open).collect()
+        self.0.borrow().values().filter_map(if_open).collect()
     }
 
     fn add(&self, replica: &Rc<Replica>) {
         let id = replica.log().id().replica;
         assert!(self.get(id).is_none(), "replica {id} is already open");
-        if self.in_order.borrow().len() == self.in_order.borrow().capacity() {
-            self.sweep();
+        let mut replicas = self.0.borrow_mut();
+        if replicas.len() == replicas.capacity() {
+            replicas.retain(|_, replica| if_open(replica).is_some());
         }
-        self.by_id.borrow_mut().insert(id, Rc::downgrade(replica));
-        self.in_order.borrow_mut().push(Rc::downgrade(replica));
+        replicas.insert(id, Rc::downgrade(replica));
     }
 
-    /// Forgets the replicas that are closed.
-    fn sweep(&self) {
-        self.by_id.borrow_mut().retain(|_, replica| if_open(replica).is_some());
-        self.in_order.borrow_mut().retain(|replica| if_open(replica).is_some());
-    }
-
-    /// Passes the time to all replicas. Returns those that need it again before `next_round`,
-    /// ordered by this time.
-    async fn begin_round(&self, next_round: u64) -> Vec<(u64, Rc<Replica>)> {
-        let (mut early, mut first) = (Vec::new(), 0);
-        while first < self.in_order.borrow().len() {
-            let now = now_ms();
-            for replica in self.in_order.borrow()[first..].iter().take(TIMERS_PER_STEP).filter_map(if_open) {
-                let due = replica.on_time(now);
-                early.extend((due < next_round).then_some((due, replica)));
-            }
-            first += TIMERS_PER_STEP;
+    /// Calls `visit` for the open replicas among `ids`, and lets other tasks run in between.
+    async fn visit(&self, ids: Vec<ReplicaId>, mut visit: impl FnMut(Rc<Replica>)) {
+        for step in ids.chunks(TIMERS_PER_STEP) {
+            step.iter().filter_map(|id| self.get(*id)).for_each(&mut visit);
             rt::yield_if_needed().await;
         }
+    }
+
+    /// Passes the time to all active replicas. Returns those that need it again before
+    /// `next_round`, ordered by this time.
+    async fn begin_round(&self, links: &Links, next_round: u64) -> Vec<(u64, Rc<Replica>)> {
+        self.visit(links.unconfirmed(now_ms()), |replica| replica.consensus().resume(None)).await;
+        let (mut early, active) = (Vec::new(), links.activity.borrow().active());
+        let pass_time = |replica: Rc<Replica>| {
+            let due = replica.on_time(now_ms());
+            early.extend((due < next_round).then_some((due, replica)));
+        };
+        self.visit(active, pass_time).await;
+        links.send_pulses(now_ms());
         early.sort_by_key(|(due, _)| *due);
         early
     }
@@ -237,7 +248,7 @@ async fn run_timers(replicas: Rc<Replicas>, links: Rc<Links>) {
     let sleep_until = |ms: u64| rt::sleep(rt::Instant::from_nanos(ms * 1_000_000) - rt::now());
     loop {
         let next_round = (now_ms() / interval + 1) * interval;
-        for (due, replica) in replicas.begin_round(next_round).await {
+        for (due, replica) in replicas.begin_round(&links, next_round).await {
             sleep_until(due).await;
             replica.on_time(now_ms());
             rt::yield_if_needed().await;

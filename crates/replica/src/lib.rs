@@ -30,12 +30,14 @@
 //!
 //! Modules, in reading order:
 //! - `config`, `inspection`, `membership`, `observer`, `network`: what the layer above provides.
+//! - `pulses`, `activity`: the bookkeeping that lets idle logs cost no CPU.
 //! - `format`: control entries and messages; `links`: collects the messages of a shard.
 //! - `consensus`: connects the core with the log and the links.
 //! - `positions`, `waiters`, `replica`: what the layer above sees of one replica.
 //! - `copy`: catch-up and repair; `refound`: the way out after a majority is lost.
 //! - `host`: all replicas of a shard; `over_rpc`: connects the hosts of different brokers.
 
+mod activity;
 mod config;
 mod consensus;
 mod copy;
@@ -48,6 +50,7 @@ mod network;
 mod observer;
 mod over_rpc;
 mod positions;
+mod pulses;
 mod refound;
 mod replica;
 mod waiters;

@@ -13,10 +13,12 @@ use ailurus_base::sync::{Notify, Watch};
 use ailurus_model::{NodeId, ReplicaId};
 use ailurus_rt as rt;
 
+use crate::activity::Activity;
 use crate::config::Config;
 use crate::format::fields::Writer;
 use crate::format::rows::Row;
 use crate::network::{Endpoint, Network};
+use crate::pulses::Pulses;
 
 /// A message takes no further rows once it has this many bytes.
 const MESSAGE_BYTES: usize = 192 << 10;
@@ -35,6 +37,7 @@ pub(crate) struct Links {
     pub(crate) network: Rc<dyn Network>,
     /// Whether there is a link. Until then no replica knows of another one, and none needs a timer.
     pub(crate) is_used: Watch<bool>,
+    pub(crate) activity: RefCell<Activity>,
     links: RefCell<HashMap<Endpoint, Rc<Link>>>,
     senders: RefCell<Vec<rt::Task<()>>>,
     on_space: OnSpace,
@@ -43,6 +46,7 @@ pub(crate) struct Links {
 /// The rows that wait to be sent to one shard of another broker.
 pub(crate) struct Link {
     pub(crate) to: Endpoint,
+    pub(crate) pulses: RefCell<Pulses>,
     messages: RefCell<VecDeque<Writer>>,
     /// Bytes of `messages`.
     bytes: Cell<usize>,
@@ -55,7 +59,7 @@ pub(crate) struct Link {
 impl Links {
     pub(crate) fn new(node: NodeId, config: Config, network: Rc<dyn Network>, on_space: OnSpace) -> Rc<Links> {
         let (is_used, links, senders) = (Watch::new(false), RefCell::default(), RefCell::default());
-        Rc::new(Links { node, config, network, is_used, links, senders, on_space })
+        Rc::new(Links { node, config, network, is_used, activity: RefCell::default(), links, senders, on_space })
     }
 
     /// Returns the link to an endpoint.
@@ -66,6 +70,7 @@ impl Links {
     fn create(&self, to: Endpoint) -> Rc<Link> {
         let link = Rc::new(Link {
             to,
+            pulses: RefCell::default(),
             messages: RefCell::default(),
             bytes: Cell::new(0),
             bytes_max: self.config.link_bytes_max,
@@ -76,6 +81,23 @@ impl Links {
         self.senders.borrow_mut().push(rt::spawn(rt::TaskClass::Raft, sender));
         self.is_used.set(true);
         link
+    }
+
+    /// Returns the quiescent replicas whose pairs were not confirmed for half an election timeout.
+    /// The other half is left for their own heartbeats.
+    pub(crate) fn unconfirmed(&self, now: u64) -> Vec<ReplicaId> {
+        let (time, mut replicas) = (now.saturating_sub(self.config.options().election_timeout / 2), Vec::new());
+        self.links.borrow().values().for_each(|link| replicas.extend(link.pulses.borrow().unconfirmed_since(time)));
+        replicas
+    }
+
+    /// Sends the pulses of one round.
+    pub(crate) fn send_pulses(&self, now: u64) {
+        for link in self.links.borrow().values() {
+            if let Some(pulse) = link.pulses.borrow().next(link.to.shard, now) {
+                link.push(&Row::of_pulse(pulse));
+            }
+        }
     }
 
     /// Stops sending.

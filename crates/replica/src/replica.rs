@@ -9,7 +9,6 @@ use ailurus_raft::Event;
 use ailurus_rt as rt;
 use ailurus_storage::{Entry, Log, StorageError};
 
-use crate::config::now_ms;
 use crate::consensus::Consensus;
 use crate::inspection::Inspection;
 use crate::links::Links;
@@ -210,7 +209,7 @@ impl Replica {
 
     /// Returns whether this replica follows a leader that it has heard within the election timeout.
     pub fn hears_leader(&self) -> bool {
-        self.role() == Role::Follower && self.consensus.core().has_leader(now_ms())
+        self.role() == Role::Follower && self.consensus.hears_leader()
     }
 
     /// Returns the number of members that vote.
@@ -511,7 +510,7 @@ impl Replica {
         if self.consensus.on_time(now) {
             self.refresh();
         }
-        self.consensus.core().next_time()
+        self.consensus.next_time()
     }
 
     fn notify_moved(&self) {

@@ -23,12 +23,12 @@ fn many_logs_share_flushes_and_messages() {
     let storage = StorageConfig { journal_file_bytes: 1 << 20, ..StorageConfig::new("/data") };
     let mut cluster =
         Cluster::new(1, Setup { logs: LOGS, storage, replica: Default::default(), ..Setup::new(Net::ByHand) });
-    cluster.run_for(SECOND);
+    cluster.run_for(400 * MS);
     let first = cluster.wire.borrow().sent.len();
-    cluster.run_for(10 * cluster.setup.replica.round_interval);
+    cluster.run_for(5 * cluster.setup.replica.round_interval);
     for (from, to, row_bytes) in [(0, 1, 21), (1, 0, 22)] {
         let sizes: Vec<usize> = sent_since(&cluster, first, from, to).iter().map(|one| one.content.bytes()).collect();
-        assert_eq!(sizes, [LOGS * row_bytes; 10], "an idle log costs one row in each round");
+        assert_eq!(sizes, [LOGS * row_bytes; 5], "an idle log costs one row in each round until it is quiescent");
     }
     let flushes = |cluster: &Cluster| [0, 1, 2].map(|node| cluster.shard(node, 0).storage.stats().journal.flushes);
     let (before, first) = (flushes(&cluster), cluster.wire.borrow().sent.len());

@@ -16,6 +16,7 @@ mod flow;
 mod history;
 mod leadership;
 mod members;
+mod quiescence;
 mod records;
 mod repair;
 mod workload;

@@ -10,9 +10,10 @@
 //!   another replica learns of them (S11).
 //!
 //! `stored` reads the core's state from the log, `routes` finds the other replicas, this file has
-//! the events, and `actions` performs what the core decides.
+//! the events, `actions` performs what the core decides, and `quiescence` lets idle logs rest.
 
 mod actions;
+mod quiescence;
 mod routes;
 mod stored;
 
@@ -65,6 +66,7 @@ pub(crate) struct Consensus {
     routes: RefCell<Routes>,
     raft: RefCell<Raft>,
     mode: Cell<Mode>,
+    is_quiescent: Cell<bool>,
     /// The log's number of truncations before the core was created.
     truncations_before: u32,
     /// Index of the entry that began the latest term in which this replica was elected.
@@ -93,6 +95,7 @@ impl Consensus {
             raft: RefCell::new(Raft::new(own.replica, links.config.options(), restored, rt::random_u64(), now_ms())),
             routes: RefCell::default(),
             mode: Cell::new(Mode::Running),
+            is_quiescent: Cell::new(false),
             truncations_before: log.frontiers().truncations,
             term_start: Cell::new(Index::ZERO),
             saving: Cell::new(None),
@@ -105,6 +108,7 @@ impl Consensus {
             log,
         };
         consensus.note_stored_controls();
+        consensus.links.activity.borrow_mut().activate(own.replica);
         consensus
     }
 
@@ -170,8 +174,14 @@ impl Consensus {
         };
         let now = now_ms();
         let lags = self.routes.borrow().get(member).is_some_and(|route| now < route.lags_until.get());
-        let answers = now < heard_at + self.links.config.options().election_timeout;
+        let answers = now < heard_at + self.links.config.options().election_timeout || self.hears_pulses(member, now);
         answers && flushed >= self.term_start() && (flushed >= self.core().committed() || !lags)
+    }
+
+    /// Returns whether this follower has heard its leader within the election timeout.
+    pub(crate) fn hears_leader(&self) -> bool {
+        let (core, now) = (self.core(), now_ms());
+        core.has_leader(now) || core.leader().is_some_and(|leader| self.hears_pulses(leader, now))
     }
 
     /// Returns whether the core takes no more events.
@@ -191,7 +201,10 @@ impl Consensus {
 
     /// Ignores all further events.
     pub(crate) fn stop(&self) {
-        self.mode.set(Mode::Stopped);
+        self.resume(None);
+        if self.mode.replace(Mode::Stopped) != Mode::Stopped {
+            self.links.activity.borrow_mut().forget(self.own.replica);
+        }
         self.reads.take();
         self.log.hold_tail(None);
     }
@@ -231,13 +244,29 @@ impl Consensus {
         if self.core().term() == Term(0) && self.founders.voters.first() == Some(&self.own) {
             self.raft.borrow_mut().stop_waiting(now);
         }
-        let is_due = self.core().next_time() <= now;
-        is_due && self.take_at(now, Event::Time, &[])
+        if now < self.next_time() {
+            return false;
+        }
+        if self.is_elected() && self.may_quiesce(now) {
+            self.quiesce(now);
+            return false;
+        }
+        self.take_at(now, Event::Time, &[])
+    }
+
+    /// Returns when [`Consensus::on_time`] is due, in milliseconds.
+    pub(crate) fn next_time(&self) -> u64 {
+        if self.is_quiescent() { u64::MAX } else { self.core().next_time() }
+    }
+
+    fn may_quiesce(&self, now: u64) -> bool {
+        self.mode.get() == Mode::Running && self.core().is_idle(now)
     }
 
     /// Takes a row of another replica. Returns whether the role or a position may have changed.
     pub(crate) fn on_row(&self, now: u64, endpoint: Endpoint, row: Row) -> bool {
         let Row { from, term, body, .. } = row;
+        self.resume(matches!(body, RowBody::Resume).then_some(from));
         if from == self.own.replica || !self.routes.borrow_mut().admit(from, endpoint, &self.links) {
             return false;
         }
@@ -256,7 +285,11 @@ impl Consensus {
                 self.note_lag(from, now, BUSY_ROUNDS);
                 false
             }
-            RowBody::Behind => false,
+            RowBody::Quiesce => {
+                self.on_quiesce(now, from, term);
+                false
+            }
+            RowBody::Behind | RowBody::Resume | RowBody::Pulse(_) => false,
         }
     }
 
@@ -326,6 +359,7 @@ impl Consensus {
 
     /// Proposes other members. The core refuses while an earlier change is not committed.
     pub(crate) fn change_members(&self, next: &Membership) {
+        self.resume(None);
         self.forget_former_members();
         self.add_routes(next);
         self.take(Event::ChangeMembers(next.ids()));
@@ -349,6 +383,7 @@ impl Consensus {
 
     /// Drops all events until [`Consensus::end_install`].
     pub(crate) fn begin_install(&self) {
+        self.resume(None);
         assert!(self.mode.replace(Mode::Installing) == Mode::Running, "one copy is installed at a time");
     }
 
@@ -399,6 +434,10 @@ impl Consensus {
     fn step(&self, now: u64, event: Event, frames: &[Frame]) -> bool {
         if self.mode.get() != Mode::Running {
             return false;
+        }
+        // Checkpoints and drains continue in an idle log, and concern no other replica.
+        if self.is_quiescent() && !matches!(event, Event::Flushed { .. } | Event::RemovedPrefix { .. }) {
+            self.resume(None);
         }
         let (mut actions, routes) = (ACTIONS.take(), self.routes.borrow());
         let message_bytes = self.links.config.message_bytes;

@@ -37,6 +37,10 @@ impl Routes {
         self.0.iter().find(|route| route.replica == replica)
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Route> {
+        self.0.iter()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

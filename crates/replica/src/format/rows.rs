@@ -1,12 +1,13 @@
 //! Rows: the messages between the replicas of a log. One message between two shards carries the
 //! rows of all their logs.
 
-use ailurus_model::{Index, ReplicaId, Term};
+use ailurus_model::{Index, ReplicaId, ShardId, Term};
 use ailurus_raft::{Append, Appended, Body, EntryId, Position, Span};
 use ailurus_storage::segment::{self, Frame};
 
 use super::control::ControlEntry;
 use super::fields::{Malformed, Reader, Writer, entry_before, require};
+use crate::pulses::Pulse;
 
 const HEARTBEAT: u8 = 1;
 const ALIVE: u8 = 2;
@@ -21,6 +22,9 @@ const OUTDATED: u8 = 10;
 const TAKE_OVER: u8 = 11;
 const BUSY: u8 = 12;
 const BEHIND: u8 = 13;
+const QUIESCE: u8 = 14;
+const RESUME: u8 = 15;
+const PULSE: u8 = 16;
 
 /// A message of one replica to another one.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -40,15 +44,30 @@ pub(crate) enum RowBody {
     Busy,
     /// The follower needs entries that have left the leader's tail, and must copy them.
     Behind,
+    /// The leader has become quiescent, and asks the follower to do the same.
+    Quiesce,
+    /// The sender is not quiescent.
+    Resume,
+    /// A row for the receiving shard. The replicas and the term of the row have no meaning.
+    Pulse(Pulse),
 }
 
 impl Row {
+    pub(crate) fn of_pulse(pulse: Pulse) -> Row {
+        Row { to: ReplicaId(0), from: ReplicaId(0), term: Term(0), body: RowBody::Pulse(pulse) }
+    }
+
     pub(crate) fn write(&self, out: &mut Writer) {
         out.u64(self.to.0).u64(self.from.0).i32(self.term.0);
         match &self.body {
             RowBody::Core(body, frames) => write_core(out, body, frames),
             RowBody::Busy => out.u8(BUSY),
             RowBody::Behind => out.u8(BEHIND),
+            RowBody::Quiesce => out.u8(QUIESCE),
+            RowBody::Resume => out.u8(RESUME),
+            RowBody::Pulse(Pulse { shard, checksum, sent_at, confirmed }) => {
+                out.u8(PULSE).u32(shard.0.into()).u64(*checksum).u64(*sent_at).u64(*confirmed)
+            }
         };
     }
 
@@ -57,6 +76,9 @@ impl Row {
         let body = match reader.u8()? {
             BUSY => RowBody::Busy,
             BEHIND => RowBody::Behind,
+            QUIESCE => RowBody::Quiesce,
+            RESUME => RowBody::Resume,
+            PULSE => RowBody::Pulse(read_pulse(reader)?),
             APPEND => read_append(reader, term)?,
             kind => RowBody::Core(read_core(reader, kind)?, Vec::new()),
         };
@@ -104,6 +126,11 @@ fn read_core(reader: &mut Reader<'_>, kind: u8) -> Result<Body, Malformed> {
         TAKE_OVER => Body::TakeOver,
         _ => return Err(Malformed("a row is of an unknown kind")),
     })
+}
+
+fn read_pulse(reader: &mut Reader<'_>) -> Result<Pulse, Malformed> {
+    let shard = ShardId(reader.u32()?.try_into().map_err(|_| Malformed("a shard is out of range"))?);
+    Ok(Pulse { shard, checksum: reader.u64()?, sent_at: reader.u64()?, confirmed: reader.u64()? })
 }
 
 fn read_append(reader: &mut Reader<'_>, term: Term) -> Result<RowBody, Malformed> {

@@ -1,6 +1,6 @@
 //! Tests that all formats are read as they were written, and that damaged bytes do no harm.
 
-use ailurus_model::{Index, NodeId, Offset, ReplicaId, Term, Voter};
+use ailurus_model::{Index, NodeId, Offset, ReplicaId, ShardId, Term, Voter};
 use ailurus_raft::{Appended, Body, EntryId, Position};
 use ailurus_record::BatchBuilder;
 use ailurus_rpc::{Content, Received};
@@ -12,6 +12,7 @@ use super::fields::{Reader, Writer};
 use super::pieces::{PieceRequest, PieceResponse};
 use super::rows::{Row, RowBody, describe};
 use crate::membership::Membership;
+use crate::pulses::Pulse;
 
 const LAST: EntryId = EntryId { term: Term(2), index: Index(4) };
 
@@ -72,7 +73,9 @@ fn rows_and_pieces_are_read_as_they_were_written() {
         Body::TakeOver,
     ];
     let rows = bodies.into_iter().map(|body| row(RowBody::Core(body, Vec::new())));
-    for row in rows.chain([row(RowBody::Busy), row(RowBody::Behind), append(frames())]) {
+    let pulse = RowBody::Pulse(Pulse { shard: ShardId(1), checksum: 2, sent_at: 3, confirmed: 4 });
+    let others = [RowBody::Busy, RowBody::Behind, RowBody::Quiesce, RowBody::Resume, pulse].map(row);
+    for row in rows.chain(others).chain([append(frames())]) {
         assert_eq!(Row::read(&mut Reader::new(&arrived(&encode(&row)))), Ok(row));
     }
     assert_eq!(PieceResponse::decode(&arrived(&piece())).unwrap().encode(), piece());

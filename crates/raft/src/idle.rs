@@ -1,0 +1,42 @@
+//! An idle log exchanges the same heartbeats in every round. Its host may then stop passing the
+//! time, and confirm in a cheaper way that the other members are still there.
+//!
+//! Only timers depend on this module, and safety depends on no timer.
+
+use ailurus_model::ReplicaId;
+
+use crate::progress::Progress;
+use crate::state::{Raft, Role};
+
+/// Number of rounds without a change after which a leader is idle.
+const IDLE_ROUNDS: u64 = 8;
+
+impl Raft {
+    /// Returns whether all entries are flushed and committed, and only heartbeats are left to
+    /// exchange. For a leader this must hold for all members, and all must have answered the last
+    /// round.
+    pub fn is_idle(&self, now: u64) -> bool {
+        let last = self.log.last().index;
+        let is_complete = self.committed == last && self.flushed == last;
+        match &self.role {
+            Role::Follower => is_complete && self.leader.is_some(),
+            Role::Leader(leadership) if is_complete && leadership.round > leadership.changed_in + IDLE_ROUNDS => {
+                let answers = |peer: &Progress| now < peer.heard_at + 2 * self.options.round_interval;
+                let knows_all = |peer: &Progress| peer.flushed == last && peer.round > leadership.changed_in;
+                let has_no_task = leadership.transfer.is_none() && leadership.reads.first().is_none();
+                has_no_task && leadership.peers.iter().all(|(_, peer)| knows_all(peer) && answers(peer))
+            }
+            Role::Leader(_) | Role::PreCandidate(_) | Role::Candidate { .. } => false,
+        }
+    }
+
+    /// Records that `member` has confirmed the current leadership at the time `at`, as if a
+    /// heartbeat or its answer had arrived then.
+    pub fn note_heard(&mut self, member: ReplicaId, at: u64) {
+        if let Some(peer) = self.peer(member) {
+            peer.heard_at = peer.heard_at.max(at);
+        } else if self.leader == Some(member) && at > self.heard_at {
+            (self.heard_at, self.election_at) = (at, at + self.patience);
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! The replicas of an idle log become quiescent: their cores get no events, and
+//! [pulses](crate::pulses) take the place of their heartbeats.
+//!
+//! Invariant: the term, the role, the members and the routes of a quiescent replica do not change.
+//! It resumes before any event that could change them.
+
+use ailurus_model::{ReplicaId, Term};
+use ailurus_rt as rt;
+
+use super::Consensus;
+use super::routes::Route;
+use crate::format::rows::RowBody;
+use crate::pulses::{Pair, Pairs};
+
+impl Consensus {
+    /// Returns whether this replica is quiescent.
+    pub(crate) fn is_quiescent(&self) -> bool {
+        self.is_quiescent.get()
+    }
+
+    /// Makes this idle replica quiescent. A leader asks its followers to do the same.
+    pub(super) fn quiesce(&self, now: u64) {
+        assert!(!self.is_quiescent.replace(true), "a replica is in each set of pairs once");
+        self.links.activity.borrow_mut().deactivate(self.own.replica);
+        self.for_each_pair(|pair, pairs| {
+            pairs.add(pair, now);
+            if self.is_elected() {
+                self.send(pair.other, pair.term, RowBody::Quiesce);
+            }
+        });
+    }
+
+    /// Becomes quiescent at the request of a leader, or refuses.
+    pub(super) fn on_quiesce(&self, now: u64, leader: ReplicaId, term: Term) {
+        let follows = self.core().term() == term && self.core().leader() == Some(leader);
+        if follows && self.may_quiesce(now) {
+            self.raft.borrow_mut().note_heard(leader, now);
+            self.quiesce(now);
+        } else {
+            rt::rare!("replica: a follower refuses to become quiescent");
+            self.send(leader, term, RowBody::Resume);
+        }
+    }
+
+    /// Ends the quiescence, if there is one. Tells the other replicas, except one that is known to
+    /// have `resumed`.
+    #[inline]
+    pub(crate) fn resume(&self, resumed: Option<ReplicaId>) {
+        if self.is_quiescent.take() {
+            self.leave_pairs(resumed);
+        }
+    }
+
+    #[cold]
+    fn leave_pairs(&self, resumed: Option<ReplicaId>) {
+        self.links.activity.borrow_mut().activate(self.own.replica);
+        self.for_each_pair(|pair, pairs| {
+            pairs.remove(pair);
+            self.raft.borrow_mut().note_heard(pair.other, pairs.confirmed_at());
+            if resumed != Some(pair.other) {
+                self.send(pair.other, pair.term, RowBody::Resume);
+            }
+        });
+    }
+
+    /// Returns whether this replica is quiescent, and a pulse has confirmed its pair with `other`
+    /// within the election timeout.
+    pub(super) fn hears_pulses(&self, other: ReplicaId, now: u64) -> bool {
+        let confirmed_at = |route: &Route| route.link.pulses.borrow_mut().pairs(self.is_elected()).confirmed_at();
+        let is_recent = |route| now < confirmed_at(route) + self.links.config.options().election_timeout;
+        self.is_quiescent() && self.routes.borrow().get(other).map(is_recent) == Some(true)
+    }
+
+    /// Calls `visit` for each pair of this replica, with the set to which the pair belongs.
+    fn for_each_pair(&self, visit: impl Fn(Pair, &mut Pairs)) {
+        let (own, leads, term) = (self.own.replica, self.is_elected(), self.core().term());
+        let is_paired = |route: &&Route| match leads {
+            true => self.core().progress(route.replica).is_some(),
+            false => self.core().leader() == Some(route.replica),
+        };
+        for route in self.routes.borrow().iter().filter(is_paired) {
+            visit(Pair { own, other: route.replica, term }, route.link.pulses.borrow_mut().pairs(leads));
+        }
+    }
+}

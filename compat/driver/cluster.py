@@ -4,9 +4,10 @@ import contextlib
 import dataclasses
 import pathlib
 import shutil
+import time
 import typing
 
-from . import brokers, tools
+from . import brokers, tools, wire
 
 
 @dataclasses.dataclass
@@ -36,6 +37,17 @@ class Cluster(brokers.Broker):
             member.start()
         for member in members:
             member.wait_ready()
+
+    def wait_formed(self) -> None:
+        """Waits until each broker knows all others, so that new topics can have all their replicas."""
+        deadline = time.monotonic() + brokers.READY_SECONDS
+        addresses = {member.address for member in self.members.values()}
+        for id, member in self.members.items():
+            with contextlib.closing(wire.Client(member.address)) as client:
+                while missing := addresses - client.addresses():
+                    if time.monotonic() > deadline:
+                        raise tools.Failed(f"broker {id} does not know {', '.join(missing)}; see {member.log}")
+                    time.sleep(0.02)
 
     def check_running(self) -> None:
         """Fails if a broker has ended."""

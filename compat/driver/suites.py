@@ -82,6 +82,7 @@ class JavaSuite(Suite):
         source = tools.COMPAT / "java" / "Suite.java"
         flags = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
         classes = ["-cp", f"{tools.CACHE / 'java'}/*", f"-Dsuite.source={source}"]
+        flags.append(f"-Dsuite.brokers={options.brokers}")
         tools.run(out, "java", *flags, *classes, source, broker.address, timeout=SUITE_SECONDS)
 
 

@@ -32,6 +32,16 @@ class Client:
     def close(self) -> None:
         self.socket.close()
 
+    def addresses(self) -> set[str]:
+        """Returns the addresses of all nodes that the broker knows."""
+        answer = self._call(METADATA, _array([]) + b"\x00")
+        answer.take("i")
+        found = set()
+        for _ in range(answer.take("i")):
+            _, host, port, _ = answer.take("i"), answer.text(), answer.take("i"), answer.string()
+            found.add(f"{host}:{port}")
+        return found
+
     def leaders(self, topic: str) -> list[int]:
         """Returns the leaders of the topic's partitions by index, or -1 for a partition without a
         leader. Creates the topic if it does not exist, and returns an empty list then.

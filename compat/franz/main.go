@@ -28,6 +28,7 @@ import (
 const (
 	count          = 10_000
 	partitions     = 4
+	replicas       = -1 // the default of the cluster
 	firstTimestamp = 1_700_000_000_000
 	stepMs         = 10
 	patience       = 60 * time.Second
@@ -139,7 +140,7 @@ func numberAt(found *kgo.Record) int { return int(found.Offset)*partitions + int
 
 func (s *suite) topics() {
 	made := func(name string, count int32) error {
-		answer, err := s.admin.CreateTopic(s.ctx, count, 1, nil, name)
+		answer, err := s.admin.CreateTopic(s.ctx, count, replicas, nil, name)
 		return errors.Join(err, answer.Err)
 	}
 	must(made(s.run, 3))
@@ -401,7 +402,7 @@ func (s *suite) create(name string, configs ...string) string {
 	for n := 0; n < len(configs); n += 2 {
 		wanted[configs[n]] = &configs[n+1]
 	}
-	answer, err := s.admin.CreateTopic(s.ctx, partitions, 1, wanted, topic)
+	answer, err := s.admin.CreateTopic(s.ctx, partitions, replicas, wanted, topic)
 	must(errors.Join(err, answer.Err))
 	return topic
 }

@@ -29,6 +29,9 @@ import org.apache.kafka.common.serialization.*;
 public class Suite {
     static final int COUNT = 10_000;
     static final int PARTITIONS = 4;
+    static final int BROKERS = Integer.getInteger("suite.brokers", 1);
+    /** The default replication factor that the cluster must have. */
+    static final short REPLICAS = (short) (BROKERS < 3 ? 1 : 3);
     static final long FIRST_TIMESTAMP = 1_700_000_000_000L;
     static final long STEP_MS = 10;
     static final Duration PATIENCE = Duration.ofSeconds(60);
@@ -127,18 +130,20 @@ public class Suite {
     // -- steps -----------------------------------------------------------------------------------------------------
 
     void topics() throws Exception {
-        admin.createTopics(List.of(new NewTopic(run, 3, (short) 1))).all().get();
+        admin.createTopics(List.of(new NewTopic(run, Optional.of(3), Optional.empty()))).all().get();
         until("the topic is listed", () -> names().contains(run));
-        expect(TopicExistsException.class, () -> admin.createTopics(List.of(new NewTopic(run, 3, (short) 1))).all().get());
+        expect(TopicExistsException.class, () -> admin.createTopics(List.of(new NewTopic(run, 3, REPLICAS))).all().get());
         expect(InvalidTopicException.class, () -> create("not a name", 1));
+        short tooMany = (short) (admin.describeCluster().nodes().get().size() + 1);
         expect(InvalidReplicationFactorException.class,
-            () -> admin.createTopics(List.of(new NewTopic(run + "-three", 1, (short) 3))).all().get());
+            () -> admin.createTopics(List.of(new NewTopic(run + "-many", 1, tooMany))).all().get());
         expect(InvalidPartitionsException.class, () -> create(run + "-none", 0));
         TopicDescription topic = describe(run);
         require(topic.partitions().size() == 3, "partitions: " + topic);
         require(!topic.topicId().equals(Uuid.ZERO_UUID), "no topic id");
         for (TopicPartitionInfo partition : topic.partitions()) {
-            require(partition.leader() != null && partition.replicas().size() == 1 && partition.isr().size() == 1, "" + partition);
+            require(partition.leader() != null && partition.replicas().size() == REPLICAS, "" + partition);
+            require(partition.isr().size() == REPLICAS, "" + partition);
         }
     }
 
@@ -327,7 +332,7 @@ public class Suite {
 
     void configs() throws Exception {
         String topic = run + "-configs";
-        NewTopic wish = new NewTopic(topic, 1, (short) 1).configs(Map.of("retention.ms", "123456"));
+        NewTopic wish = new NewTopic(topic, 1, REPLICAS).configs(Map.of("retention.ms", "123456"));
         admin.createTopics(List.of(wish)).all().get();
         ConfigResource resource = new ConfigResource(ConfigResource.Type.TOPIC, topic);
         ConfigEntry retention = config(resource, "retention.ms");
@@ -424,27 +429,27 @@ public class Suite {
     }
 
     void cluster() throws Exception {
-        // One; or one for each shard.
+        // One node for each broker, or one for each shard.
         Set<Integer> nodes = admin.describeCluster().nodes().get().stream().map(Node::id).collect(Collectors.toSet());
         require(!admin.describeCluster().clusterId().get().isEmpty(), "cluster id");
         require(nodes.contains(admin.describeCluster().controller().get().id()), "the controller is no node");
         long size = 0;
-        Map<Integer, Integer> places = new TreeMap<>();
+        Map<Integer, Set<Integer>> places = new TreeMap<>();
         for (var node : admin.describeLogDirs(nodes).allDescriptions().get().entrySet()) {
             for (LogDirDescription dir : node.getValue().values()) {
                 for (var replica : dir.replicaInfos().entrySet()) {
                     if (replica.getKey().topic().equals(source())) {
-                        Integer other = places.put(replica.getKey().partition(), node.getKey());
-                        require(other == null, replica.getKey() + " is on " + other + " and on " + node.getKey());
+                        Set<Integer> holders = places.computeIfAbsent(replica.getKey().partition(), p -> new TreeSet<>());
+                        require(holders.add(node.getKey()), replica.getKey() + " is twice on " + node.getKey());
                         size += replica.getValue().size();
                     }
                 }
             }
         }
-        Map<Integer, Integer> leaders = new TreeMap<>();
-        describe(source()).partitions().forEach(partition -> leaders.put(partition.partition(), partition.leader().id()));
-        require(places.equals(leaders), "the logs are on " + places + ", led by " + leaders);
-        require(size > 100 * COUNT / 10, source() + " takes " + size + " bytes on disk");
+        Map<Integer, Set<Integer>> assigned = new TreeMap<>();
+        describe(source()).partitions().forEach(partition -> assigned.put(partition.partition(), Set.copyOf(replicas(partition))));
+        require(places.equals(assigned), "the logs are on " + places + ", but assigned to " + assigned);
+        require(size > REPLICAS * 100 * COUNT / 10, source() + " takes " + size + " bytes on disk");
         require(admin.listPartitionReassignments().reassignments().get().isEmpty(), "reassignments");
         var elected = admin.electLeaders(ElectionType.PREFERRED, Set.of(new TopicPartition(source(), 0))).partitions().get();
         elected.values().forEach(outcome -> require(
@@ -467,9 +472,10 @@ public class Suite {
     /** Admin calls about security, quotas and transactions, which are not configured. */
     void notConfigured() throws Exception {
         QuorumInfo quorum = admin.describeMetadataQuorum().quorumInfo().get();
-        require(quorum.voters().size() == 1 && quorum.observers().isEmpty(), "" + quorum);
-        QuorumInfo.ReplicaState voter = quorum.voters().get(0);
-        require(voter.replicaId() == quorum.leaderId() && voter.logEndOffset() >= quorum.highWatermark(), "" + quorum);
+        require(quorum.voters().size() >= REPLICAS && quorum.voters().size() + quorum.observers().size() == BROKERS, "" + quorum);
+        List<Integer> current = quorum.voters().stream().filter(voter -> voter.logEndOffset() >= quorum.highWatermark())
+            .map(QuorumInfo.ReplicaState::replicaId).toList();
+        require(current.contains(quorum.leaderId()) && current.size() > quorum.voters().size() / 2, "" + quorum);
         require(quorum.nodes().containsKey(quorum.leaderId()), "" + quorum);
         require(admin.describeFeatures().featureMetadata().get().finalizedFeatures().containsKey("metadata.version"), "features");
         var resources = admin.listConfigResources(Set.of(ConfigResource.Type.TOPIC), new ListConfigResourcesOptions()).all().get();
@@ -493,10 +499,10 @@ public class Suite {
 
     /** Sets throttles, moves a partition to its current place, and removes the throttles. */
     void reassignment() throws Exception {
-        int leader = describe(source()).partitions().get(0).leader().id();
+        TopicPartitionInfo zero = describe(source()).partitions().get(0);
         java.nio.file.Path plan = java.nio.file.Files.createTempFile("reassign", ".json");
         java.nio.file.Files.writeString(plan, String.format(
-            "{\"version\":1,\"partitions\":[{\"topic\":\"%s\",\"partition\":0,\"replicas\":[%d]}]}", source(), leader));
+            "{\"version\":1,\"partitions\":[{\"topic\":\"%s\",\"partition\":0,\"replicas\":%s}]}", source(), replicas(zero)));
         try {
             String done = "Reassignment of partition " + source() + "-0 is completed.";
             reassign(plan, "Successfully started", "--execute", "--throttle", "1000000",
@@ -506,7 +512,7 @@ public class Suite {
         } finally {
             java.nio.file.Files.delete(plan);
         }
-        ConfigResource broker = new ConfigResource(ConfigResource.Type.BROKER, "" + leader);
+        ConfigResource broker = new ConfigResource(ConfigResource.Type.BROKER, "" + zero.leader().id());
         for (ConfigResource resource : List.of(broker, new ConfigResource(ConfigResource.Type.TOPIC, source()))) {
             for (ConfigEntry entry : get(admin.describeConfigs(List.of(resource)).all()).get(resource).entries()) {
                 boolean isThrottle = entry.name().contains("throttled") || entry.name().startsWith("replica.alter.log.dirs.io");
@@ -657,7 +663,7 @@ public class Suite {
 
     String create(String topic, int partitions) throws Exception {
         // The records have old timestamps. Without this setting, the broker would correctly delete them.
-        NewTopic wish = new NewTopic(topic, partitions, (short) 1).configs(Map.of("retention.ms", "-1"));
+        NewTopic wish = new NewTopic(topic, partitions, REPLICAS).configs(Map.of("retention.ms", "-1"));
         admin.createTopics(List.of(wish)).all().get();
         // Wait for the leaders. A partition without a leader refuses batches, and a producer without idempotence
         // would then reorder them.
@@ -682,6 +688,10 @@ public class Suite {
 
     TopicDescription describe(String topic) {
         return get(admin.describeTopics(List.of(topic)).allTopicNames()).get(topic);
+    }
+
+    static List<Integer> replicas(TopicPartitionInfo partition) {
+        return partition.replicas().stream().map(Node::id).toList();
     }
 
     Node node() {

@@ -38,7 +38,10 @@ class Client(base.Client):
 
     @_now
     async def create_topic(self, name, partitions):
-        answer = await self._with_admin(lambda admin: admin.create_topics([NewTopic(name, partitions, 1, topic_configs=base.KEEP)]))
+        # aiokafka cannot ask for the default replication factor.
+        cluster = await self._with_admin(lambda admin: admin.describe_cluster())
+        topic = NewTopic(name, partitions, min(3, len(cluster["brokers"])), topic_configs=base.KEEP)
+        answer = await self._with_admin(lambda admin: admin.create_topics([topic]))
         code = answer.topic_errors[0][1]
         if code == TopicAlreadyExistsError.errno:
             raise base.TopicExists

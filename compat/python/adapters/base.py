@@ -14,6 +14,9 @@ PATIENCE = 60
 #: Settings of the topics.
 KEEP = {"retention.ms": "-1"}
 
+#: The replication factor that selects the default of the cluster.
+DEFAULT_REPLICAS = -1
+
 
 class TopicExists(Exception):
     """The broker reported that the topic exists."""

@@ -31,6 +31,8 @@ use rdkafka::types::RDKafkaErrorCode;
 
 const COUNT: usize = 10_000;
 const PARTITIONS: usize = 4;
+/// Selects the default replication factor of the cluster.
+const REPLICAS: TopicReplication<'static> = TopicReplication::Fixed(-1);
 const PATIENCE: Duration = Duration::from_secs(60);
 const FIRST_TIMESTAMP: i64 = 1_700_000_000_000;
 const STEP_MS: i64 = 10;
@@ -70,7 +72,7 @@ impl Suite {
 
     fn topics(&self) {
         let made = |name: &str, count| {
-            let topic = NewTopic::new(name, count, TopicReplication::Fixed(1));
+            let topic = NewTopic::new(name, count, REPLICAS);
             block_on(self.admin().create_topics(&[topic], &AdminOptions::new())).expect("an answer").remove(0)
         };
         made(&self.run, 3).expect("a topic");
@@ -243,7 +245,7 @@ impl Suite {
         let name = format!("{}-{name}", self.run);
         // The records have old timestamps. Without this setting, the broker would correctly delete
         // them.
-        let topic = NewTopic::new(&name, PARTITIONS as i32, TopicReplication::Fixed(1)).set("retention.ms", "-1");
+        let topic = NewTopic::new(&name, PARTITIONS as i32, REPLICAS).set("retention.ms", "-1");
         let outcome =
             block_on(self.admin().create_topics(&[topic], &AdminOptions::new())).expect("an answer").remove(0);
         outcome.expect("created");

@@ -14,7 +14,9 @@ const VOTERS_MAX: usize = 5;
 /// `in_sync` can replace it.
 pub(crate) fn desired(all: &[Voter], current: &[Voter], in_sync: &[Voter], gone: &[Voter]) -> Membership {
     let able = all.iter().filter(|member| current.contains(member) || in_sync.contains(member)).count();
-    let possible = able.max(current.len()).min(all.len()).min(VOTERS_MAX);
+    // Two voters mean that a third one is being added or replaced.
+    let least = if current.len() == 2 { 3 } else { current.len() };
+    let possible = able.max(least).min(all.len()).min(VOTERS_MAX);
     let rank = |member: &Voter| match (current.contains(member), in_sync.contains(member)) {
         (true, true) => 0,
         (true, false) if !gone.contains(member) => 1,
@@ -49,6 +51,8 @@ mod tests {
             ("1234", "123", "124", "", "123"),
             ("1234", "123", "124", "3", "124"),
             ("129", "123", "12", "", "129"),
+            ("129", "12", "12", "", "129"),
+            ("12345", "1234", "124", "3", "124"),
             ("1234567", "123", "1234567", "", "12345"),
         ];
         for (all, current, in_sync, gone, voters) in cases {

@@ -38,6 +38,9 @@ impl Membership {
     /// A new replica begins as a learner, and votes once it is among `in_sync`. Voters leave last,
     /// and only if a majority of the remaining ones is in sync. The voter `leader` leaves after all
     /// others.
+    ///
+    /// A voter whose broker has a newer replica is lost, and leaves first. Otherwise this broker
+    /// would have two of four votes, and its next failure would cost the majority.
     pub(crate) fn step_towards(&self, desired: &Membership, in_sync: &[Voter], leader: Voter) -> Option<Membership> {
         let with_voters = |voters: Vec<Voter>| {
             let learners = desired.iter().filter(|member| !voters.contains(member)).collect();
@@ -47,16 +50,22 @@ impl Membership {
         if with_learners.ids() != self.ids() {
             return Some(with_learners);
         }
+        let without = |leaving: &Voter| {
+            let staying: Vec<Voter> = self.voters.iter().copied().filter(|voter| voter != leaving).collect();
+            let answering = staying.iter().filter(|voter| in_sync.contains(voter)).count();
+            (2 * answering > staying.len()).then(|| with_voters(staying))
+        };
+        let is_lost = |voter: &&Voter| desired.iter().any(|new| new.node == voter.node && new.replica > voter.replica);
+        if let Some(lost) = self.voters.iter().find(is_lost) {
+            return without(lost);
+        }
         let mut joining = desired.voters.iter().filter(|voter| !self.voters.contains(voter)).peekable();
         if joining.peek().is_some() {
             let ready = joining.find(|voter| in_sync.contains(voter))?;
             return Some(with_voters([&self.voters[..], &[*ready]].concat()));
         }
         let leaving = self.voters.iter().filter(|voter| !desired.voters.contains(voter));
-        let leaving = leaving.min_by_key(|voter| (in_sync.contains(voter), **voter == leader))?;
-        let staying: Vec<Voter> = self.voters.iter().copied().filter(|voter| voter != leaving).collect();
-        let answering = staying.iter().filter(|voter| in_sync.contains(voter)).count();
-        (2 * answering > staying.len()).then(|| with_voters(staying))
+        leaving.min_by_key(|voter| (in_sync.contains(voter), **voter == leader)).and_then(without)
     }
 }
 
@@ -65,8 +74,9 @@ mod tests {
     use super::*;
     use ailurus_model::NodeId;
 
+    /// Returns one member for each digit. The letter `C` is a newer replica on broker 3.
     fn voters(digits: &str) -> Vec<Voter> {
-        digits.bytes().map(|id| Voter { node: NodeId(id.into()), replica: ReplicaId(id.into()) }).collect()
+        digits.bytes().map(|id| Voter { node: NodeId((id % 16).into()), replica: ReplicaId(id.into()) }).collect()
     }
 
     /// Parses "voters+learners", with one digit for each member.
@@ -88,6 +98,8 @@ mod tests {
             ("1+23", "123", "13", Some("13+2")),
             ("1234", "4", "124", Some("124")),
             ("124", "4", "124", Some("14")),
+            ("123+C", "12C", "12C", Some("12+C")),
+            ("12+C", "12C", "12C", Some("12C")),
             ("123", "12", "13", None),
             ("12", "1+2", "12", Some("1+2")),
         ];

@@ -19,6 +19,7 @@ mod stored;
 
 use std::cell::{Cell, OnceCell, Ref, RefCell};
 use std::rc::Rc;
+use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
 use ailurus_model::{Index, NodeId, Offset, ReplicaId, Term, Voter};
@@ -43,6 +44,9 @@ const RIVAL: Voter = Voter { node: NodeId(-1), replica: ReplicaId(u64::MAX) };
 /// Number of rounds for which a leader sends no batches to a follower that is busy. The follower
 /// repeats in each round that it is busy, and one of these rows may be late.
 const BUSY_ROUNDS: u64 = 2;
+
+/// A disk counts as hung if a commit of the journal takes longer than this.
+const DISK_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Stands for the index of a log start that was taken over from another replica, without an entry.
 const ADOPTED: Index = Index(-1);
@@ -247,6 +251,16 @@ impl Consensus {
         if now < self.next_time() {
             return false;
         }
+        // A term that cannot be saved would only depose the next leader.
+        if !self.is_elected() && self.disk_hangs() {
+            return false;
+        }
+        // The followers have flushed entries that this leader cannot acknowledge (S10).
+        if self.is_elected() && self.disk_hangs() && self.core().committed() > self.log.frontiers().durable {
+            rt::rare!("replica: a leader whose disk hangs resigns");
+            self.resign();
+            return true;
+        }
         if self.is_elected() && self.may_quiesce(now) {
             self.quiesce(now);
             return false;
@@ -257,6 +271,12 @@ impl Consensus {
     /// Returns when [`Consensus::on_time`] is due, in milliseconds.
     pub(crate) fn next_time(&self) -> u64 {
         if self.is_quiescent() { u64::MAX } else { self.core().next_time() }
+    }
+
+    /// Returns whether the disk takes so long that this replica counts as failed. Heartbeats do not
+    /// show this, because they need no disk.
+    fn disk_hangs(&self) -> bool {
+        self.log.disk_wait() > DISK_WAIT_MAX
     }
 
     fn may_quiesce(&self, now: u64) -> bool {
@@ -274,7 +294,9 @@ impl Consensus {
         match body {
             // The rows of idle logs need nothing of the log.
             RowBody::Core(body @ (Body::Heartbeat | Body::Alive { .. }), _) => self.step(now, received(body), &[]),
-            RowBody::Core(Body::Append(append), frames) if !self.log.has_space_for_replicated() => {
+            RowBody::Core(Body::Append(append), frames)
+                if !self.log.has_space_for_replicated() || self.disk_hangs() =>
+            {
                 rt::rare!("replica: a follower has no space for batches");
                 self.send(from, term, RowBody::Busy);
                 let (append, frames) = self.without_batches(append, &frames);

@@ -99,6 +99,8 @@ pub(crate) struct Journal {
     turned: Notify,
     /// Whether entries are added to the last commit even if it becomes too large.
     in_one_commit: Cell<bool>,
+    /// The time at which the commit that is being written has begun.
+    writing_since: Cell<Option<rt::Instant>>,
     closing: Cell<bool>,
     out_of_space: Cell<bool>,
     stats: Cell<JournalStats>,
@@ -121,6 +123,7 @@ impl Journal {
             space_freed: Notify::new(),
             turned: Notify::new(),
             in_one_commit: Cell::new(false),
+            writing_since: Cell::new(None),
             closing: Cell::new(false),
             out_of_space: Cell::new(false),
             stats: Cell::default(),
@@ -187,6 +190,11 @@ impl Journal {
     /// Returns the bytes of entries that are not flushed yet.
     pub(crate) fn unflushed_bytes(&self) -> u64 {
         self.unflushed_bytes.get()
+    }
+
+    /// Returns for how long the current commit has been waiting for the disk.
+    pub(crate) fn disk_wait(&self) -> Duration {
+        self.writing_since.get().map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     /// Returns whether there is memory for more entries in addition to the unflushed ones.
@@ -309,8 +317,10 @@ impl Journal {
             // Tasks that are ready to run now can still add entries to this commit.
             rt::yield_now().await;
             while let Some(commit) = self.take_due() {
+                self.writing_since.set(Some(rt::now()));
                 self.commit(commit, false).await;
             }
+            self.writing_since.set(None);
             if self.closing.get() {
                 self.commit(self.next_commit(Due::Now), true).await;
                 return;

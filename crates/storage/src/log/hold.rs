@@ -54,6 +54,11 @@ impl Log {
         has_memory
     }
 
+    /// Returns for how long the journal's current commit has been waiting for the disk.
+    pub fn disk_wait(&self) -> std::time::Duration {
+        self.shared.journal.disk_wait()
+    }
+
     /// Returns how the log is drained now because of its tail's size or idleness, or `None` if no
     /// such drain is due.
     pub(crate) fn due_drain(&self) -> Option<Hold> {

@@ -45,7 +45,8 @@ pub(crate) async fn report(cluster: Rc<Cluster>) {
                 let (partition, offset, next) = (partition.partition, damage.from, damage.to);
                 tracing::error!(
                     %topic, %partition, %offset, %next, path = %damage.path.display(), position = damage.position,
-                    reason = damage.what, "damaged records cannot be read; `ailurus topic skip-damage` removes them"
+                    reason = damage.what,
+                    "damaged records cannot be read; `ailurus topic skip-damage` removes them if no replica has them"
                 );
             }
         }

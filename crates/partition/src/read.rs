@@ -34,7 +34,7 @@ pub enum ReadError {
         /// The offset at which reading can continue.
         to: Offset,
     },
-    /// KAFKA_STORAGE_ERROR: the disk failed.
+    /// KAFKA_STORAGE_ERROR: the disk failed, or damaged records are being repaired.
     Storage,
 }
 
@@ -141,6 +141,7 @@ impl Partition {
                 ReadError::NotLeader
             }
             storage::ReadError::OutOfRange => ReadError::OutOfRange,
+            storage::ReadError::Damaged(damage) if self.replica().may_repair(damage) => ReadError::Storage,
             // Not logged here: the cluster logs each damaged range once, with the topic's name.
             storage::ReadError::Damaged(damage) => ReadError::Damaged { from: damage.from, to: damage.to },
             error => {

@@ -1,13 +1,14 @@
 //! The replica, and the task that updates its state from the log and the consensus core.
 
-use std::cell::{Cell, OnceCell};
+use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use ailurus_base::sync::Notify;
 use ailurus_model::{Acks, Index, NodeId, Offset, ReplicaId, Term, Voter};
 use ailurus_raft::Event;
 use ailurus_rt as rt;
-use ailurus_storage::{Entry, Log, StorageError};
+use ailurus_storage::{Damage, Entry, Log, StorageError};
 
 use crate::consensus::Consensus;
 use crate::inspection::Inspection;
@@ -19,6 +20,9 @@ use crate::waiters::{Registration, Waiter, Waiters};
 
 /// The last term in which a replica may lead. The next one is left for [`Replica::resign`].
 const TERM_MAX: Term = Term(i32::MAX - 1);
+
+/// Number of failed repairs, about one per second, after which damaged records count as lost.
+const FAILED_REPAIRS_MAX: u32 = 10;
 
 /// The reason why a replica did not become the leader.
 #[derive(Debug, thiserror::Error)]
@@ -113,6 +117,8 @@ pub struct Replica {
     told_truncations: Cell<u32>,
     /// See [`Replica::notify_of_role`].
     role_changed: OnceCell<Rc<Notify>>,
+    /// Number of failed repairs of each damaged range, by the offset at its end.
+    failed_repairs: RefCell<BTreeMap<Offset, u32>>,
     driver: Cell<Option<rt::Task<()>>>,
 }
 
@@ -130,6 +136,7 @@ impl Replica {
             told_start: Cell::new(log.log_start().offset),
             told_truncations: Cell::new(log.frontiers().truncations),
             role_changed: OnceCell::new(),
+            failed_repairs: RefCell::default(),
             driver: Cell::new(None),
             log,
         });
@@ -299,6 +306,20 @@ impl Replica {
             _ => (self.role() == Role::Offline).then_some(Err(Refused::NotLeader)),
         };
         self.moved.until(outcome).await
+    }
+
+    /// Returns whether damaged records will probably be replaced by those of another replica.
+    pub fn may_repair(&self, damage: &Damage) -> bool {
+        let failures = self.failed_repairs.borrow().get(&damage.to).copied().unwrap_or(0);
+        self.members().iter().count() > 1 && failures < FAILED_REPAIRS_MAX
+    }
+
+    pub(crate) fn note_repaired(&self, damage: &Damage) {
+        self.failed_repairs.borrow_mut().remove(&damage.to);
+    }
+
+    pub(crate) fn note_failed_repair(&self, damage: &Damage) {
+        *self.failed_repairs.borrow_mut().entry(damage.to).or_default() += 1;
     }
 
     /// Returns the current role.

@@ -59,7 +59,12 @@ impl Entry<'_> {
         // Logs why the controller's log cannot be read. Other offline logs are reported later, when
         // the names of their topics are known.
         let log_offline = |_: &_| housekeeping::log_offline(&stores.storage(), &ClusterState::default());
-        let latest = controller::latest_state(&log).await.inspect_err(log_offline)?;
+        let may_repair = is_complete && !self.seeds().is_empty() && self.rescue() == Rescue::No;
+        let latest = match controller::latest_state(&log).await {
+            // The seeds tell the addresses, and other brokers have the damaged records.
+            Err(_) if may_repair && !log.known_damage().is_empty() => ClusterState::default(),
+            latest => latest.inspect_err(log_offline)?,
+        };
         let identity = stored.clone().complete(latest.broker(stored.node).and_then(|broker| broker.directory));
         if is_new {
             check_unused(&identity, &latest, stores.has_partitions(CONTROLLER_REPLICA).await?)?;
@@ -71,6 +76,8 @@ impl Entry<'_> {
         self.prepare_rescue(&stores, &identity, &log, &latest).await?;
         drop(latest);
         let (hosts, controller) = self.open_controller(&identity, log).await?;
+        let (host, storage) = (hosts.local(), stores.storage());
+        let _repairing = rt::spawn(rt::TaskClass::Recovery, async move { host.repair_damage(&storage).await });
         self.register(&identity, &controller, is_new).await?;
         Ok(Entered { stores, identity, hosts, controller })
     }

@@ -21,7 +21,7 @@ pub(crate) async fn repair(replica: &Replica, throttle: &Throttle) -> Result<(),
 }
 
 async fn from_any_member(replica: &Replica, damage: &Damage, throttle: &Throttle) -> Result<(), CopyError> {
-    let mut last_error = CopyError::Outdated;
+    let (mut last_error, mut all_have_answered) = (CopyError::Outdated, true);
     for source in replica.members().iter().filter(|member| member.node != replica.node()) {
         let mut copier = Copier::new(replica, source.replica, throttle);
         let repaired = match copier.replace(damage.from, true).await {
@@ -32,9 +32,14 @@ async fn from_any_member(replica: &Replica, damage: &Damage, throttle: &Throttle
             rt::rare!("replica: damaged records are replaced");
             let (partition, from, broker) = (replica.log().id().topic, damage.from, source.node);
             tracing::info!(%partition, %from, %broker, "damaged records were replaced by those of another broker");
+            replica.note_repaired(damage);
             return Ok(());
         };
+        all_have_answered &= !matches!(error, CopyError::Call(_));
         last_error = error;
+    }
+    if all_have_answered {
+        replica.note_failed_repair(damage);
     }
     Err(last_error)
 }

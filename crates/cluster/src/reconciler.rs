@@ -383,7 +383,9 @@ impl Reconciler {
             Leadership { term: replica.term(), in_sync }
         });
         let shard = (replica.role() != Role::Offline).then_some(self.shard);
-        let report = Report { partition: open.partition.id(), broker: self.node, replica: open.id, shard, leads };
+        let start = leads.is_none().then(|| replica.log_start());
+        let report =
+            Report { partition: open.partition.id(), broker: self.node, replica: open.id, shard, leads, start };
         (open.reported.as_ref() != Some(&report)).then(|| open.reported.insert(report).clone())
     }
 

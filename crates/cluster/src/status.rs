@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use ailurus_base::HashMap;
-use ailurus_model::{NodeId, ReplicaId, ShardId, Term, TopicIdPartition};
+use ailurus_model::{NodeId, Offset, ReplicaId, ShardId, Term, TopicIdPartition};
 use ailurus_rt::Instant;
 use serde::{Deserialize, Serialize};
 
@@ -63,6 +63,8 @@ pub(crate) struct Report {
     /// The shard on which the replica is open. `None` if the replica is offline.
     pub(crate) shard: Option<ShardId>,
     pub(crate) leads: Option<Leadership>,
+    /// The log start offset of a follower. Each replica applies retention by itself.
+    pub(crate) start: Option<Offset>,
 }
 
 /// The state of a replica that leads.
@@ -105,6 +107,11 @@ impl PartitionStatus {
     /// not open, or if the broker is unreachable.
     pub fn shard_on(&self, broker: NodeId) -> Option<ShardId> {
         self.reports.iter().find(|(_, report)| report.broker == broker)?.1.shard
+    }
+
+    /// Returns whether the follower on `broker` has deleted the record at `offset`.
+    pub fn has_deleted(&self, broker: NodeId, offset: Offset) -> bool {
+        self.reports.iter().any(|(_, report)| report.broker == broker && report.start > Some(offset))
     }
 
     /// Returns when the number of in-sync replicas last changed, as this broker has seen it.
@@ -253,7 +260,7 @@ mod tests {
         fn note(&mut self, broker: i32, leads_in: Option<i32>) -> Option<(i32, i32)> {
             let leads = leads_in.map(|term| Leadership { term: Term(term), in_sync: vec![NodeId(broker)] });
             let (broker, replica) = (NodeId(broker), ReplicaId(broker as u64));
-            let report = Report { partition: AT, broker, replica, shard: Some(ShardId(0)), leads };
+            let report = Report { partition: AT, broker, replica, shard: Some(ShardId(0)), leads, start: None };
             self.statuses.note(&self.state, report, Instant::ZERO);
             self.leader()
         }

@@ -327,8 +327,8 @@ impl Replica {
         self.role.get()
     }
 
-    /// Notifies `changed` whenever the role changes from now on. Many replicas may share one
-    /// `Notify`.
+    /// Notifies `changed` from now on whenever the role changes, or the log start of a follower.
+    /// Many replicas may share one `Notify`.
     ///
     /// # Panics
     /// If the function was called before.
@@ -635,6 +635,9 @@ impl Replica {
         assert!(start >= told, "the log start falls from {told} to {start}");
         if (self.role.get(), self.positions.get()) != before || has_truncated || start > told {
             self.notify_moved();
+        }
+        if start > told && self.role() == Role::Follower {
+            self.role_changed.get().into_iter().for_each(|changed| changed.notify_all());
         }
         if before.0 == Role::Leader && self.role.get() != Role::Leader {
             self.log.progress().notify_all();

@@ -2,7 +2,7 @@
 
 use ailurus_cluster::Cluster;
 use ailurus_cluster::status::Presence;
-use ailurus_model::NodeId;
+use ailurus_model::{NodeId, Offset};
 use ailurus_partition::Partition;
 
 /// Where a consumer is, relative to this broker.
@@ -36,10 +36,11 @@ impl Locality {
         Locality::Near(in_rack.map(|broker| broker.broker).filter(serves).collect())
     }
 
-    /// Returns the broker to which the leader of `partition` sends the consumer.
-    pub(crate) fn closer_replica(&self, cluster: &Cluster, partition: &Partition) -> Option<NodeId> {
+    /// Returns the broker to which the leader of `partition` sends a reader of `offset`.
+    pub(crate) fn closer_replica(&self, cluster: &Cluster, partition: &Partition, offset: Offset) -> Option<NodeId> {
         let Locality::Near(brokers) = self else { return None };
-        cluster.status(partition.id())?.in_sync().iter().copied().find(|broker| brokers.contains(broker))
+        let status = cluster.status(partition.id())?;
+        status.in_sync().iter().copied().find(|broker| brokers.contains(broker) && !status.has_deleted(*broker, offset))
     }
 
     /// Returns whether `follower` serves the consumer.

@@ -232,7 +232,7 @@ fn check_by_locality(
 ) -> Result<(), PartitionRead> {
     if partition.is_leader() {
         check_position(partition, wish)?;
-        let closer = locality.closer_replica(cluster, partition);
+        let closer = locality.closer_replica(cluster, partition, Offset(wish.offset));
         return closer.map_or(Ok(()), |broker| Err(PartitionRead::advising(partition, Advice::ReadFrom(broker))));
     }
     // Only the leader can tell that a position is wrong. A follower may merely lack the records.

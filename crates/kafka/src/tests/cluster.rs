@@ -260,7 +260,9 @@ fn a_broker_that_is_cut_off_only_describes_itself() {
         assert_eq!(latest(1).await, (ErrorCode::None, 0));
         trio.cut(1, &[2, 3]);
         let offsets = rt::spawn(rt::TaskClass::Kafka, committed(1));
+        let ahead = rt::spawn(rt::TaskClass::Kafka, fetch_in("", 1, 9));
         assert_eq!((latest(1).await.0, offsets.await.0), (NOT_LEADER, ErrorCode::NotCoordinator));
+        assert_eq!(ahead.await.error_code, NOT_LEADER, "the client may have read from a newer leader");
         rt::sleep(2 * NEWS).await;
         assert_eq!(produce(1, 0).await.error_code, NOT_LEADER);
         assert!(try_call(1, 12, &metadata(&["t"])).await.is_err());

@@ -199,6 +199,10 @@ async fn read_one(
         return PartitionRead::failed(ErrorCode::NotLeaderOrFollower);
     };
     if let Err(read) = check(cluster, &partition, wish, locality) {
+        // A client resets its position after this error. It may have read from a newer leader.
+        if read.error == ErrorCode::OffsetOutOfRange && Box::pin(partition.replica().read_barrier()).await.is_err() {
+            return PartitionRead::failed(ErrorCode::NotLeaderOrFollower);
+        }
         return read;
     }
     let max_bytes = space.min(wish.max_bytes.max(0) as usize);

@@ -298,7 +298,8 @@ impl Cluster {
     pub fn is_cut_off(&self) -> bool {
         let (unreachable, all) = (self.view.unreachable().len(), self.state().nodes().len());
         // Half of the brokers may have the majority of a log, unless they are a single broker.
-        2 * unreachable > all || (2 * unreachable == all && unreachable > 1 && self.controller_id().is_none())
+        let may_have_majority = 2 * unreachable > all || (2 * unreachable == all && unreachable > 1);
+        may_have_majority && self.controller_id().is_none()
     }
 
     /// Returns the state of the controller's log.

@@ -173,9 +173,10 @@ impl Controller {
         self.log.replica()
     }
 
-    /// Returns the broker that is the controller, if this broker knows it.
+    /// Returns the broker that is the controller, if this broker hears it.
     pub(crate) fn leader(&self) -> Option<NodeId> {
-        self.replica().leader().map(|leader| leader.node)
+        let replica = self.replica();
+        replica.leader().map(|leader| leader.node).filter(|leader| *leader == replica.node() || replica.hears_leader())
     }
 
     /// Returns whether this broker decides commands now.
@@ -259,15 +260,30 @@ impl Controller {
         settings: &BrokerSettings,
         unreachable: &[NodeId],
     ) -> Result<Reply, Unavailable> {
-        self.until_head().await?;
+        self.try_submit(command, settings, unreachable).await?.ok_or(Unavailable)
+    }
+
+    /// Like [`Controller::submit`], but returns `None` if the leadership has ended and the command
+    /// has certainly changed nothing.
+    pub(crate) async fn try_submit(
+        &self,
+        command: Command,
+        settings: &BrokerSettings,
+        unreachable: &[NodeId],
+    ) -> Result<Option<Reply>, Unavailable> {
+        if self.until_head().await.is_err() || !self.accepts() {
+            return Ok(None);
+        }
+        let end = self.replica().next_offset();
         let (reply, last) = self.enqueue(command, settings, unreachable)?;
+        let has_changed = self.replica().next_offset() > end;
         if let Some(last) = last {
             self.until_applied(last).await?;
         }
         // A reply that has changed nothing is valid only if no other broker has become the
         // controller. The round of the barrier also tells all brokers at once what is committed.
-        self.replica().read_barrier().await.map_err(|_| Unavailable)?;
-        Ok(reply)
+        let still_leads = self.replica().read_barrier().await.is_ok();
+        Ok((has_changed || still_leads).then_some(reply))
     }
 
     /// Waits until there is a valid head.
@@ -296,7 +312,7 @@ impl Controller {
         }
         let applied = || match self.applied.borrow().end > receipt.last {
             true => Some(Ok(())),
-            false => (!self.log.is_leader()).then_some(Err(Unavailable)),
+            false => self.is_offline().then_some(Err(Unavailable)),
         };
         self.progress.until(applied).await
     }
@@ -444,7 +460,7 @@ mod tests {
 
     use super::*;
     use crate::brokers::BrokerRegistration;
-    use crate::change::{CONTROLLER, CONTROLLER_REPLICA};
+    use crate::change::{CONTROLLER, CONTROLLER_REPLICA, Change};
     use crate::command::{ConfigChange, ConfigResource, HowToAlter, TopicRef};
     use crate::plan::NewTopic;
 
@@ -573,6 +589,32 @@ mod tests {
             assert!(created(&submitted(&controller, create("a", policy)).await), "the name is free");
             assert_eq!(published.borrow().topics().len(), 1);
             assert_eq!(*published.borrow(), controller.applied.borrow().state);
+        });
+    }
+
+    /// The log grows while another broker leads, and nothing is truncated.
+    #[test]
+    fn a_controller_that_leads_again_decides_against_the_latest_state() {
+        simulated(|Bench { controller, .. }| async move {
+            controller.start(|_| async {});
+            submitted(&controller, register(1)).await.unwrap();
+            controller.log.resign();
+            controller.log.lead().await.unwrap();
+            let reserved = Delta { changes: vec![Change::ProducerIdsReserved { upto: 50 }] };
+            append(&controller.log, &reserved.encode()).unwrap();
+            assert_eq!(submitted(&controller, Command::ReserveProducerIds(1)).await, Ok(Reply::ProducerIds(50)));
+        });
+    }
+
+    #[test]
+    fn a_committed_command_succeeds_although_the_leadership_ends() {
+        simulated(|Bench { controller, .. }| async move {
+            let log = controller.log.clone();
+            controller.start(move |_| {
+                log.resign();
+                rt::yield_now()
+            });
+            assert_eq!(submitted(&controller, register(1)).await, Ok(Reply::Done));
         });
     }
 

@@ -40,6 +40,7 @@ pub(crate) async fn run(cluster: Rc<Cluster>) {
         let changed = cluster.changed().notified();
         let mut is_done = true;
         if let Some(controller) = cluster.controller() {
+            end_if_failed(&cluster, &controller);
             is_done &= lead_controller(cluster.view(), &controller);
             cluster.share_controller_status(&controller);
             match (cluster.view().own_presence(), cluster.storage().is_full()) {
@@ -67,6 +68,15 @@ fn changeable(cluster: &Cluster, looked_at: rt::Instant) -> Vec<Rc<Partition>> {
     match looked_at <= cluster.view().changed_at() + PROBATION {
         true => cluster.partitions(),
         false => active.into_iter().filter_map(|partition| cluster.partition(partition)).collect(),
+    }
+}
+
+/// Ends a broker whose replica of the controller's log has failed. It would otherwise count as a
+/// healthy voter, and serve clients from a state that never changes again.
+fn end_if_failed(cluster: &Cluster, controller: &Controller) {
+    if controller.replica().log().failed() {
+        tracing::error!(dir = %cluster.data_dir().display(), "the controller's log cannot be written");
+        rt::fatal(rt::Fatal::DiskFailed);
     }
 }
 

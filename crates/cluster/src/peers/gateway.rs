@@ -180,12 +180,13 @@ impl Gateway {
                 controller.submit(Command::Found(services.identity.founders.clone()), &settings, &[]).await?;
             }
             if let Some(reason) = self.rival(controller, command).await {
-                return Ok((Reply::Refused(reason), Revision(0)));
+                return Ok(Outcome::Decided(Reply::Refused(reason), Revision(0)));
             }
-            let reply = controller.submit(command.clone(), &settings, &unreachable).await?;
-            Ok((reply, controller.state().revision()))
+            let reply = controller.try_submit(command.clone(), &settings, &unreachable).await?;
+            let revision = controller.state().revision();
+            Ok::<_, Unavailable>(reply.map_or(Outcome::NotDelivered, |reply| Outcome::Decided(reply, revision)))
         };
-        decided.await.map_or_else(|Unavailable| Outcome::Unknown, |(reply, revision)| Outcome::Decided(reply, revision))
+        decided.await.unwrap_or(Outcome::Unknown)
     }
 
     /// Returns the reason for a refusal if `command` claims a broker id or an address that another

@@ -33,6 +33,7 @@ pub(crate) async fn init_producer_id(request: &mut Request, body: InitProducerId
         }
         None => {}
     }
+    request.end_turn();
     match next_id(request).await {
         Some(producer_id) => InitProducerIdResponse { producer_id, producer_epoch: 0, ..Default::default() },
         // As in Kafka. After COORDINATOR_NOT_AVAILABLE, the Java client would look for the

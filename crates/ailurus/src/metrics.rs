@@ -568,7 +568,14 @@ mod tests {
         let topic = TopicLag { topic: "t".to_owned(), committed: 0, lag: 0 };
         families.extend(lag::families(vec![GroupLag { group: "g".to_owned(), members: 1, topics: vec![topic] }]));
         let (own, brokers) = (NodeId(1), BTreeMap::new());
-        let health = Health { own, brokers, controller: None, voters: Vec::new(), partitions: Vec::new() };
+        let health = Health {
+            own,
+            brokers,
+            relays: Default::default(),
+            controller: None,
+            voters: Vec::new(),
+            partitions: Vec::new(),
+        };
         families.extend(cluster_metrics::health_families(&health));
         families.extend(cluster_metrics::counter_families(Vec::new()));
         families.sort_by_key(|family| family.name);

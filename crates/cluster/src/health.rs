@@ -21,6 +21,8 @@ pub struct Health {
     pub own: NodeId,
     /// What each broker is doing, and for how long.
     pub brokers: BTreeMap<NodeId, (Presence, Duration)>,
+    /// The brokers to which this one cannot connect, each with a broker that reaches both.
+    pub relays: BTreeMap<NodeId, NodeId>,
     /// The controller, if there is one.
     pub controller: Option<NodeId>,
     /// The brokers that elect the controller.
@@ -143,7 +145,12 @@ impl Health {
 
     fn diagnose_broker(&self, broker: NodeId, presence: Presence) -> Option<Diagnosis> {
         let (why, next) = match presence {
-            Presence::Serving => return None,
+            Presence::Serving => {
+                let relay = self.relays.get(&broker)?;
+                let what = format!("broker {} cannot connect to broker {broker}", self.own);
+                let why = format!("the network between them has failed; broker {relay} reaches both");
+                return Some(Diagnosis::problem(what, why, "repair the network; until then some replicas are missing"));
+            }
             Presence::Starting => {
                 ("it waits for the controller or opens its replicas".into(), "it serves clients afterwards")
             }
@@ -315,7 +322,7 @@ mod tests {
         let replicas = voters.iter().copied().zip(conditions.iter().copied()).collect();
         let partitions = vec![PartitionHealth { id: AT, topic: "t".into(), replicas, in_sync_min, age: None }];
         let brokers = voters.iter().map(|broker| (*broker, (Presence::Serving, Duration::ZERO))).collect();
-        Health { own: NodeId(1), brokers, controller: Some(NodeId(2)), voters, partitions }
+        Health { own: NodeId(1), brokers, relays: BTreeMap::new(), controller: Some(NodeId(2)), voters, partitions }
     }
 
     /// Returns the effects. Those of risks are in parentheses.

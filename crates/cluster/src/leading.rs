@@ -7,7 +7,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_model::{ReplicaId, Voter};
+use ailurus_model::{NodeId, ReplicaId, Voter};
 use ailurus_partition::Partition;
 use ailurus_replica::{Membership, Replica};
 use ailurus_rt::{self as rt, TaskClass};
@@ -117,6 +117,11 @@ fn lead_controller(view: &View, controller: &Controller) -> bool {
     replica.reconcile_members(&voters::desired(&all, &members.voters, &replica.in_sync(), &gone));
     if view.own_presence() == Presence::Stopping {
         hand_over(view, replica, &members.voters);
+    } else if view.has_been_controller(PROBATION) {
+        // A broker that the controller does not reach learns of no change, so its relay takes over.
+        let is_missed = |broker: &NodeId| replica.in_sync().iter().all(|member| member.node != *broker);
+        let is_relay = |voter: &Voter| view.relays().iter().any(|(to, relay)| *relay == voter.node && is_missed(to));
+        hand_over(view, replica, &members.voters.iter().copied().filter(is_relay).collect::<Vec<_>>());
     }
     replica.members() == members
 }

@@ -28,7 +28,14 @@ pub async fn health(cluster: &Cluster) -> Result<Health, Unavailable> {
         rt::yield_if_needed().await;
     }
     let brokers = cluster.state().nodes().map(|broker| (broker, presence(cluster, broker))).collect();
-    Ok(Health { own: cluster.node(), brokers, controller: quorum.leader, voters: quorum.voters, partitions })
+    Ok(Health {
+        own: cluster.node(),
+        brokers,
+        relays: cluster.view().relays(),
+        controller: quorum.leader,
+        voters: quorum.voters,
+        partitions,
+    })
 }
 
 /// Returns one partition as this broker sees it, or `None` if it does not exist.

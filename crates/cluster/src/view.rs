@@ -27,7 +27,10 @@ pub(crate) struct View {
     /// The shards of the replicas on this broker.
     placement: RefCell<Placement>,
     statuses: RefCell<Statuses>,
-    controller: Cell<Option<NodeId>>,
+    /// The controller, and the time since which this is known.
+    controller: Cell<(Option<NodeId>, rt::Instant)>,
+    /// See [`View::relays`].
+    relays: RefCell<BTreeMap<NodeId, NodeId>>,
     configs: RefCell<Configs>,
     /// Deleted topics that [`View::take_deleted_topics`] has not returned yet, with their names.
     deleted: RefCell<BTreeMap<TopicId, Rc<str>>>,
@@ -46,7 +49,8 @@ impl View {
             state: RefCell::default(),
             placement: RefCell::new(Placement::new(rt::shard_count())),
             statuses: RefCell::new(statuses),
-            controller: Cell::new(None),
+            controller: Cell::new((None, rt::now())),
+            relays: RefCell::default(),
             configs: RefCell::new(Configs::new(node, settings)),
             deleted: RefCell::default(),
             changed: Notify::new(),
@@ -115,7 +119,13 @@ impl View {
 
     /// Returns the broker that is the controller.
     pub(crate) fn controller(&self) -> Option<NodeId> {
-        self.controller.get()
+        self.controller.get().0
+    }
+
+    /// Returns whether this broker has been the controller for at least `time`.
+    pub(crate) fn has_been_controller(&self, time: Duration) -> bool {
+        let (controller, since) = self.controller.get();
+        controller == Some(self.node) && since.elapsed() >= time
     }
 
     /// Returns what this broker is doing.
@@ -198,9 +208,22 @@ impl View {
         self.note_reports(reports);
     }
 
+    /// Returns the brokers to which this one cannot connect, each with a broker that reaches both.
+    pub(crate) fn relays(&self) -> BTreeMap<NodeId, NodeId> {
+        self.relays.borrow().clone()
+    }
+
+    /// Records through which other broker, if any, `broker` is reached.
+    pub(crate) fn note_relay(&self, broker: NodeId, relay: Option<NodeId>) {
+        match relay {
+            Some(relay) => self.relays.borrow_mut().insert(broker, relay),
+            None => self.relays.borrow_mut().remove(&broker),
+        };
+    }
+
     /// Records which broker is the controller.
     pub(crate) fn note_controller(&self, controller: Option<NodeId>) {
-        self.controller.set(controller);
+        self.controller.set((controller, rt::now()));
         self.changed.notify_all();
     }
 }

@@ -37,7 +37,7 @@ pub(crate) type PositionSource = Rc<dyn Fn(Vec<TopicIdPartition>) -> LocalBoxFut
 pub(crate) struct Gateway {
     /// See [`Profile::process`].
     pub(crate) process: u64,
-    pub(crate) addresses: Addresses,
+    pub(crate) addresses: Rc<Addresses>,
     /// Opens connections without an identity, which any broker accepts, even this one.
     visitor: Rpc,
     stage: RefCell<Stage>,
@@ -67,7 +67,7 @@ impl Gateway {
     pub(crate) fn start(rpcs: Sharded<Rpc>) -> Rc<Gateway> {
         let gateway = Rc::new(Gateway {
             process: rt::random_u64(),
-            addresses: Addresses::new(rpcs),
+            addresses: Rc::new(Addresses::new(rpcs)),
             visitor: Rpc::new(rpc::Config::default(), anonymous()),
             stage: RefCell::new(Stage::Closed),
         });
@@ -113,6 +113,7 @@ impl Gateway {
                 let (view, _) = self.services()?.running.clone()?;
                 encode(&gossip::answer(&view, self.process, known).await)
             }
+            Request::StatusOf(broker, known) => encode(&gossip::relay(&self.addresses, broker, known).await?),
             Request::Positions(partitions) => {
                 let (_, positions) = self.services()?.running.clone()?;
                 encode(&positions(partitions).await)

@@ -1,7 +1,8 @@
 //! Each broker asks each other broker for the status of its replicas, in a long poll.
 //!
 //! The controller is not involved, so clients learn of new leaders even while there is no
-//! controller. The responses also show which brokers are reachable.
+//! controller. The responses also show which brokers are reachable. If only the network between two
+//! brokers fails, a third one relays their requests.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -9,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_model::NodeId;
-use ailurus_rpc::{CallError, Peer};
+use ailurus_rpc::CallError;
 use ailurus_rt::{self as rt, Lane, Sharded, TaskClass};
 
 use super::addresses::Addresses;
@@ -36,8 +37,14 @@ pub(crate) async fn answer(view: &View, process: u64, known: Option<StatusMark>)
     StatusUpdate { mark: StatusMark { version, ..mark() }, reports }
 }
 
+/// Asks `broker` on behalf of another one, if there is a connection to it.
+pub(crate) async fn relay(addresses: &Addresses, broker: NodeId, known: Option<StatusMark>) -> Option<StatusUpdate> {
+    addresses.peer(addresses.get(broker)?.broker).connection()?;
+    ask(addresses, broker, None, known).await.ok()
+}
+
 /// Collects the status of all other brokers for all shards. Runs until the future is dropped.
-pub(crate) async fn collect(views: Sharded<View>, addresses: &Addresses) {
+pub(crate) async fn collect(views: Sharded<View>, addresses: &Rc<Addresses>) {
     let (view, mut tasks) = (views.local(), BTreeMap::new());
     loop {
         let is_new = |broker: &NodeId| *broker != view.node() && !tasks.contains_key(broker);
@@ -45,14 +52,35 @@ pub(crate) async fn collect(views: Sharded<View>, addresses: &Addresses) {
             view.state().brokers().filter(|broker| broker.address.is_some()).map(|broker| broker.broker).find(is_new)
         };
         let broker = view.changed().until(new).await;
-        tasks.insert(broker, rt::spawn(TaskClass::Cluster, poll(views, broker, addresses.peer(broker))));
+        tasks.insert(broker, rt::spawn(TaskClass::Cluster, poll(views, broker, addresses.clone())));
     }
 }
 
-async fn poll(views: Sharded<View>, broker: NodeId, peer: Rc<Peer>) {
-    let (mut known, mut told) = (None::<StatusMark>, None);
+/// Asks `broker` for its news, or lets `relay` ask it.
+async fn ask(
+    addresses: &Addresses,
+    broker: NodeId,
+    relay: Option<NodeId>,
+    known: Option<StatusMark>,
+) -> Result<StatusUpdate, CallError> {
+    let Some(relay) = relay else {
+        return call(&addresses.peer(broker), &Request::Status(known), ANSWER_TIME_MAX).await;
+    };
+    let update = call(&addresses.peer(relay), &Request::StatusOf(broker, known), ANSWER_TIME_MAX).await;
+    update.map_err(|error| CallError::Unconnected(error.to_string()))
+}
+
+/// Returns a random other broker that serves.
+fn any_relay(view: &View) -> Option<NodeId> {
+    let serves = |broker: &NodeId| *broker != view.node() && view.has_been(*broker, Presence::Serving, Duration::ZERO);
+    let relays: Vec<NodeId> = view.state().nodes().filter(serves).collect();
+    relays.get(rt::random_below(relays.len().max(1) as u64) as usize).copied()
+}
+
+async fn poll(views: Sharded<View>, broker: NodeId, addresses: Rc<Addresses>) {
+    let (mut known, mut told, mut relay) = (None::<StatusMark>, None, None);
     loop {
-        let (presence, mark, reports) = match call(&peer, &Request::Status(known), ANSWER_TIME_MAX).await {
+        let (presence, mark, reports) = match ask(&addresses, broker, relay, known).await {
             Ok(StatusUpdate { mark, reports }) => (mark.presence, Some(mark), reports),
             Err(CallError::Unserved) => (Presence::Starting, None, Vec::new()),
             Err(_) => (Presence::Unreachable, None, Vec::new()),
@@ -65,7 +93,23 @@ async fn poll(views: Sharded<View>, broker: NodeId, peer: Rc<Peer>) {
         }
         (known, told) = (mark, Some(presence));
         rt::sleep(if mark.is_some() { PAUSE } else { RETRY_AFTER }).await;
+        let is_unconnected = addresses.peer(broker).connection().is_none();
+        let working_relay = relay.filter(|_| mark.is_some() && is_unconnected);
+        share_relay(views, broker, working_relay).await;
+        // Direct and relayed attempts take turns until one succeeds.
+        let needs_relay = relay.is_none() && is_unconnected && presence == Presence::Unreachable;
+        relay = if needs_relay { any_relay(&views.local()) } else { working_relay };
     }
+}
+
+async fn share_relay(views: Sharded<View>, broker: NodeId, relay: Option<NodeId>) {
+    if views.local().relays().get(&broker) == relay.as_ref() {
+        return;
+    }
+    if let Some(relay) = relay {
+        tracing::warn!(%broker, %relay, "broker runs, but is only reachable through another one");
+    }
+    views.map(Lane::Cluster, move |view| view.note_relay(broker, relay)).await;
 }
 
 fn log_change(broker: NodeId, before: Option<Presence>, now: Presence) {

@@ -32,6 +32,8 @@ pub(crate) enum Request {
     /// Asks where the broker's replicas of these partitions end. The response is a list of
     /// [`ReplicaPosition`].
     Positions(Vec<TopicIdPartition>),
+    /// Like [`Request::Status`], for a third broker that the sender does not reach.
+    StatusOf(NodeId, Option<StatusMark>),
 }
 
 /// A broker's response to a probe.

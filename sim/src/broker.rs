@@ -126,6 +126,7 @@ fn peering(own: IpAddr, seeds: &[IpAddr]) -> Peering {
         advertised: address(&own),
         seeds: seeds.iter().map(address).collect(),
         replication: ReplicationConfig { inspect: Some(monitor::inspect), ..ReplicationConfig::tiny() },
+        invitation_wait: Duration::ZERO,
         rescue: Rescue::No,
     }
 }

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use ailurus_cluster::brokers::Address;
-use ailurus_cluster::{Peering, ReplicationConfig, Rescue};
+use ailurus_cluster::{INVITATION_TIME_MAX, Peering, ReplicationConfig, Rescue};
 use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
 
@@ -33,7 +33,9 @@ pub(crate) async fn prepare(config: &BrokerConfig, kafka: SocketAddr, rescue: Re
         }
     };
     let advertised = advertised.unwrap_or(Address { host, port: listen.port() });
-    Ok(Peering { listen, advertised, seeds, replication: replication(config), rescue })
+    // Without a cluster address, a broker is meant to run alone and starts at once.
+    let invitation_wait = config.cluster_listener.as_ref().map_or(Duration::ZERO, |_| INVITATION_TIME_MAX);
+    Ok(Peering { listen, advertised, seeds, invitation_wait, replication: replication(config), rescue })
 }
 
 fn parse(setting: &str, text: &str) -> Result<Address, Broken> {
@@ -52,7 +54,7 @@ fn reachable(setting: &str, text: &str) -> Result<Address, Broken> {
 
 /// Refuses the address of another machine, whose broker could not reach a loopback address.
 fn check_local(address: &Address) -> Result<(), Broken> {
-    if address.host == "localhost" || address.host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback()) {
+    if address.is_loopback() {
         return Ok(());
     }
     Err(Broken::settings(format!("the settings name {address}, but this broker listens for brokers only on loopback"))

@@ -1,6 +1,7 @@
 //! The brokers of the cluster, as they registered with the controller.
 
 use std::fmt;
+use std::net::IpAddr;
 use std::str::FromStr;
 
 use ailurus_model::{DirectoryId, NodeId, ReplicaId};
@@ -42,6 +43,13 @@ pub struct Address {
     pub host: String,
     /// The port.
     pub port: u16,
+}
+
+impl Address {
+    /// Returns whether only programs on the same machine can connect to this address.
+    pub fn is_loopback(&self) -> bool {
+        self.host == "localhost" || self.host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+    }
 }
 
 impl fmt::Display for Address {

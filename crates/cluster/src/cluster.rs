@@ -402,8 +402,8 @@ impl Cluster {
     }
 
     /// Returns the gateway if this is shard 0.
-    pub(crate) fn gateway(&self) -> Option<&Gateway> {
-        self.attached.get().map(|(transport, _)| &*transport.gateway)
+    pub(crate) fn gateway(&self) -> Option<&Rc<Gateway>> {
+        self.attached.get().map(|(transport, _)| &transport.gateway)
     }
 
     /// Tells all shards which broker is the controller, if this has changed.

@@ -52,6 +52,15 @@ impl Command {
     pub(crate) fn is_of_start(&self) -> bool {
         matches!(self, Command::RegisterBroker(_) | Command::Admit(_))
     }
+
+    /// Returns whether a broker of the cluster ever sends this command to another one.
+    pub(crate) fn is_forwarded(&self) -> bool {
+        match self {
+            Command::Found(_) | Command::KeepOnly(_) => false,
+            Command::ReserveProducerIds(count) => u16::try_from(*count).is_ok(),
+            _ => true,
+        }
+    }
 }
 
 /// A reference to a topic, by name or by id.

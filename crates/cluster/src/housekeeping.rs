@@ -10,18 +10,19 @@ use ailurus_storage::{OfflineLog, Storage};
 
 use crate::change::CONTROLLER;
 use crate::cluster::Cluster;
-use crate::peers::gossip;
+use crate::peers::{gossip, invitations};
 use crate::state::ClusterState;
 use crate::{damage, leading};
 
 /// Starts the tasks of this shard.
-pub(crate) fn start(cluster: &Rc<Cluster>) -> [rt::Task<()>; 8] {
+pub(crate) fn start(cluster: &Rc<Cluster>) -> [rt::Task<()>; 9] {
     [
         rt::spawn(rt::TaskClass::Admin, forget_producers(cluster.clone())),
         rt::spawn(rt::TaskClass::Admin, report_offline(cluster.clone())),
         rt::spawn(rt::TaskClass::Admin, damage::report(cluster.clone())),
         rt::spawn(rt::TaskClass::Cluster, cluster.reconciler().clone().report_leaders()),
         rt::spawn(rt::TaskClass::Cluster, collect_status(cluster.clone())),
+        rt::spawn(rt::TaskClass::Cluster, invite_missing(cluster.clone())),
         rt::spawn(rt::TaskClass::Cluster, leading::run(cluster.clone())),
         rt::spawn(rt::TaskClass::Admin, leading::renew_offline(cluster.clone())),
         rt::spawn(rt::TaskClass::Recovery, repair_damage(cluster.clone())),
@@ -32,6 +33,13 @@ pub(crate) fn start(cluster: &Rc<Cluster>) -> [rt::Task<()>; 8] {
 async fn collect_status(cluster: Rc<Cluster>) {
     if let Some(gateway) = cluster.gateway() {
         gossip::collect(cluster.views(), &gateway.addresses).await;
+    }
+}
+
+/// Visits the addresses of unreachable brokers, if this is shard 0.
+async fn invite_missing(cluster: Rc<Cluster>) {
+    if let Some(gateway) = cluster.gateway() {
+        invitations::invite_missing(gateway, cluster.view()).await;
     }
 }
 

@@ -62,6 +62,7 @@ pub use cluster::Cluster;
 pub use identity::Identity;
 pub use limits::ClientLimits;
 pub use options::{ClusterOptions, Peering, Rescue};
+pub use peers::invitations::INVITATION_TIME_MAX;
 pub use peers::messages::ReplicaPosition;
 pub use transport::replication_bytes;
 

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ailurus_settings::BrokerSettings;
 use ailurus_storage::StorageConfig;
@@ -35,6 +36,9 @@ pub struct Peering {
     /// Brokers through which an empty data directory founds or joins a cluster. Without seeds, it
     /// founds a cluster of one.
     pub seeds: Vec<Address>,
+    /// The time for which an empty data directory waits for an invitation before it founds a
+    /// cluster of one. See [`crate::INVITATION_TIME_MAX`].
+    pub invitation_wait: Duration,
     /// The timeouts and limits of replication.
     pub replication: ailurus_replica::Config,
     /// Whether the cluster is to continue with the data of this broker alone.

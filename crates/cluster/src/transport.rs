@@ -4,7 +4,6 @@
 use std::cell::{Cell, RefCell};
 use std::io;
 use std::rc::Rc;
-use std::time::Duration;
 
 use ailurus_replica::{Host, RpcNetwork};
 use ailurus_rpc::{self as rpc, Rpc, Server};
@@ -14,13 +13,11 @@ use crate::brokers::{Address, KnownBroker};
 use crate::identity::Identity;
 use crate::options::Peering;
 use crate::peers::addresses::{anonymous, registration};
-use crate::peers::gateway::Gateway;
+use crate::peers::gateway::{CONNECT_PAUSE_MAX, Gateway};
 
 /// Bytes that may wait on one connection. Heartbeats wait behind them, so they are few; further
 /// entries wait in their logs.
 const QUEUE_BYTES_MAX: u64 = 1 << 20;
-/// The longest pause between two attempts to connect. A broker that returns is found so quickly.
-const CONNECT_PAUSE_MAX: Duration = Duration::from_millis(250);
 
 /// Returns the memory that one shard plans for replication with `peers` other brokers: a full link
 /// and a full connection for each, and the pieces of segments that it copies or serves.

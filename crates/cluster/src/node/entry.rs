@@ -49,7 +49,7 @@ impl Entry<'_> {
     pub(super) async fn enter(&self) -> Result<Entered, StartError> {
         let (stores, dir) = (self.open_stores().await?, &self.options.storage.dir);
         let stored = match PartialIdentity::load(dir, self.wanted()).await? {
-            None if !self.seeds().is_empty() => Some(self.found_or_join(&stores).await?.into()),
+            None => self.found_or_join(&stores).await?.map(Into::into),
             stored => stored,
         };
         let (is_new, is_complete) =
@@ -124,8 +124,22 @@ impl Entry<'_> {
         rt::timeout(time_max, contacts.until_other_controller(cluster_id, own)).await.is_ok()
     }
 
-    /// Makes an empty data directory part of a cluster, and stores its identity.
-    async fn found_or_join(&self, stores: &Stores) -> Result<Identity, StartError> {
+    /// Returns the seeds of a cluster that misses this broker, if the settings name no other one.
+    async fn invitation(&self) -> Option<Vec<Address>> {
+        let is_alone = self.seeds().iter().all(|seed| Some(seed) == self.transport.address.as_ref());
+        let wait = Some(self.options.peering.as_ref()?.invitation_wait).filter(|wait| is_alone && !wait.is_zero())?;
+        let seeds = rt::timeout(wait, self.transport.gateway.until_invited(self.wanted())).await.ok()?;
+        tracing::warn!("a cluster misses a broker at this address, so this broker joins it; please set cluster.seeds");
+        Some(seeds)
+    }
+
+    /// Makes an empty data directory part of a cluster, and stores its identity. Returns `None` if
+    /// there are no seeds.
+    async fn found_or_join(&self, stores: &Stores) -> Result<Option<Identity>, StartError> {
+        let seeds = self.invitation().await.unwrap_or_else(|| self.seeds().to_vec());
+        if seeds.is_empty() {
+            return Ok(None);
+        }
         let dir = &self.options.storage.dir;
         let pending = identity::pending_directory(dir).await?;
         if pending.is_none() && (!stores.logs.is_empty() || stores.has_partitions(CONTROLLER_REPLICA).await?) {
@@ -137,11 +151,11 @@ impl Entry<'_> {
         };
         let address = self.transport.address.clone().expect("a broker with seeds listens for other brokers");
         let candidate = Candidate { wanted: self.wanted(), directory, address };
-        let identity = joining::found_or_join(&self.transport.gateway, candidate, self.seeds()).await?;
+        let identity = joining::found_or_join(&self.transport.gateway, candidate, &seeds).await?;
         controller_log(stores, identity.controller_replica, true).await?;
         stores.storage().flush_all().await;
         identity.keep(dir).await?;
-        Ok(identity)
+        Ok(Some(identity))
     }
 
     /// Learns where the other brokers were when this broker last ran.
@@ -149,7 +163,13 @@ impl Entry<'_> {
         let others =
             identity.known_founders().chain(latest.known_brokers()).filter(|known| known.broker != identity.node);
         let others: Vec<_> = others.collect();
-        if self.transport.address.is_none() && (!others.is_empty() || identity.controller_founders().is_empty()) {
+        let before = latest.broker(identity.node).and_then(|own| own.address.as_ref());
+        let was_remote = !others.is_empty() && before.is_some_and(|before| !before.is_loopback());
+        let is_unreachable = match &self.transport.address {
+            Some(own) => was_remote && own.is_loopback() && self.seeds().is_empty() && self.rescue() == Rescue::No,
+            None => !others.is_empty() || identity.controller_founders().is_empty(),
+        };
+        if is_unreachable {
             return Err(Refused(
                 "this data directory belongs to a cluster of several brokers: set --cluster-addr".to_owned(),
             ));

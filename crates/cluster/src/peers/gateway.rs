@@ -8,6 +8,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_base::sync::Notify;
 use ailurus_model::{NodeId, Revision, TopicIdPartition};
 use ailurus_rpc::{self as rpc, CallError, Channel, Content, Peer, Received, Rpc};
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
@@ -27,6 +28,8 @@ use crate::view::View;
 pub(crate) const COMMAND_TIME_MAX: Duration = Duration::from_secs(8);
 /// Time within which a running broker answers a probe.
 pub(crate) const PROBE_TIME_MAX: Duration = Duration::from_secs(1);
+/// The longest pause between two attempts to connect. A broker that returns is found so quickly.
+pub(crate) const CONNECT_PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The pause before a command that was not delivered is sent again.
 const RETRY_AFTER: Duration = Duration::from_millis(25);
 
@@ -41,6 +44,10 @@ pub(crate) struct Gateway {
     /// Opens connections without an identity, which any broker accepts, even this one.
     visitor: Rpc,
     stage: RefCell<Stage>,
+    /// The content of the latest [`Request::Invite`].
+    invitation: RefCell<Option<(NodeId, Vec<Address>)>>,
+    invited: Notify,
+    refusals: rt::LogLimit<&'static str>,
 }
 
 /// How far the start of the broker has come.
@@ -68,13 +75,18 @@ impl Gateway {
         let gateway = Rc::new(Gateway {
             process: rt::random_u64(),
             addresses: Rc::new(Addresses::new(rpcs)),
-            visitor: Rpc::new(rpc::Config::default(), anonymous()),
+            visitor: Rpc::new(rpc::Config { pause_max: CONNECT_PAUSE_MAX, ..rpc::Config::default() }, anonymous()),
             stage: RefCell::new(Stage::Closed),
+            invitation: RefCell::default(),
+            invited: Notify::new(),
+            refusals: rt::LogLimit::new(1, |reason, repeated| {
+                tracing::warn!(reason, repeated, "more requests on the port for brokers were refused");
+            }),
         });
         let serving = gateway.clone();
-        rpcs.local().on_requests(Channel::Controller, move |_, request, _| {
-            let gateway = serving.clone();
-            Box::pin(async move { gateway.serve(request).await.unwrap_or_default() })
+        rpcs.local().on_requests(Channel::Controller, move |connection, request, _| {
+            let (gateway, is_member) = (serving.clone(), connection.remote().broker.cluster.is_some());
+            Box::pin(async move { gateway.serve(request, is_member).await.unwrap_or_default() })
         });
         gateway
     }
@@ -104,9 +116,33 @@ impl Gateway {
         self.visitor.close().await;
     }
 
-    async fn serve(&self, request: Received) -> Option<Content> {
-        Some(match postcard::from_bytes(&request.head).ok()? {
+    /// Waits until a cluster misses a broker at this broker's address, and returns its seeds.
+    pub(crate) async fn until_invited(&self, wanted: Option<NodeId>) -> Vec<Address> {
+        let invitation = || self.invitation.take().filter(|(broker, _)| wanted.is_none_or(|wanted| wanted == *broker));
+        self.invited.until(invitation).await.1
+    }
+
+    /// Decodes a request, or logs why it is refused.
+    fn accept(&self, request: &Received, is_member: bool) -> Option<Request> {
+        let reason = match postcard::from_bytes::<Request>(&request.head) {
+            Ok(request) if request.is_allowed(is_member) => return Some(request),
+            Ok(_) => "its sender may not make it",
+            Err(_) => "it cannot be decoded",
+        };
+        if self.refusals.admits(reason) {
+            tracing::warn!(reason, "a request on the port for brokers was refused");
+        }
+        None
+    }
+
+    async fn serve(&self, request: Received, is_member: bool) -> Option<Content> {
+        Some(match self.accept(&request, is_member)? {
             Request::Probe => encode(&self.profile()?),
+            Request::Invite { broker, seeds } => {
+                self.invitation.replace(Some((broker, seeds)));
+                self.invited.notify_all();
+                encode(&self.profile()?)
+            }
             Request::Command { command, relay: true } => encode(&self.deliver(&*self.services()?, &command).await),
             Request::Command { command, relay: false } => encode(&self.decide(&*self.services()?, &command).await),
             Request::Status(known) => {

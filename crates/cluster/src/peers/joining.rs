@@ -113,7 +113,10 @@ pub(crate) async fn found_or_join(
         }
         match contacts.answers().map(|answers| founding::decide(gateway.process, &seeds, &answers)) {
             Some(Verdict::Found(founders)) => {
-                tracing::info!(brokers = founders.len(), "no seed belongs to a cluster, so the seeds found a new one");
+                match founders.len() {
+                    1 => tracing::warn!("the seeds name only this broker, so it founds a cluster of its own"),
+                    brokers => tracing::info!(brokers, "no seed belongs to a cluster, so the seeds found a new one"),
+                }
                 break as_founder(&new_cluster_id(), &founders, &candidate).expect("this broker is the first founder");
             }
             Some(Verdict::Refuse(reason)) => return Err(Refused(reason)),
@@ -222,10 +225,10 @@ fn fellows<'a>(gateway: &Gateway, own: &Identity, contacts: &'a Contacts) -> Res
         )));
     }
     for (_, _, member) in &fellows {
+        if member.has_replaced(own) {
+            return Err(Refused(admission::replaced_directory(own.node)));
+        }
         for known in &member.known {
-            if known.broker == own.node && known.replica > own.controller_replica {
-                return Err(Refused(admission::replaced_directory(own.node)));
-            }
             if known.broker != own.node
                 && (known.broker == member.broker || gateway.addresses.get(known.broker).is_none())
             {

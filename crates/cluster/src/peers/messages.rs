@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::brokers::{Address, Candidate, Founder, KnownBroker};
 use crate::command::{Command, Reply};
+use crate::identity::Identity;
 use crate::status::{Presence, Report};
 
 /// Maximum size of a response in bytes. Several requests fit into the limit of one connection.
@@ -34,6 +35,20 @@ pub(crate) enum Request {
     Positions(Vec<TopicIdPartition>),
     /// Like [`Request::Status`], for a third broker that the sender does not reach.
     StatusOf(NodeId, Option<StatusMark>),
+    /// Like [`Request::Probe`]. The sender misses `broker` at the receiver's address, and a
+    /// receiver with an empty data directory can join the cluster through `seeds`.
+    Invite { broker: NodeId, seeds: Vec<Address> },
+}
+
+impl Request {
+    /// Returns whether the request is served. A sender that `is_member` has named the cluster's id.
+    pub(crate) fn is_allowed(&self, is_member: bool) -> bool {
+        match self {
+            Request::Probe | Request::Invite { .. } => true,
+            Request::Command { command, .. } => command.is_of_start() || is_member && command.is_forwarded(),
+            Request::Status(_) | Request::Positions(_) | Request::StatusOf(..) => is_member,
+        }
+    }
 }
 
 /// A broker's response to a probe.
@@ -63,6 +78,14 @@ pub(crate) struct Member {
     /// All brokers that this broker knows, including itself.
     pub(crate) known: Vec<KnownBroker>,
     pub(crate) controller: Option<NodeId>,
+}
+
+impl Member {
+    /// Returns whether this member knows a newer data directory of the broker `own`.
+    pub(crate) fn has_replaced(&self, own: &Identity) -> bool {
+        let is_newer = |known: &KnownBroker| known.broker == own.node && known.replica > own.controller_replica;
+        self.cluster_id == own.cluster_id && self.known.iter().any(is_newer)
+    }
 }
 
 /// The result of sending a command to the controller.

@@ -9,5 +9,6 @@ pub(crate) mod addresses;
 mod founding;
 pub(crate) mod gateway;
 pub(crate) mod gossip;
+pub(crate) mod invitations;
 pub(crate) mod joining;
 pub(crate) mod messages;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ailurus_client::{Client, ClientConfig, ClientError, Target};
 use ailurus_cluster::brokers::Address;
-use ailurus_cluster::{Peering, Rescue, node};
+use ailurus_cluster::{INVITATION_TIME_MAX, Peering, Rescue, node};
 use ailurus_model::ShardId;
 use ailurus_rt as rt;
 use ailurus_rt::sim::{MachineConfig, MachineId, Outcome, World, WorldConfig};
@@ -64,6 +64,7 @@ async fn serve(trio: Rc<Trio>, id: i32, machine: MachineId, settings: Settings) 
         advertised: address(id),
         seeds: (1..=3).map(address).collect(),
         replication: Default::default(),
+        invitation_wait: INVITATION_TIME_MAX,
         rescue: Rescue::No,
     };
     let (number, rack) = (id.to_string(), format!("r{id}"));

@@ -1,0 +1,61 @@
+//! A broker visits the addresses of the brokers that it misses, without naming its own identity.
+//!
+//! The process there may have an empty data directory and no seeds, and must join this cluster
+//! instead of founding another one. Or the process may refuse this broker, because the cluster has
+//! replaced it while it was cut off.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_model::NodeId;
+use ailurus_rt::{self as rt, TaskClass};
+
+use super::gateway::{CONNECT_PAUSE_MAX, Gateway, PROBE_TIME_MAX};
+use super::messages::{Profile, Request, Standing, call};
+use crate::admission;
+use crate::brokers::Address;
+use crate::identity::Identity;
+use crate::view::View;
+
+/// The time within which a cluster that misses a broker invites a new process at its address. It
+/// includes one repetition of TCP's first packet.
+pub const INVITATION_TIME_MAX: Duration = Duration::from_millis(1500);
+
+/// Visits all unreachable brokers again and again. Runs until the future is dropped.
+pub(crate) async fn invite_missing(gateway: &Rc<Gateway>, view: &View) {
+    let mut visits: BTreeMap<(NodeId, Address), rt::Task<()>> = BTreeMap::new();
+    loop {
+        let changed = view.changed().notified();
+        let with_address = |broker| Some((broker, gateway.addresses.get(broker)?.address));
+        let missing: Vec<_> = view.unreachable().into_iter().filter_map(with_address).collect();
+        visits.retain(|visited, _| missing.contains(visited));
+        for (broker, address) in missing {
+            let entry = visits.entry((broker, address.clone()));
+            entry.or_insert_with(|| rt::spawn(TaskClass::Cluster, invite(gateway.clone(), broker, address)));
+        }
+        changed.await;
+    }
+}
+
+async fn invite(gateway: Rc<Gateway>, broker: NodeId, address: Address) {
+    let peer = gateway.visit(&address);
+    loop {
+        let seeds = gateway.addresses.all().into_iter().map(|known| known.address).collect();
+        if let Ok(profile) = call(&peer, &Request::Invite { broker, seeds }, PROBE_TIME_MAX).await
+            && let Some(services) = gateway.services()
+        {
+            end_if_replaced(&services.identity, &profile);
+        }
+        rt::sleep(CONNECT_PAUSE_MAX).await;
+    }
+}
+
+/// Ends a broker that was replaced. It would go on acknowledging records of partitions with one
+/// replica, which the cluster never reads.
+fn end_if_replaced(own: &Identity, profile: &Profile) {
+    if matches!(&profile.standing, Standing::Member(member) if member.has_replaced(own)) {
+        tracing::error!("{}", admission::replaced_directory(own.node));
+        rt::fatal(rt::Fatal::Config);
+    }
+}

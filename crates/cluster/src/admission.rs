@@ -49,6 +49,10 @@ pub(crate) fn admit(state: &ClusterState, id: NodeId, candidate: Candidate, ids:
     }
     let mut changes =
         vec![registered(BrokerRegistration::admitted(id, candidate.directory, candidate.address), ids.take())];
+    // A rescue has already given this broker new replicas, which no directory has had yet.
+    if state.broker(id).is_some_and(|broker| broker.directory == Some(REVOKED)) {
+        return changes;
+    }
     for (partition, placed) in state.topics().flat_map(Topic::iter).filter(|(_, at)| at.replica_on(id).is_some()) {
         // Each majority of two replicas includes the other one, so that one has all committed
         // entries and may continue alone.
@@ -246,6 +250,9 @@ mod tests {
         assert_eq!(placed(&state, "3").founders(), &placed(&before, "3").replicas[2..]);
         let old = before.broker(NodeId(1)).unwrap().clone();
         assert!(matches!(run(&mut state, Command::RegisterBroker(old)), Reply::Refused(_)));
+        let rescued = placed(&state, "2").clone();
+        join(&mut state, "a", 9);
+        assert_eq!(*placed(&state, "2"), rescued, "the founder of a partition without a survivor stays");
     }
 
     #[test]

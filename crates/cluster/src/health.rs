@@ -167,7 +167,8 @@ impl Health {
     fn diagnose_controller(&self) -> Option<Diagnosis> {
         if self.controller.is_some() {
             let (what, why) = ("one failure can stop changes of topics", "the cluster has two brokers");
-            return (self.brokers.len() == 2).then(|| Diagnosis::risk(what, why, "add a third broker"));
+            let next = "add a third broker; with two, a lost disk can need `ailurus start --rescue`";
+            return (self.brokers.len() == 2).then(|| Diagnosis::risk(what, why, next));
         }
         let answers = |voter: &&NodeId| !matches!(self.brokers.get(*voter), Some((Presence::Unreachable, _)));
         let (present, all) = (self.voters.iter().filter(answers).count(), self.voters.len());

@@ -29,7 +29,8 @@ pub(super) fn decide(process: u64, seeds: &[Address], answers: &[Result<Profile,
         match answer {
             Err(problem) => return Verdict::Wait(format!("the seed {seed} does not answer: {problem}")),
             Ok(Profile { standing: Standing::Member(_), .. }) => {
-                return Verdict::Wait(format!("the cluster of the seed {seed} has no controller"));
+                let hint = "if the data of its voters is lost for good, see `ailurus start --rescue`";
+                return Verdict::Wait(format!("the cluster of the seed {seed} has no controller; {hint}"));
             }
             Ok(Profile { standing: Standing::Seeking { seeds: theirs, .. }, .. }) if theirs != seeds => {
                 return Verdict::Wait(format!(

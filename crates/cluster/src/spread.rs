@@ -26,11 +26,7 @@ impl<'a> Spread<'a> {
     /// Returns up to `factor` brokers for the partition whose `turn` it is, among them all of
     /// `kept`. The first one is the preferred leader.
     pub(crate) fn choose(&self, turn: usize, factor: usize, kept: &[NodeId]) -> Vec<NodeId> {
-        let (mut order, count) = (self.reachable.clone(), self.reachable.len());
-        if count > 1 {
-            order.rotate_left(turn % count);
-            order[1..].rotate_left(turn / count % (count - 1));
-        }
+        let order = in_turn(self.reachable.clone(), turn);
         let mut chosen = kept.to_vec();
         while chosen.len() < factor {
             let in_rack = |rack| order.iter().filter(|(node, of)| *of == rack && chosen.contains(node)).count();
@@ -39,9 +35,24 @@ impl<'a> Spread<'a> {
             let Some(next) = best.or(self.unreachable.iter().find(|node| !chosen.contains(node))) else { break };
             chosen.push(*next);
         }
-        chosen.sort_by_key(|chosen| order.iter().position(|(node, _)| node == chosen).unwrap_or(count));
+        if chosen.iter().any(|node| self.unreachable.contains(node)) {
+            // A broker that is down leads its share when it returns.
+            chosen.sort_unstable();
+            return in_turn(chosen, turn);
+        }
+        chosen.sort_by_key(|chosen| order.iter().position(|(node, _)| node == chosen));
         chosen
     }
+}
+
+/// Rotates the first place, and more slowly the second one.
+fn in_turn<T>(mut brokers: Vec<T>, turn: usize) -> Vec<T> {
+    let count = brokers.len();
+    if count > 1 {
+        brokers.rotate_left(turn % count);
+        brokers[1..].rotate_left(turn / count % (count - 1));
+    }
+    brokers
 }
 
 #[cfg(test)]
@@ -69,7 +80,7 @@ mod tests {
     #[test]
     fn an_unreachable_broker_is_the_last_choice() {
         assert_eq!(chosen(&[None; 2], &[3], 3, 2, &[]), "12 21 12");
-        assert_eq!(chosen(&[None; 2], &[3], 2, 3, &[]), "123 213");
+        assert_eq!(chosen(&[None; 2], &[3], 3, 3, &[]), "123 231 312");
     }
 
     #[test]

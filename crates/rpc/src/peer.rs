@@ -10,7 +10,7 @@ use ailurus_rt::{self as rt, TaskClass};
 
 use crate::admission;
 use crate::channel::Channel;
-use crate::connection::{CallError, Connection, Opened, Remote, Unsent};
+use crate::connection::{CallError, Connection, End, Opened, Remote, Unsent};
 use crate::core::{Address, Core};
 use crate::driver::run;
 use crate::frame::{Content, Received};
@@ -229,8 +229,10 @@ async fn stay_connected(state: Rc<State>) {
                 state.attempted.notify_all();
                 run(state.core.clone(), connection.clone(), stream).await;
                 state.connection.take();
-                let end = connection.end_reason().expect("a connection runs until it ends");
-                state.note(end.to_string());
+                match connection.end_reason().expect("a connection runs until it ends") {
+                    end @ (End::Closed | End::Replaced | End::Here) => *state.problem.borrow_mut() = end.to_string(),
+                    end => state.note(end.to_string()),
+                }
             }
             Err(error) => {
                 state.core.stats.openings_failed.add(1);

@@ -98,6 +98,8 @@ struct Inner {
     /// Allows one bootstrap connection attempt at a time, so that concurrent requests share the new
     /// connection.
     dialling: Rc<Semaphore>,
+    /// Number of addresses that were tried for bootstrapping. The next attempt continues there.
+    bootstraps: Cell<usize>,
     cache: RefCell<Cache>,
     coordinators: RefCell<HashMap<String, i32>>,
     observer: RefCell<Option<Observer>>,
@@ -112,6 +114,7 @@ impl Client {
             bootstrapped: RefCell::default(),
             nodes: RefCell::default(),
             dialling: Semaphore::new(1),
+            bootstraps: Cell::new(0),
             cache: RefCell::default(),
             coordinators: RefCell::default(),
             observer: RefCell::default(),
@@ -213,6 +216,10 @@ impl Client {
     ) -> Result<R::Response, ClientError> {
         let connection = self.connection(target).await?;
         let version = connection.version(R::API, &versions)?;
+        let has_alternative = self.0.config.bootstrap.len() > 1 || self.0.cache.borrow().brokers.len() > 1;
+        if has_alternative && is_answered_promptly(R::API) && connection.is_idle() {
+            return connection.call_within(self.0.config.timeout / 3, version, request).await;
+        }
         connection.call(version, request).await
     }
 
@@ -289,10 +296,11 @@ impl Client {
         Ok((known.leader, known.leader_epoch))
     }
 
-    /// Clears the cached topics and coordinators if `error` shows that they are out of date.
+    /// Clears the cached topics, controller and coordinators if `error` shows that they are old.
     pub(crate) fn distrust(&self, error: &ClientError) {
         if error.is_stale() {
             self.0.cache.borrow_mut().topics.clear();
+            self.0.cache.borrow_mut().controller = -1;
             self.0.coordinators.borrow_mut().clear();
         }
     }
@@ -333,14 +341,16 @@ impl Client {
     }
 
     async fn controller(&self) -> Result<i32, ClientError> {
-        if self.0.cache.borrow().brokers.is_empty() {
+        if self.0.cache.borrow().brokers.is_empty() || self.0.cache.borrow().controller < 0 {
             self.ask_metadata(Some(&[]), false).await?;
         }
         Ok(self.0.cache.borrow().controller)
     }
 
     pub(crate) async fn coordinator(&self, group: &str) -> Result<i32, ClientError> {
-        if let Some(node) = self.0.coordinators.borrow().get(group) {
+        if let Some(node) = self.0.coordinators.borrow().get(group)
+            && self.0.cache.borrow().brokers.contains_key(node)
+        {
             return Ok(*node);
         }
         let request = FindCoordinatorRequest { key: group.into(), ..Default::default() };
@@ -387,7 +397,11 @@ impl Client {
             .collect::<Vec<_>>();
         candidates.extend(known);
         let mut last = "no address was given".to_owned();
+        // A broker that is cut off from its cluster accepts connections, and closes them later.
+        let first = self.0.bootstraps.get() % candidates.len().max(1);
+        candidates.rotate_left(first);
         for (host, port) in &candidates {
+            self.0.bootstraps.update(|count| count + 1);
             match self.dial(host, *port).await {
                 Ok(connection) => {
                     self.0.bootstrapped.replace(Some(connection.clone()));
@@ -447,6 +461,13 @@ impl Client {
         }
         Err(last)
     }
+}
+
+/// Returns whether a broker that works answers requests of `api` within seconds. If it does not,
+/// another broker has probably taken over.
+fn is_answered_promptly(api: ApiKey) -> bool {
+    use ApiKey::{FindCoordinator, Heartbeat, ListOffsets, Metadata, OffsetCommit, OffsetFetch, Produce};
+    matches!(api, Metadata | FindCoordinator | Produce | ListOffsets | Heartbeat | OffsetCommit | OffsetFetch)
 }
 
 pub(crate) fn incomplete(api: ApiKey, what: &str) -> ClientError {

@@ -146,6 +146,24 @@ impl Connection {
         Ok(response)
     }
 
+    /// Returns whether no call waits for its response.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.waiting.slots.borrow().is_empty()
+    }
+
+    /// Like [`Connection::call`], but closes the connection if there is no response within
+    /// `time_max` or [`SILENCE_MAX`], whichever is longer.
+    pub(crate) async fn call_within<R: Request>(
+        &self,
+        time_max: Duration,
+        version: i16,
+        request: &R,
+    ) -> Result<R::Response, ClientError> {
+        // The abandoned call closes the connection.
+        let response = rt::timeout(time_max.max(SILENCE_MAX), self.call(version, request)).await;
+        response.unwrap_or_else(|_| Err(self.lost()))
+    }
+
     /// Sends a request that has no response (Produce with acks=0).
     pub(crate) async fn send<R: Request>(&self, version: i16, request: &R) -> Result<(), ClientError> {
         let frame = encode_request(self.correlation(), Some(&self.client_id), version, request);

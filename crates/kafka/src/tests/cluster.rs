@@ -29,13 +29,13 @@ use super::produce::record;
 use super::trio::{call, on_three, try_call};
 
 /// Time within which the brokers notice a failure and elect new leaders.
-const FAILOVER: Duration = Duration::from_secs(5);
+pub(super) const FAILOVER: Duration = Duration::from_secs(5);
 /// Time within which all brokers know a change of the in-sync replicas.
-const NEWS: Duration = Duration::from_secs(1);
+pub(super) const NEWS: Duration = Duration::from_secs(1);
 const NOT_LEADER: ErrorCode = ErrorCode::NotLeaderOrFollower;
 
 /// Creates a topic with these replicas for each partition, through `broker`.
-async fn try_create(broker: i32, name: &str, partitions: &[&[i32]]) -> ErrorCode {
+pub(super) async fn try_create(broker: i32, name: &str, partitions: &[&[i32]]) -> ErrorCode {
     let assignment = |(partition_index, ids): (i32, &&[i32])| CreatableReplicaAssignment {
         partition_index,
         broker_ids: ids.to_vec(),
@@ -53,13 +53,13 @@ async fn try_create(broker: i32, name: &str, partitions: &[&[i32]]) -> ErrorCode
 }
 
 /// Creates a topic of one partition, and waits until the first of the `replicas` leads.
-async fn create(name: &str, replicas: &[i32]) {
+pub(super) async fn create(name: &str, replicas: &[i32]) {
     assert_eq!(try_create(replicas[0], name, &[replicas]).await, ErrorCode::None);
     rt::sleep(NEWS).await;
     assert_eq!(described(replicas[0], name).await.leader_id, replicas[0]);
 }
 
-fn metadata(names: &[&str]) -> MetadataRequest {
+pub(super) fn metadata(names: &[&str]) -> MetadataRequest {
     let topic = |name: &&str| MetadataRequestTopic { name: Some((*name).into()), topic_id: TopicId::NONE };
     MetadataRequest {
         topics: Some(names.iter().map(topic).collect()),
@@ -68,7 +68,7 @@ fn metadata(names: &[&str]) -> MetadataRequest {
     }
 }
 
-async fn described(broker: i32, topic: &str) -> MetadataResponsePartition {
+pub(super) async fn described(broker: i32, topic: &str) -> MetadataResponsePartition {
     call(broker, 12, &metadata(&[topic])).await.topics.remove(0).partitions.remove(0)
 }
 
@@ -80,16 +80,16 @@ fn numbered(sequence: i32) -> ProduceRequest {
     request
 }
 
-async fn produce(broker: i32, sequence: i32) -> PartitionProduceResponse {
+pub(super) async fn produce(broker: i32, sequence: i32) -> PartitionProduceResponse {
     call(broker, 10, &numbered(sequence)).await.responses.remove(0).partition_responses.remove(0)
 }
 
-async fn fetch_in(rack: &str, broker: i32, offset: i64) -> PartitionData {
+pub(super) async fn fetch_in(rack: &str, broker: i32, offset: i64) -> PartitionData {
     let request = FetchRequest { rack_id: rack.into(), max_wait_ms: 2000, ..fetch(&[(0, offset)], 1) };
     call(broker, 12, &request).await.responses.remove(0).partitions.remove(0)
 }
 
-async fn latest(broker: i32) -> (ErrorCode, i64) {
+pub(super) async fn latest(broker: i32) -> (ErrorCode, i64) {
     let partitions = vec![ListOffsetsPartition { timestamp: -1, ..Default::default() }];
     let request =
         ListOffsetsRequest { topics: vec![ListOffsetsTopic { name: "t".into(), partitions }], ..Default::default() };
@@ -114,7 +114,7 @@ fn find_coordinator() -> FindCoordinatorRequest {
 }
 
 /// Returns the controller, and the voters whose position `broker` knows.
-async fn quorum(broker: i32) -> (i32, Vec<i32>) {
+pub(super) async fn quorum(broker: i32) -> (i32, Vec<i32>) {
     let topic =
         describe_quorum::TopicData { topic_name: "__cluster_metadata".into(), partitions: vec![Default::default()] };
     let told =

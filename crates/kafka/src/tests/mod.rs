@@ -8,6 +8,7 @@ mod brokers;
 mod caching;
 mod clients;
 mod cluster;
+mod failures;
 mod fetch;
 mod groups;
 mod memory;

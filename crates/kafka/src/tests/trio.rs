@@ -40,7 +40,7 @@ pub(super) fn on_three<F: Future<Output = ()> + 'static>(
         for id in 1..=3 {
             let machine = world.add_machine(MachineConfig { name: format!("b{id}"), ..MachineConfig::default() });
             let trio = trio.clone();
-            world.start(machine, move || serve(trio, id, machine, settings));
+            world.start(machine, move || serve(trio, id, machine, settings, &[1, 2, 3]));
         }
         let deadline = world.now() + Duration::from_secs(90);
         assert!(world.run_until(deadline, || trio.brokers.borrow().len() == 3), "the brokers start");
@@ -57,12 +57,12 @@ pub(super) fn on_three<F: Future<Output = ()> + 'static>(
     }
 }
 
-async fn serve(trio: Rc<Trio>, id: i32, machine: MachineId, settings: Settings) {
+async fn serve(trio: Rc<Trio>, id: i32, machine: MachineId, settings: Settings, seeds: &[i32]) {
     let address = |id| Address { host: format!("b{id}"), port: CLUSTER_PORT };
     let peering = Peering {
         listen: (Ipv4Addr::UNSPECIFIED, CLUSTER_PORT).into(),
         advertised: address(id),
-        seeds: (1..=3).map(address).collect(),
+        seeds: seeds.iter().copied().map(address).collect(),
         replication: Default::default(),
         invitation_wait: INVITATION_TIME_MAX,
         rescue: Rescue::No,
@@ -79,9 +79,22 @@ impl Trio {
         self.changes.borrow_mut().push(Box::new(change));
     }
 
-    pub(super) fn kill(&self, broker: i32) {
+    /// Calls `change` with the machine of `broker`.
+    pub(super) fn on_machine(&self, broker: i32, change: impl FnOnce(&mut World, MachineId) + 'static) {
         let (machine, _) = self.brokers.borrow()[&broker];
-        self.change(move |world| world.kill(machine));
+        self.change(move |world| change(world, machine));
+    }
+
+    pub(super) fn kill(&self, broker: i32) {
+        self.on_machine(broker, World::kill);
+    }
+
+    /// Starts a broker again, with default settings and these seeds.
+    pub(super) fn start(self: &Rc<Self>, broker: i32, seeds: &'static [i32]) {
+        let trio = self.clone();
+        self.on_machine(broker, move |world, machine| {
+            world.start(machine, move || serve(trio, broker, machine, &[], seeds));
+        });
     }
 
     /// Cuts `broker` off from the `others`. Clients still reach all of them.

@@ -378,8 +378,7 @@ impl Reconciler {
         let Local::Open(open) = local else { return None };
         let replica = open.partition.replica();
         let leads = open.partition.is_leader().then(|| {
-            let (in_sync, voters) = (replica.in_sync(), replica.members().voters);
-            let in_sync = in_sync.iter().filter(|member| voters.contains(member)).map(|member| member.node).collect();
+            let in_sync = replica.in_sync_voters().iter().map(|voter| voter.node).collect();
             Leadership { term: replica.term(), in_sync }
         });
         let shard = (replica.role() != Role::Offline).then_some(self.shard);

@@ -94,6 +94,11 @@ impl MembersHistory {
         self.changes[last_committed..].iter().any(|(_, members)| members.is_voter(replica))
     }
 
+    /// Returns the members that apply after the entry at `index`, or the oldest known ones.
+    pub fn at(&self, index: Index) -> &Members {
+        &self.changes[self.changes.partition_point(|(at, _)| *at <= index).saturating_sub(1)].1
+    }
+
     /// Records the members that the entry at `index` sets.
     pub fn append(&mut self, index: Index, members: Members) {
         assert!(index > self.changed_at(), "the members at {index} do not follow those at {}", self.changed_at());

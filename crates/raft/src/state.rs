@@ -194,6 +194,11 @@ impl Raft {
         self.members.current()
     }
 
+    /// Returns the latest members that are known to be committed.
+    pub fn committed_members(&self) -> &Members {
+        self.members.at(self.committed)
+    }
+
     /// Returns the last index up to which another member has flushed the log, and when the member
     /// last answered. Returns `None` unless this replica leads and knows the member.
     pub fn progress(&self, member: ReplicaId) -> Option<(Index, u64)> {

@@ -241,6 +241,17 @@ impl Replica {
         self.members().iter().filter(|member| self.consensus.is_in_sync(member.replica)).collect()
     }
 
+    /// Returns the voters among [`Replica::in_sync`] whose right to vote is committed. Only they
+    /// can be relied on if this leader fails.
+    pub fn in_sync_voters(&self) -> Vec<Voter> {
+        let votes = |voter: &Voter| self.consensus.core().committed_members().is_voter(voter.replica);
+        self.members()
+            .voters
+            .into_iter()
+            .filter(|voter| votes(voter) && self.consensus.is_in_sync(voter.replica))
+            .collect()
+    }
+
     /// Returns the number of voters among [`Replica::in_sync`].
     pub fn in_sync_count(&self) -> usize {
         self.consensus.core().members().voters.iter().filter(|voter| self.consensus.is_in_sync(**voter)).count()

@@ -33,6 +33,14 @@ SLOW = ["0077", "0045", "0089", "0076", "0091", "0026", "0094", "0102", "0122", 
 #: would include share groups.
 KAFKA_VERSION = "4.1.0"
 PASSED_MIN = 60
+#: Most tests ask a function in test.c for a topic with one replica. This replacement makes the
+#: function ask for the default of the cluster instead. The library is not changed.
+REPLICATION_PATCH = (
+    "rd_kafka_NewTopic_new(topicname, partition_cnt, replication_factor,",
+    "rd_kafka_NewTopic_new(topicname, partition_cnt, replication_factor == 1 ? -1 : replication_factor,",
+)
+#: Tests that run only with at least three brokers.
+CLUSTER_ONLY = ["0101"]
 
 
 @dataclasses.dataclass
@@ -52,7 +60,7 @@ def build(out: typing.TextIO) -> None:
     tools.need_program(out, "g++", "g++")
     for header, package in (("zlib.h", "zlib1g-dev"), ("zstd.h", "libzstd-dev"), ("rapidjson/rapidjson.h", "rapidjson-dev"), ("openssl/ssl.h", "libssl-dev")):
         tools.need_library(out, header, package)
-    tools.once(out, FOLDER, PACKAGE, lambda: _build(out))
+    tools.once(out, FOLDER, f"{PACKAGE} {REPLICATION_PATCH}", lambda: _build(out))
 
 
 def _build(out: typing.TextIO) -> None:
@@ -66,6 +74,14 @@ def _build(out: typing.TextIO) -> None:
     (FOLDER / "configure").chmod(0o755)
     tools.run(out, "./configure", "--disable-gssapi", "--disable-curl", cwd=FOLDER)
     tools.run(out, "make", "-j2", "libs", cwd=FOLDER)
+    _build_runner(out)
+
+
+def _build_runner(out: typing.TextIO) -> None:
+    source = FOLDER / "tests" / "test.c"
+    if source.read_text().count(REPLICATION_PATCH[0]) != 1:
+        raise tools.Failed(f"REPLICATION_PATCH does not apply to {source}")
+    source.write_text(source.read_text().replace(*REPLICATION_PATCH))
     tools.run(out, "make", "-j2", "-C", "tests", "test-runner", cwd=FOLDER)
 
 
@@ -101,11 +117,13 @@ def numbers() -> list[str]:
     return sorted({number for number, flags in rows if not re.search("LOCAL|MANUAL", flags)})
 
 
-def run(address: str, scripts: pathlib.Path, only: list[str], out: typing.TextIO) -> collections.Counter:
+def run(address: str, brokers: int, scripts: pathlib.Path, only: list[str], out: typing.TextIO) -> collections.Counter:
     """Runs all tests that are not in skip.txt and writes the table. Fails if fewer tests pass than
     required.
     """
     skip, known = reasons("skip.txt"), reasons("known.txt")
+    if brokers < 3:
+        skip |= dict.fromkeys(CLUSTER_ONLY, "needs three brokers")
     chosen = [number for number in (only or numbers()) if number not in skip]
     chosen += [part for part in parts() if not only or part.partition("/")[0] in only]
     chosen.sort(key=lambda number: SLOW.index(number[:4]) if number[:4] in SLOW else len(SLOW))

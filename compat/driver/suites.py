@@ -25,6 +25,8 @@ class Suite:
     #: Whether the suite starts and kills the broker itself, so that it needs a broker of this
     #: driver.
     owns_broker: typing.ClassVar[bool] = False
+    #: Whether each broker of a cluster is in its own rack.
+    has_racks: typing.ClassVar[bool] = False
 
     def prepare(self, out: typing.TextIO) -> None:
         """Installs and compiles everything that does not need the broker."""
@@ -120,6 +122,7 @@ class LibrdkafkaSuite(Suite):
     """librdkafka's own tests."""
 
     passed = 0
+    has_racks = True
 
     def prepare(self, out: typing.TextIO) -> None:
         tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
@@ -128,7 +131,7 @@ class LibrdkafkaSuite(Suite):
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
         scripts = librdkafka.kafka_scripts(tools.CACHE / "java")
         only = options.only.split(",") if options.only else []
-        self.passed = librdkafka.run(broker.address, scripts, only, out)["passed"]
+        self.passed = librdkafka.run(broker.address, options.brokers, scripts, only, out)["passed"]
 
     def remark(self) -> str:
         return f", {self.passed} tests passed (target/compat/librdkafka.md)"
@@ -270,8 +273,13 @@ def _all() -> list[Suite]:
         LibrdkafkaSuite(
             "librdkafka",
             "librdkafka's own test-runner",
-            # Some tests count rebalances and start their consumers one after the other.
-            {"num.partitions": "4", "group.initial.rebalance.delay.ms": "500"},
+            {
+                "num.partitions": "4",
+                # Some tests count rebalances and start their consumers one after the other.
+                "group.initial.rebalance.delay.ms": "500",
+                # Test 0101 reads from a follower.
+                "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
+            },
         ),
     ]
 

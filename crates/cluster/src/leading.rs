@@ -155,7 +155,7 @@ pub(crate) async fn renew_offline(cluster: Rc<Cluster>) {
     loop {
         // The status must be newer than the failure. Otherwise two replicas that fail together each
         // take the other for in sync, and a majority is deleted.
-        let failed: Vec<_> = cluster.storage().logs().iter().filter(|log| log.failed()).map(|log| log.id()).collect();
+        let failed = cluster.reconciler().failed_logs();
         rt::sleep_coarse(RENEW_INTERVAL).await;
         let is_dispensable = |partition| {
             let status = cluster.status(partition).filter(|status| !status.in_sync().contains(&cluster.node()));

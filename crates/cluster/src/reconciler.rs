@@ -19,7 +19,7 @@ use ailurus_partition::{Partition, ProducerBudget};
 use ailurus_replica::{Host, Role};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerConfig, TopicConfig};
-use ailurus_storage::{Log, LogConfig, LogId, Storage};
+use ailurus_storage::{Log, LogConfig, LogId, Storage, StorageError};
 
 use crate::change::{Change, Delta};
 use crate::log_config::log_config;
@@ -76,6 +76,8 @@ pub(crate) struct Reconciler {
     roles_changed: Rc<Notify>,
     /// Logs that storage found at the start and that no partition has taken over yet.
     found: RefCell<HashMap<ReplicaId, Rc<Log>>>,
+    /// Replicas that cannot be opened, because a part of their files is missing or damaged.
+    incomplete: RefCell<HashMap<TopicIdPartition, LogId>>,
     /// Limits how many partitions are opened at the same time.
     opening: Rc<Semaphore>,
     producer_budget: Rc<ProducerBudget>,
@@ -108,6 +110,7 @@ impl Reconciler {
             local: RefCell::default(),
             roles_changed: Rc::default(),
             found: RefCell::new(found.into_iter().map(|log| (log.id().replica, log)).collect()),
+            incomplete: RefCell::default(),
             opening: Semaphore::new(OPENING_MAX),
             producer_budget: ProducerBudget::new(producer_bytes),
             cleaning,
@@ -131,6 +134,12 @@ impl Reconciler {
             _ => None,
         };
         self.local.borrow().values().filter_map(open).collect()
+    }
+
+    /// Returns the logs of this shard that have failed, or whose files are incomplete.
+    pub(crate) fn failed_logs(&self) -> Vec<LogId> {
+        let failed = self.storage.logs().into_iter().filter(|log| log.failed()).map(|log| log.id());
+        failed.chain(self.incomplete.borrow().values().copied()).collect()
     }
 
     /// Waits until no partition is being opened, or until `limit`.
@@ -329,7 +338,14 @@ impl Reconciler {
             return Ok(log);
         }
         let id = LogId { replica: wish.replica, topic: partition, owner_epoch: OwnerEpoch(1) };
-        self.storage.create_log(id, config).await.map_err(|error| error.to_string())
+        let log = self.storage.create_log(id, config).await;
+        match log {
+            Err(StorageError::NotHere(_) | StorageError::Corrupt { .. }) => {
+                self.incomplete.borrow_mut().insert(partition, id)
+            }
+            _ => self.incomplete.borrow_mut().remove(&partition),
+        };
+        log.map_err(|error| error.to_string())
     }
 
     /// Takes in a replica that was just opened.
@@ -417,6 +433,7 @@ impl Reconciler {
     /// Ends a step after which this shard has no replica of the partition.
     fn end_step(self: &Rc<Self>, partition: TopicIdPartition) {
         self.local.borrow_mut().remove(&partition);
+        self.incomplete.borrow_mut().remove(&partition);
         self.view.changed().notify_all();
         self.reconcile([partition]);
     }

@@ -1,7 +1,7 @@
 //! Replicas that are added, removed and replaced.
 
 use ailurus_replica::Role;
-use ailurus_storage::StorageError;
+use ailurus_storage::{StorageConfig, StorageError};
 
 use crate::cluster::{Cluster, MS, Net, SECOND, Setup};
 use crate::records::Batch;
@@ -74,4 +74,19 @@ fn a_damaged_journal_costs_only_the_replicas_of_its_broker() {
         cluster.produce(log, [Batch::of(1, 4)]);
         assert_eq!(cluster.agreed(log).records.len(), 5);
     }
+}
+
+/// Raft promises nothing in this case, but the other replicas have all entries.
+#[test]
+fn a_follower_whose_disk_has_gone_back_gets_its_entries_again() {
+    // The entries stay in the leader's tail. From its segments, they would be copied in any case.
+    let storage = StorageConfig { journal_file_bytes: 1 << 20, ..StorageConfig::new("/data") };
+    let mut cluster = Cluster::new(1, Setup { storage, ..Setup::new(Net::ByHand) });
+    cluster.produce(0, (0..30).map(Batch::plain));
+    cluster.run_for(3 * SECOND);
+    cluster.crash(2);
+    cluster.world.replace_disk(cluster.machine(2));
+    cluster.start(2);
+    assert_eq!(cluster.agreed(0).records.len(), 30);
+    assert!(cluster.has_reached("a follower has lost flushed entries"));
 }

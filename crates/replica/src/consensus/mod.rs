@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
 use ailurus_model::{Index, NodeId, Offset, ReplicaId, Term, Voter};
-use ailurus_raft::{Action, Append, Body, EntryId, Event, HardState, Message, Raft};
+use ailurus_raft::{Action, Append, Body, EntryId, Event, HardState, Message, Position, Raft};
 use ailurus_rt as rt;
 use ailurus_storage::segment::{Body as Content, Frame};
 use ailurus_storage::{Log, StorageError, Ticket};
@@ -292,6 +292,16 @@ impl Consensus {
         }
         let received = |body| Event::Received { from, message: Message { term, body } };
         match body {
+            // After a restart, the leader must check where this log ends.
+            RowBody::Core(Body::Heartbeat, _) if self.core().leader().is_none() => {
+                let has_changed = self.step(now, received(Body::Heartbeat), &[]);
+                self.send(from, self.core().term(), RowBody::Core(Body::Alive { complete: false }, Vec::new()));
+                has_changed
+            }
+            RowBody::Core(Body::Appended(answer), _) if self.has_lost_entries(now, from, term, answer.position) => {
+                self.lead_anew(endpoint.node);
+                true
+            }
             // The rows of idle logs need nothing of the log.
             RowBody::Core(body @ (Body::Heartbeat | Body::Alive { .. }), _) => self.step(now, received(body), &[]),
             RowBody::Core(Body::Append(append), frames)
@@ -313,6 +323,28 @@ impl Consensus {
             }
             RowBody::Behind | RowBody::Resume | RowBody::Pulse(_) => false,
         }
+    }
+
+    /// Notes the answer of a member, and returns whether the member has lost flushed entries. One
+    /// answer does not show this, because it may be late.
+    fn has_lost_entries(&self, now: u64, member: ReplicaId, term: Term, position: Position) -> bool {
+        let (routes, core) = (self.routes.borrow(), self.core());
+        let Some((route, (flushed, _))) = routes.get(member).zip(core.progress(member)) else { return false };
+        let denies =
+            term == core.term() && matches!(position, Position::Differs { candidate } if candidate.index < flushed);
+        route.denies_since.update(|since| since.or(Some(now)).filter(|_| denies));
+        route.denies_since.get().is_some_and(|since| now > since + self.links.config.options().election_timeout)
+    }
+
+    /// Begins a new term, because within one term the known position of a member never falls (S5).
+    fn lead_anew(&self, broker: NodeId) {
+        rt::rare!("replica: a follower has lost flushed entries");
+        tracing::error!(
+            partition = %self.log.id().topic, %broker,
+            "a replica has lost flushed records and gets them again; was its disk restored from a backup?"
+        );
+        self.resign();
+        self.stand_for_election();
     }
 
     /// Returns the part of a message that a follower without space accepts: the control entries at

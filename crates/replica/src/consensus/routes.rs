@@ -26,6 +26,8 @@ pub(super) struct Route {
     pub(super) busy_until: Cell<u64>,
     /// Until this time in milliseconds, the replica is busy or copies segments.
     pub(super) lags_until: Cell<u64>,
+    /// Since this time in milliseconds, the replica denies entries that it has flushed before.
+    pub(super) denies_since: Cell<Option<u64>>,
 }
 
 /// The routes of one replica to all other members, and to other replicas that have sent it a row.
@@ -49,9 +51,9 @@ impl Routes {
     pub(super) fn add(&mut self, member: Voter, links: &Links) {
         if self.get(member.replica).is_none() {
             let link = links.link(Endpoint { node: member.node, shard: ShardId(0) });
-            let (is_blocked, busy_until, lags_until) = Default::default();
+            let (is_blocked, busy_until, lags_until, denies_since) = Default::default();
             self.0.reserve_exact(1);
-            self.0.push(Route { replica: member.replica, link, is_blocked, busy_until, lags_until });
+            self.0.push(Route { replica: member.replica, link, is_blocked, busy_until, lags_until, denies_since });
         }
     }
 

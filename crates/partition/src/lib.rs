@@ -11,9 +11,11 @@
 //! This crate does not know connections, topic names or clients: the `kafka` crate translates
 //! requests, and the `cluster` crate decides which partitions exist and on which shards.
 //!
-//! Reading order: [`Partition`], [`append`], [`read`], [`producers`], [`ProducerBudget`].
+//! Reading order: [`Partition`], [`append`], [`read`], [`producers`], [`ProducerBudget`],
+//! `backlog`.
 
 pub mod append;
+mod backlog;
 mod partition;
 mod producer_budget;
 pub mod producers;
@@ -22,6 +24,7 @@ pub mod read;
 pub use ailurus_replica::{LeadError, Refused, Registration, Waiter};
 pub use ailurus_storage::{Background, Damage};
 pub use append::{AppendOutcome, Appended, Refusal};
+pub use backlog::BacklogSlot;
 pub use partition::{EpochMismatch, OpenError, Partition};
 pub use producer_budget::ProducerBudget;
 pub use read::{OffsetAt, Read, ReadError};

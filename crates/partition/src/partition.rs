@@ -11,6 +11,7 @@ use ailurus_rt as rt;
 use ailurus_settings::TopicConfig;
 use ailurus_storage::{Log, StorageError};
 
+use crate::backlog::{Backlog, BacklogSlot};
 use crate::producer_budget::{ProducerBudget, Share};
 use crate::producers::{self, ProducerBatch, ProducerView, Producers};
 
@@ -49,6 +50,7 @@ pub struct Partition {
     replica: Rc<Replica>,
     config: RefCell<Rc<TopicConfig>>,
     state: Rc<ProducerState>,
+    backlog: Rc<Backlog>,
     stats: Cell<PartitionStats>,
 }
 
@@ -133,7 +135,14 @@ impl Partition {
         }
         let (id, replica) = (log.id().topic, host.open(log, founders));
         replica.observe(state.clone());
-        Ok(Rc::new(Partition { id, replica, config: RefCell::new(config), state, stats: Cell::default() }))
+        Ok(Rc::new(Partition {
+            id,
+            replica,
+            config: RefCell::new(config),
+            state,
+            backlog: Rc::default(),
+            stats: Cell::default(),
+        }))
     }
 
     /// Opens a partition that has no other replicas, and never gets any. It leads after
@@ -178,6 +187,11 @@ impl Partition {
     /// notified.
     pub fn resign(&self) {
         self.replica.resign();
+    }
+
+    /// Returns a slot if a client's batch must wait for the followers before it is appended.
+    pub fn enter_backlog(&self) -> Option<BacklogSlot> {
+        self.backlog.enter(&self.replica)
     }
 
     /// Returns the id of the partition.

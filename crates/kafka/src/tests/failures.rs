@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ailurus_client::{Client, ClientConfig};
+use ailurus_client::{Client, ClientConfig, Target};
 use ailurus_cluster::change::CONTROLLER;
 use ailurus_model::TopicId;
 use ailurus_rt as rt;
@@ -12,6 +12,7 @@ use ailurus_wire::ErrorCode;
 
 use super::PORT;
 use super::cluster::{FAILOVER, NEWS, create, described, fetch_in, latest, metadata, produce, quorum, try_create};
+use super::produce::record;
 use super::trio::{Trio, call, on_three};
 
 const SEEDS: &[i32] = &[1, 2, 3];
@@ -137,4 +138,27 @@ fn our_client_leaves_a_broker_that_is_cut_off_or_silent() {
             assert_eq!(client.metadata(None, false).await.unwrap().topics[0].partitions[0].leader, 2);
         });
     }
+}
+
+#[test]
+fn a_producer_that_is_faster_than_the_followers_is_slowed_down() {
+    on_three(&[], async |trio| {
+        create("t", &[1, 2, 3]).await;
+        for follower in [2, 3] {
+            let slow = DiskFaults { latency: Duration::from_millis(50), ..DiskFaults::default() };
+            trio.on_machine(follower, |world, machine| world.disk(machine).set_faults(slow));
+        }
+        let client = Client::new(ClientConfig { bootstrap: vec![format!("b1:{PORT}")], ..ClientConfig::default() });
+        let mut responses = Vec::new();
+        for _ in 0..60 {
+            let client = client.clone();
+            let send = async move { client.call_in(Target::Any, 9..=9, &record(0, 2000, -1, 60_000)).await };
+            responses.push(rt::spawn(rt::TaskClass::Kafka, send));
+            rt::sleep(Duration::from_millis(2)).await;
+        }
+        for (offset, response) in (0..).zip(responses) {
+            let told = response.await.unwrap().responses.remove(0).partition_responses.remove(0);
+            assert_eq!((told.error_code, told.base_offset), (ErrorCode::None, offset));
+        }
+    });
 }

@@ -241,7 +241,7 @@ impl Log {
     }
 
     /// Returns whether the log has as many uncommitted entries as it may have.
-    fn is_stalled(&self) -> bool {
+    pub fn is_stalled(&self) -> bool {
         let stalled = self.state.borrow().stalled;
         stalled > 0 && stalled > self.shared.stalled_bytes_max()
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use ailurus_cluster::Cluster;
 use ailurus_model::{Acks, TopicIdPartition};
 use ailurus_partition::append::Origin;
-use ailurus_partition::{AppendOutcome, Appended, Partition};
+use ailurus_partition::{AppendOutcome, Appended, BacklogSlot, Partition};
 use ailurus_record::{Limits, RecordStream, VerifiedBatch};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::ErrorCode;
@@ -40,7 +40,8 @@ pub(crate) fn late() -> Failure {
 }
 
 /// Runs at the owner: appends all batches in one step, then waits for their acknowledgements. If
-/// the shard cannot take more records before the deadline, none of the batches is appended.
+/// the shard cannot take more records before the deadline, none of the batches is appended. Batches
+/// whose followers are far behind are appended later, in order.
 pub(crate) async fn append_all(
     owner: Rc<Cluster>,
     batches: Vec<(TopicIdPartition, VerifiedBatch)>,
@@ -60,9 +61,15 @@ pub(crate) async fn append_all(
         return batches.iter().map(refuse).collect();
     }
     let mut appended = Vec::with_capacity(batches.len());
-    let mut at_fault = Vec::new();
+    let (mut at_fault, mut delayed) = (Vec::new(), Vec::new());
     for (place, (target, batch)) in batches.into_iter().enumerate() {
-        appended.push(append(&owner, target, &batch, acks, now));
+        let partition = owner.partition(target);
+        if let Some(slot) = partition.as_ref().and_then(|partition| partition.enter_backlog()) {
+            appended.push(Err(late()));
+            delayed.push((place, target, batch, slot));
+            continue;
+        }
+        appended.push(append(partition, &batch, acks, now));
         // Batches are dropped here, because the tail has its own copy. Those with faulty records
         // are kept, so that the response can name all of these records.
         if let Err(Failure { records, .. }) = &appended[place]
@@ -70,6 +77,9 @@ pub(crate) async fn append_all(
         {
             at_fault.push((place, batch));
         }
+    }
+    for (place, target, batch, slot) in delayed {
+        appended[place] = Box::pin(append_when_due(&owner, target, &batch, slot, terms)).await;
     }
     for (place, batch) in at_fault {
         let lacking = without_key(&batch).await;
@@ -88,14 +98,36 @@ pub(crate) async fn append_all(
     results
 }
 
-fn append(
+async fn append_when_due(
     owner: &Cluster,
     target: TopicIdPartition,
+    batch: &VerifiedBatch,
+    slot: BacklogSlot,
+    terms: Terms,
+) -> Result<(Rc<Partition>, Appended), Failure> {
+    let due = async {
+        slot.until_due().await;
+        owner.until_space().await;
+        // The partition may have become stalled again meanwhile.
+        slot.until_due().await;
+    };
+    let is_due = before(terms.deadline, due).await.is_some();
+    match owner.partition(target) {
+        Some(partition) if !is_due => {
+            partition.refused(batch, rt::unix_ms());
+            Err(late())
+        }
+        partition => append(partition, batch, terms.acks, rt::unix_ms()),
+    }
+}
+
+fn append(
+    partition: Option<Rc<Partition>>,
     batch: &VerifiedBatch,
     acks: Acks,
     now: i64,
 ) -> Result<(Rc<Partition>, Appended), Failure> {
-    let partition = owner.partition(target).filter(|partition| partition.is_leader());
+    let partition = partition.filter(|partition| partition.is_leader());
     let partition = partition.ok_or_else(|| Failure::of(ErrorCode::NotLeaderOrFollower))?;
     if acks == Acks::All && lacks_replicas(&partition) {
         partition.refused(batch, now);

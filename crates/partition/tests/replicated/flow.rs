@@ -138,3 +138,19 @@ fn garbage_changes_nothing() {
     cluster.heal();
     assert_eq!(cluster.agreed(0).records.len(), 1);
 }
+
+#[test]
+fn a_follower_with_a_full_disk_deletes_what_the_leader_has_deleted() {
+    let mut setup = Setup::new(Net::Rpc);
+    setup.storage.min_free_bytes = 8 << 20;
+    let mut cluster = Cluster::new(2, setup);
+    cluster.produce(0, (0..30).map(Batch::plain));
+    cluster.agreed(0);
+    cluster.world.disk(cluster.machine(2)).set_faults(DiskFaults { space: Some(4 << 20), ..DiskFaults::default() });
+    cluster.run_for(SECOND);
+    cluster.produce(0, (30..40).map(Batch::plain));
+    cluster.delete_records(0, 35);
+    cluster.until(|cluster| cluster.replica(2, 0).log_start().0 == 30);
+    cluster.world.disk(cluster.machine(2)).set_faults(DiskFaults::default());
+    assert!(cluster.agreed(0).records.into_keys().eq(35..40));
+}

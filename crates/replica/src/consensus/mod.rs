@@ -315,13 +315,21 @@ impl Consensus {
             RowBody::Core(body, frames) => self.take_at(now, received(body), &frames),
             RowBody::Busy => {
                 self.note_lag(from, now, BUSY_ROUNDS);
+                if self.log.log_start().offset > Offset::ZERO {
+                    self.send(from, term, RowBody::Deleted(self.log.log_start().offset));
+                }
                 false
             }
             RowBody::Quiesce => {
                 self.on_quiesce(now, from, term);
                 false
             }
-            RowBody::Behind | RowBody::Resume | RowBody::Pulse(_) => false,
+            // The entry that deletes the records comes after batches for which there is no space.
+            RowBody::Deleted(start) if self.log.check_space().is_err() => {
+                self.adopt_start(start.min(self.log.offset_after(self.log.last_committed())));
+                true
+            }
+            RowBody::Deleted(_) | RowBody::Behind | RowBody::Resume | RowBody::Pulse(_) => false,
         }
     }
 

@@ -1,7 +1,7 @@
 //! Rows: the messages between the replicas of a log. One message between two shards carries the
 //! rows of all their logs.
 
-use ailurus_model::{Index, ReplicaId, ShardId, Term};
+use ailurus_model::{Index, Offset, ReplicaId, ShardId, Term};
 use ailurus_raft::{Append, Appended, Body, EntryId, Position, Span};
 use ailurus_storage::segment::{self, Frame};
 
@@ -25,6 +25,7 @@ const BEHIND: u8 = 13;
 const QUIESCE: u8 = 14;
 const RESUME: u8 = 15;
 const PULSE: u8 = 16;
+const DELETED: u8 = 17;
 
 /// A message of one replica to another one.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -50,6 +51,8 @@ pub(crate) enum RowBody {
     Resume,
     /// A row for the receiving shard. The replicas and the term of the row have no meaning.
     Pulse(Pulse),
+    /// Answers [`RowBody::Busy`]: the leader has deleted the records before this offset.
+    Deleted(Offset),
 }
 
 impl Row {
@@ -65,6 +68,7 @@ impl Row {
             RowBody::Behind => out.u8(BEHIND),
             RowBody::Quiesce => out.u8(QUIESCE),
             RowBody::Resume => out.u8(RESUME),
+            RowBody::Deleted(start) => out.u8(DELETED).i64(start.0),
             RowBody::Pulse(Pulse { shard, checksum, sent_at, confirmed }) => {
                 out.u8(PULSE).u32(shard.0.into()).u64(*checksum).u64(*sent_at).u64(*confirmed)
             }
@@ -78,6 +82,7 @@ impl Row {
             BEHIND => RowBody::Behind,
             QUIESCE => RowBody::Quiesce,
             RESUME => RowBody::Resume,
+            DELETED => RowBody::Deleted(reader.offset()?),
             PULSE => RowBody::Pulse(read_pulse(reader)?),
             APPEND => read_append(reader, term)?,
             kind => RowBody::Core(read_core(reader, kind)?, Vec::new()),

@@ -42,10 +42,14 @@ impl Broken {
 impl fmt::Display for Broken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "error: {}", self.sentence)?;
-        match &self.hint {
-            Some(hint) => write!(f, "\n hint: {hint}"),
-            None => Ok(()),
+        self.hint.iter().try_for_each(|hint| write!(f, "\n hint: {hint}"))?;
+        if self.fatal == rt::Fatal::DataDirCorrupt {
+            f.write_str(
+                "\n note: in a cluster, do not restore a backup; if other brokers have replicas of all partitions, \
+                 start with an empty directory",
+            )?;
         }
+        Ok(())
     }
 }
 

@@ -17,15 +17,19 @@ const NAMED_MAX: usize = 5;
 /// Prints the report. If the cluster is unhealthy, fails without a message, so that only the exit
 /// code is added.
 pub(crate) async fn run(session: &Session) -> Result<(), Fault> {
-    let metadata = session.client.metadata(None, false).await?;
     let health = session.client.describe_health(None).await?;
+    // A broker without a controller may be cut off, and then refuses to describe the topics.
+    let metadata = match &health {
+        Some(health) if health.controller_id < 0 => None,
+        _ => Some(session.client.metadata(None, false).await?),
+    };
     let findings = health.as_ref().map_or(&[][..], |health| &health.findings);
-    let mut reasons = match health {
+    let mut reasons: Vec<String> = match health {
         Some(_) => findings.iter().filter(|finding| finding.is_problem).map(explain).collect(),
         // Other brokers than Ailurus tell only which partitions are affected.
-        None => partition_reasons(&metadata),
+        None => metadata.iter().flat_map(partition_reasons).collect(),
     };
-    for broker in &metadata.brokers {
+    for broker in metadata.iter().flat_map(|metadata| &metadata.brokers) {
         // A broker that does not answer makes the cluster unhealthy, but does not make this command
         // fail.
         match session.client.describe_log_dirs(broker.id).await {
@@ -36,7 +40,10 @@ pub(crate) async fn run(session: &Session) -> Result<(), Fault> {
             Err(error) => reasons.push(format!("broker {} did not report the state of its disks: {error}", broker.id)),
         }
     }
-    let (mut json, mut sections) = report(&metadata, &reasons);
+    let (mut json, mut sections) = match &metadata {
+        Some(metadata) => report(metadata, &reasons),
+        None => (json!({ "healthy": false, "reasons": reasons }), unhealthy(&reasons)),
+    };
     json["findings"] = findings.iter().map(value).collect();
     let risks = findings.iter().filter(|finding| !finding.is_problem);
     sections.extend(risks.map(|risk| Section::line(format!("note: {}", explain(risk)))));
@@ -81,12 +88,16 @@ fn report(metadata: &Metadata, reasons: &[String]) -> (Value, Vec<Section>) {
         "healthy": reasons.is_empty(), "reasons": reasons, "brokers": brokers, "topics": topics, "partitions": partitions,
     });
     if !reasons.is_empty() {
-        let lines = std::iter::once("unhealthy:".to_owned()).chain(reasons.iter().map(|reason| format!("  {reason}")));
-        return (json, lines.map(Section::Line).collect());
+        return (json, unhealthy(reasons));
     }
     let size = [(brokers, "broker"), (topics, "topic"), (partitions, "partition")];
     let size = size.map(|(count, thing)| counted(count as i64, thing)).join(", ");
     (json, vec![Section::line(format!("healthy: {size}"))])
+}
+
+fn unhealthy(reasons: &[String]) -> Vec<Section> {
+    let lines = std::iter::once("unhealthy:".to_owned()).chain(reasons.iter().map(|reason| format!("  {reason}")));
+    lines.map(Section::Line).collect()
 }
 
 /// Returns the reasons that concern partitions without a leader or with too few replicas.

@@ -329,7 +329,9 @@ impl Partition {
     /// Returns whether replication may be the reason for a gap in a producer's sequence: the
     /// missing batch went to another leader, or was refused, and is about to be sent again.
     pub(crate) fn awaits_resends(&self) -> bool {
-        self.replica.voters_count() > 1 && self.state.interrupted_at.get().is_some_and(|at| at.elapsed() < RESEND_TIME)
+        // A refounded log has one voter until its new replicas have caught up.
+        let is_replicated = self.replica.voters_count() > 1 || ailurus_replica::refoundings(self.replica.log()) > 0;
+        is_replicated && self.state.interrupted_at.get().is_some_and(|at| at.elapsed() < RESEND_TIME)
     }
 
     pub(crate) fn producers(&self) -> Ref<'_, Producers> {

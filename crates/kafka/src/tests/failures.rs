@@ -162,3 +162,22 @@ fn a_producer_that_is_faster_than_the_followers_is_slowed_down() {
         }
     });
 }
+
+/// After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka numbers its batches anew and so duplicates some.
+#[test]
+fn the_survivor_of_two_replicas_lets_a_producer_fill_its_gap() {
+    on_three(&[], async |trio| {
+        create("t", &[1, 2]).await;
+        produce(1, 0).await;
+        trio.on_machine(2, World::crash);
+        trio.on_machine(2, World::replace_disk);
+        trio.start(2, SEEDS);
+        let begun = rt::now();
+        while produce(1, 0).await.error_code != ErrorCode::None || described(1, "t").await.leader_epoch < 1 << 20 {
+            assert!(begun.elapsed() < FAILOVER);
+            rt::sleep(Duration::from_millis(5)).await;
+        }
+        trio.kill(2);
+        assert_eq!(produce(1, 2).await.error_code, ErrorCode::NotLeaderOrFollower);
+    });
+}

@@ -72,6 +72,13 @@ class Rounds:
     def cut_one_way(self, id: int) -> None:
         self.cut(id, (random.choice(["input", "output"]),))
 
+    def cut_link(self, id: int) -> None:
+        """Only two brokers cannot reach each other."""
+        other = machines.host(random.choice([other for other in self.brokers if other != id]))
+        with self.machines[id].dropping(["input"], f"ip saddr {other}"):
+            time.sleep(4)  # the fault itself, until the connections have ended
+            self.until_written()
+
     def slow_link(self, id: int) -> None:
         with self.machines[id].dropping(["input"], "limit rate over 100 kbytes/second"):
             time.sleep(3)  # the fault itself
@@ -101,7 +108,7 @@ class Rounds:
             self.cluster.start([id])
             self.until_whole()
 
-    ALL = [kill, kill_controller, kill_all, pause, cut, cut_one_way, slow_link, full_disk, clock_jump, empty_disk, rolling_restart]
+    ALL = [kill, kill_controller, kill_all, pause, cut, cut_one_way, cut_link, slow_link, full_disk, clock_jump, empty_disk, rolling_restart]
 
     def is_controller(self, id: int) -> bool:
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))

@@ -13,6 +13,9 @@ use std::time::{Duration, Instant};
 use ailurus_sim::Report;
 use clap::Parser;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Number of seeds that one process runs. A simulated crash leaks the memory that only an orderly
 /// stop would free, a few megabytes per seed.
 const SEEDS_PER_PROCESS: u64 = 100;

@@ -1,5 +1,5 @@
-//! An idle log exchanges the same heartbeats in every round. Its host may then stop passing the
-//! time, and confirm in a cheaper way that the other members are still there.
+//! An idle log exchanges the same heartbeats in every round. Its host may then stop sending
+//! timer events, and confirm in a cheaper way that the other members are still there.
 //!
 //! Only timers depend on this module, and safety depends on no timer.
 
@@ -31,10 +31,12 @@ impl Raft {
     }
 
     /// Records that `member` has confirmed the current leadership at the time `at`, as if a
-    /// heartbeat or its answer had arrived then.
+    /// heartbeat or its answer had arrived then. A leader checks its members before it is idle
+    /// again.
     pub fn note_heard(&mut self, member: ReplicaId, at: u64) {
         if let Some(peer) = self.peer(member) {
             peer.heard_at = peer.heard_at.max(at);
+            self.note_change();
         } else if self.leader == Some(member) && at > self.heard_at {
             (self.heard_at, self.election_at) = (at, at + self.patience);
         }

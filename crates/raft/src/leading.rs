@@ -48,7 +48,7 @@ impl Raft {
     }
 
     /// Remembers that the other members need to hear of a change.
-    fn note_change(&mut self) {
+    pub(crate) fn note_change(&mut self) {
         if let Role::Leader(leadership) = &mut self.role {
             leadership.changed_in = leadership.round;
         }

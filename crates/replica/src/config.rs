@@ -60,6 +60,12 @@ impl Config {
         }
     }
 
+    /// Returns whether idle logs may become quiescent. The confirmation of a pulse takes two
+    /// rounds, and must arrive well within half an election timeout.
+    pub(crate) fn allows_quiescence(&self) -> bool {
+        self.election_timeout >= 8 * self.round_interval
+    }
+
     /// Returns the options of the consensus core.
     pub(crate) fn options(&self) -> Options {
         Options {

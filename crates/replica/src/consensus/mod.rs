@@ -280,7 +280,7 @@ impl Consensus {
     }
 
     fn may_quiesce(&self, now: u64) -> bool {
-        self.mode.get() == Mode::Running && self.core().is_idle(now)
+        self.mode.get() == Mode::Running && self.core().is_idle(now) && self.links.config.allows_quiescence()
     }
 
     /// Takes a row of another replica. Returns whether the role or a position may have changed.

@@ -27,6 +27,9 @@ const INTERVAL_MIN: Duration = Duration::from_millis(50);
 /// Time for which a broker must have served before it takes leaderships from another one that
 /// serves. A broker that fails again and again therefore gets none.
 const PROBATION: Duration = Duration::from_secs(2);
+/// Minimum time between two transfers of the controller's role to a relay. With several broken
+/// links, no broker may reach all others.
+const RELAY_INTERVAL: Duration = Duration::from_secs(30);
 /// Time after which an unreachable voter of the controller's log is replaced, if possible.
 const VOTER_ABSENCE_MAX: Duration = Duration::from_secs(30);
 /// The interval at which offline replicas are replaced. A failing disk fails the new ones, too.
@@ -35,13 +38,17 @@ const RENEW_INTERVAL: Duration = Duration::from_secs(6);
 /// Performs the duties of this shard's leaders. Runs until the future is dropped.
 pub(crate) async fn run(cluster: Rc<Cluster>) {
     until_several_brokers(cluster.view()).await;
-    let mut looked_at = rt::Instant::ZERO;
+    let (mut looked_at, mut relay_due_at) = (rt::Instant::ZERO, rt::Instant::ZERO);
     loop {
         let changed = cluster.changed().notified();
         let mut is_done = true;
         if let Some(controller) = cluster.controller() {
             end_if_failed(&cluster, &controller);
             is_done &= lead_controller(cluster.view(), &controller);
+            let may_hand_over = rt::now() >= relay_due_at && cluster.view().has_been_controller(PROBATION);
+            if may_hand_over && hand_over_to_relay(cluster.view(), controller.replica()) {
+                relay_due_at = rt::now() + RELAY_INTERVAL;
+            }
             cluster.share_controller_status(&controller);
             match (cluster.view().own_presence(), cluster.storage().is_full()) {
                 (Presence::Serving, true) => cluster.set_presence(Presence::DiskFull).await,
@@ -117,13 +124,18 @@ fn lead_controller(view: &View, controller: &Controller) -> bool {
     replica.reconcile_members(&voters::desired(&all, &members.voters, &replica.in_sync(), &gone));
     if view.own_presence() == Presence::Stopping {
         hand_over(view, replica, &members.voters);
-    } else if view.has_been_controller(PROBATION) {
-        // A broker that the controller does not reach learns of no change, so its relay takes over.
-        let is_missed = |broker: &NodeId| replica.in_sync().iter().all(|member| member.node != *broker);
-        let is_relay = |voter: &Voter| view.relays().iter().any(|(to, relay)| *relay == voter.node && is_missed(to));
-        hand_over(view, replica, &members.voters.iter().copied().filter(is_relay).collect::<Vec<_>>());
     }
     replica.members() == members
+}
+
+/// Transfers the controller's role to the relay of a broker that this controller cannot reach,
+/// because such a broker gets no metadata. Returns whether there is such a relay among the voters.
+fn hand_over_to_relay(view: &View, replica: &Rc<Replica>) -> bool {
+    let is_missed = |broker: &NodeId| replica.in_sync().iter().all(|member| member.node != *broker);
+    let is_relay = |voter: &Voter| view.relays().iter().any(|(to, relay)| *relay == voter.node && is_missed(to));
+    let relays: Vec<Voter> = replica.members().voters.into_iter().filter(is_relay).collect();
+    hand_over(view, replica, &relays);
+    !relays.is_empty()
 }
 
 /// Begins to transfer the leadership, if another one of the `preferred` replicas should lead.

@@ -98,7 +98,7 @@ struct Inner {
     /// Allows one bootstrap connection attempt at a time, so that concurrent requests share the new
     /// connection.
     dialling: Rc<Semaphore>,
-    /// Number of addresses that were tried for bootstrapping. The next attempt continues there.
+    /// Number of bootstrap attempts so far. It selects the next address.
     bootstraps: Cell<usize>,
     cache: RefCell<Cache>,
     coordinators: RefCell<HashMap<String, i32>>,

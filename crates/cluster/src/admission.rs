@@ -29,8 +29,8 @@ pub(crate) fn found(state: &ClusterState, founders: Vec<Founder>) -> Vec<Change>
     if state.nodes().len() > 0 { Vec::new() } else { (0..).zip(founders).map(admit).collect() }
 }
 
-/// Returns the broker id that a candidate gets. Without a wish, this is the id of the broker that
-/// had its directory or its address, or else a new one.
+/// Returns the broker id that a candidate gets. If it requests none, this is the id of the broker
+/// that had its directory or its address, or else a new one.
 pub(crate) fn id_for(state: &ClusterState, candidate: &Candidate) -> NodeId {
     let by_directory = state.brokers().find(|broker| broker.directory == Some(candidate.directory));
     let by_address = || state.brokers().find(|broker| broker.address.as_ref() == Some(&candidate.address));
@@ -49,13 +49,12 @@ pub(crate) fn admit(state: &ClusterState, id: NodeId, candidate: Candidate, ids:
     }
     let mut changes =
         vec![registered(BrokerRegistration::admitted(id, candidate.directory, candidate.address), ids.take())];
-    // A rescue has already given this broker new replicas, which no directory has had yet.
+    // A rescue has already assigned new, unused replicas to this broker.
     if state.broker(id).is_some_and(|broker| broker.directory == Some(REVOKED)) {
         return changes;
     }
     for (partition, placed) in state.topics().flat_map(Topic::iter).filter(|(_, at)| at.replica_on(id).is_some()) {
-        // Each majority of two replicas includes the other one, so that one has all committed
-        // entries and may continue alone.
+        // With two replicas, the survivor has all committed entries and may continue alone.
         changes.extend(replace(partition, placed, |broker| broker == id, ids));
     }
     changes

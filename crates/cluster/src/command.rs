@@ -11,6 +11,9 @@ use crate::plan::{self, Defaults, NewTopic, TopicRefusal};
 use crate::replica_ids::ReplicaIds;
 use crate::state::{ClusterState, Topic};
 
+/// Maximum number of producer ids that another broker may reserve at a time, so they never run out.
+const PRODUCER_IDS_MAX: i64 = 1 << 16;
+
 /// A request to the controller. Plain data, because it may come from another shard or broker.
 /// New variants are only added at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -57,7 +60,7 @@ impl Command {
     pub(crate) fn is_forwarded(&self) -> bool {
         match self {
             Command::Found(_) | Command::KeepOnly(_) => false,
-            Command::ReserveProducerIds(count) => u16::try_from(*count).is_ok(),
+            Command::ReserveProducerIds(count) => (0..=PRODUCER_IDS_MAX).contains(count),
             _ => true,
         }
     }

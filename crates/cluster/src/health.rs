@@ -149,7 +149,7 @@ impl Health {
                 let relay = self.relays.get(&broker)?;
                 let what = format!("broker {} cannot connect to broker {broker}", self.own);
                 let why = format!("the network between them has failed; broker {relay} reaches both");
-                return Some(Diagnosis::problem(what, why, "repair the network; until then some replicas are missing"));
+                return Some(Diagnosis::problem(what, why, "repair the network; until then replicas are out of sync"));
             }
             Presence::Starting => {
                 ("it waits for the controller or opens its replicas".into(), "it serves clients afterwards")
@@ -197,7 +197,8 @@ impl Health {
     }
 }
 
-/// Judges a log that has `left` in-sync replicas on other brokers, and at best has `possible`.
+/// Diagnoses a restart. Other brokers have `left` of `possible` replicas in sync, and `needed` are
+/// required.
 fn against_restart(what: &str, left: usize, possible: usize, needed: usize) -> Option<Diagnosis> {
     let why = (left < needed).then(|| format!("replicas in sync on other brokers: {left}, needed: {needed}"))?;
     Some(match left < possible {

@@ -20,9 +20,9 @@ use crate::status::Presence;
 use crate::view::View;
 use crate::voters;
 
-/// The interval at which the leaders of a shard are looked at.
+/// The interval at which the leaders of a shard are checked.
 const INTERVAL: Duration = Duration::from_millis(500);
-/// The shortest time between two looks, while the cluster changes.
+/// The shortest time between two checks, while the cluster changes.
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
 /// Time for which a broker must have served before it takes leaderships from another one that
 /// serves. A broker that fails again and again therefore gets none.
@@ -38,12 +38,12 @@ const RENEW_INTERVAL: Duration = Duration::from_secs(6);
 /// Performs the duties of this shard's leaders. Runs until the future is dropped.
 pub(crate) async fn run(cluster: Rc<Cluster>) {
     until_several_brokers(cluster.view()).await;
-    let (mut looked_at, mut relay_due_at) = (rt::Instant::ZERO, rt::Instant::ZERO);
+    let (mut checked_at, mut relay_due_at) = (rt::Instant::ZERO, rt::Instant::ZERO);
     loop {
         let changed = cluster.changed().notified();
         let mut is_done = true;
         if let Some(controller) = cluster.controller() {
-            end_if_failed(&cluster, &controller);
+            exit_if_failed(&cluster, &controller);
             is_done &= lead_controller(cluster.view(), &controller);
             let may_hand_over = rt::now() >= relay_due_at && cluster.view().has_been_controller(PROBATION);
             if may_hand_over && hand_over_to_relay(cluster.view(), controller.replica()) {
@@ -56,7 +56,7 @@ pub(crate) async fn run(cluster: Rc<Cluster>) {
                 _ => {}
             }
         }
-        let partitions = changeable(&cluster, std::mem::replace(&mut looked_at, rt::now()));
+        let partitions = partitions_to_check(&cluster, std::mem::replace(&mut checked_at, rt::now()));
         for partition in partitions.iter().filter(|partition| partition.is_leader()) {
             is_done &= lead_partition(cluster.view(), partition);
             rt::yield_if_needed().await;
@@ -68,11 +68,10 @@ pub(crate) async fn run(cluster: Rc<Cluster>) {
     }
 }
 
-/// Returns the partitions for which something may have changed since `looked_at`. For a quiescent
-/// one, only the view can change, or a probation end.
-fn changeable(cluster: &Cluster, looked_at: rt::Instant) -> Vec<Rc<Partition>> {
+/// Returns all partitions after a recent change of the view, and otherwise only the active ones.
+fn partitions_to_check(cluster: &Cluster, checked_at: rt::Instant) -> Vec<Rc<Partition>> {
     let active = cluster.host().take_active();
-    match looked_at <= cluster.view().changed_at() + PROBATION {
+    match checked_at <= cluster.view().changed_at() + PROBATION {
         true => cluster.partitions(),
         false => active.into_iter().filter_map(|partition| cluster.partition(partition)).collect(),
     }
@@ -80,7 +79,7 @@ fn changeable(cluster: &Cluster, looked_at: rt::Instant) -> Vec<Rc<Partition>> {
 
 /// Ends a broker whose replica of the controller's log has failed. It would otherwise count as a
 /// healthy voter, and serve clients from a state that never changes again.
-fn end_if_failed(cluster: &Cluster, controller: &Controller) {
+fn exit_if_failed(cluster: &Cluster, controller: &Controller) {
     if controller.replica().log().failed() {
         tracing::error!(dir = %cluster.data_dir().display(), "the controller's log cannot be written");
         rt::fatal(rt::Fatal::DiskFailed);
@@ -160,13 +159,13 @@ pub(crate) fn successor(view: &View, leader: &Replica, preferred: &[Voter]) -> O
     preferred.iter().find(is_able).filter(|member| member.node != view.node()).map(|member| member.replica)
 }
 
-/// Has the offline replicas of this shard replaced by new ones, where a majority of the partition's
-/// replicas is in sync without them. Runs until the future is dropped.
+/// Asks the controller to replace this shard's offline replicas, where a majority of the
+/// partition's replicas is in sync without them. Runs until the future is dropped.
 pub(crate) async fn renew_offline(cluster: Rc<Cluster>) {
     until_several_brokers(cluster.view()).await;
     loop {
         // The status must be newer than the failure. Otherwise two replicas that fail together each
-        // take the other for in sync, and a majority is deleted.
+        // consider the other one in sync, and a majority is deleted.
         let failed = cluster.reconciler().failed_logs();
         rt::sleep_coarse(RENEW_INTERVAL).await;
         let is_dispensable = |partition| {

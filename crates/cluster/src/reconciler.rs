@@ -353,7 +353,7 @@ impl Reconciler {
         // Settings may have been altered since the desired state was read.
         self.configure(&partition);
         partition.count_producers(&self.producer_budget);
-        partition.replica().notify_of_role(self.roles_changed.clone());
+        partition.replica().notify_of_status(self.roles_changed.clone());
         let at = partition.id();
         let mut open =
             Local::Open(OpenReplica { id: wish.replica, partition, refoundings: wish.refoundings, reported: None });

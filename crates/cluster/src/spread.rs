@@ -45,7 +45,7 @@ impl<'a> Spread<'a> {
     }
 }
 
-/// Rotates the first place, and more slowly the second one.
+/// Rotates all brokers by `turn`, and the followers once per full cycle.
 fn in_turn<T>(mut brokers: Vec<T>, turn: usize) -> Vec<T> {
     let count = brokers.len();
     if count > 1 {

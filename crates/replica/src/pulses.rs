@@ -46,7 +46,7 @@ pub(crate) struct Pairs {
     own: BTreeSet<ReplicaId>,
     /// The exclusive or of the pairs' hashes.
     checksum: u64,
-    /// The time since which the set is not empty.
+    /// The time at which the set last became non-empty.
     filled_at: u64,
     confirmed_at: u64,
 }

@@ -115,8 +115,8 @@ pub struct Replica {
     told_start: Cell<Offset>,
     /// The log's number of truncations at the last notification of `moved`.
     told_truncations: Cell<u32>,
-    /// See [`Replica::notify_of_role`].
-    role_changed: OnceCell<Rc<Notify>>,
+    /// See [`Replica::notify_of_status`].
+    status_changed: OnceCell<Rc<Notify>>,
     /// Number of failed repairs of each damaged range, by the offset at its end.
     failed_repairs: RefCell<BTreeMap<Offset, u32>>,
     driver: Cell<Option<rt::Task<()>>>,
@@ -135,7 +135,7 @@ impl Replica {
             waiters: Rc::default(),
             told_start: Cell::new(log.log_start().offset),
             told_truncations: Cell::new(log.frontiers().truncations),
-            role_changed: OnceCell::new(),
+            status_changed: OnceCell::new(),
             failed_repairs: RefCell::default(),
             driver: Cell::new(None),
             log,
@@ -343,14 +343,14 @@ impl Replica {
     ///
     /// # Panics
     /// If the function was called before.
-    pub fn notify_of_role(&self, changed: Rc<Notify>) {
-        assert!(self.role_changed.set(changed).is_ok(), "a replica tells one owner of its role");
+    pub fn notify_of_status(&self, changed: Rc<Notify>) {
+        assert!(self.status_changed.set(changed).is_ok(), "a replica tells one owner of its role");
     }
 
     /// Returns whether `role` is another role than before.
     fn change_role(&self, role: Role) -> bool {
         let has_changed = self.role.replace(role) != role;
-        if let Some(changed) = self.role_changed.get().filter(|_| has_changed) {
+        if let Some(changed) = self.status_changed.get().filter(|_| has_changed) {
             changed.notify_all();
         }
         has_changed
@@ -648,7 +648,7 @@ impl Replica {
             self.notify_moved();
         }
         if start > told && self.role() == Role::Follower {
-            self.role_changed.get().into_iter().for_each(|changed| changed.notify_all());
+            self.status_changed.get().into_iter().for_each(|changed| changed.notify_all());
         }
         if before.0 == Role::Leader && self.role.get() != Role::Leader {
             self.log.progress().notify_all();

@@ -61,7 +61,8 @@ impl Entry<'_> {
         let log_offline = |_: &_| housekeeping::log_offline(&stores.storage(), &ClusterState::default());
         let may_repair = is_complete && !self.seeds().is_empty() && self.rescue() == Rescue::No;
         let latest = match controller::latest_state(&log).await {
-            // The seeds tell the addresses, and other brokers have the damaged records.
+            // Start with an empty state. The seeds provide the addresses, and the repair restores
+            // the records.
             Err(_) if may_repair && !log.known_damage().is_empty() => ClusterState::default(),
             latest => latest.inspect_err(log_offline)?,
         };
@@ -124,12 +125,13 @@ impl Entry<'_> {
         rt::timeout(time_max, contacts.until_other_controller(cluster_id, own)).await.is_ok()
     }
 
-    /// Returns the seeds of a cluster that misses this broker, if the settings name no other one.
+    /// Waits for an invitation and returns its seeds, unless the settings name another broker as a
+    /// seed.
     async fn invitation(&self) -> Option<Vec<Address>> {
         let is_alone = self.seeds().iter().all(|seed| Some(seed) == self.transport.address.as_ref());
         let wait = Some(self.options.peering.as_ref()?.invitation_wait).filter(|wait| is_alone && !wait.is_zero())?;
         let seeds = rt::timeout(wait, self.transport.gateway.until_invited(self.wanted())).await.ok()?;
-        tracing::warn!("a cluster misses a broker at this address, so this broker joins it; please set cluster.seeds");
+        tracing::warn!("joining a cluster that expects a broker at this address; set cluster.seeds");
         Some(seeds)
     }
 
@@ -220,7 +222,8 @@ impl Entry<'_> {
         Ok(RescuePlan { others: state.nodes().filter(|node| *node != own).collect(), partitions })
     }
 
-    /// Opens the controller. Until the second half of the start, its deltas only tell addresses.
+    /// Opens the controller. Until the second half of the start, its deltas are only used to learn
+    /// addresses.
     async fn open_controller(
         &self,
         identity: &Identity,
@@ -232,8 +235,8 @@ impl Entry<'_> {
         let settings = Rc::new(TopicOverrides::default().config(&BrokerSettings::default()));
         let partition = Partition::open(log, &hosts.local(), &identity.controller_founders(), settings).await?;
         partition.lead_if_alone().await?;
-        // A start reads the journal anyway. The history of the controller's log must be short in
-        // comparison.
+        // The log stays small relative to the journal, so that its replay adds little time to a
+        // start.
         let controller = Controller::new(partition, self.options.storage.journal_file_bytes / 64);
         let (gateway, own) = (self.transport.gateway.clone(), identity.node);
         controller.start(move |delta| {
@@ -243,8 +246,8 @@ impl Entry<'_> {
         Ok((hosts, controller))
     }
 
-    /// Registers this broker, and lets the gateway speak for it. A broker that `is_new` founds a
-    /// cluster of one, and stores its identity before any other broker learns of it.
+    /// Registers this broker, and makes the gateway answer as a member. A broker that `is_new`
+    /// founds a cluster of one, and stores its identity before any other broker learns of it.
     async fn register(&self, identity: &Identity, controller: &Rc<Controller>, is_new: bool) -> Result<(), StartError> {
         let (gateway, dir) = (&self.transport.gateway, &self.options.storage.dir);
         let registration = Command::RegisterBroker(BrokerRegistration {

@@ -120,7 +120,7 @@ async fn finish_opening(local: Rc<Cluster>) {
 /// Sends a committed delta to all shards, with the shards of the replicas that it places on this
 /// broker.
 async fn publish(cluster: Rc<Cluster>, delta: Arc<Delta>) {
-    end_if_superseded(&cluster, &delta);
+    exit_if_superseded(&cluster, &delta);
     if let Some(gateway) = cluster.gateway() {
         delta.known_brokers().for_each(|known| gateway.addresses.learn(known));
     }
@@ -131,8 +131,8 @@ async fn publish(cluster: Rc<Cluster>, delta: Arc<Delta>) {
     events.iter().for_each(Event::log);
 }
 
-/// Ends this broker if a copy of it has registered another address since this start.
-fn end_if_superseded(cluster: &Cluster, delta: &Delta) {
+/// Exits if another process has registered this broker's id at another address.
+fn exit_if_superseded(cluster: &Cluster, delta: &Delta) {
     let own = cluster.state().broker(cluster.node()).and_then(|own| own.address.clone());
     let mut registered = delta.known_brokers().filter(|known| known.broker == cluster.node());
     if let Some(copy) = registered.find(|known| Some(&known.address) != own.as_ref()) {

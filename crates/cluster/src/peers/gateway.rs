@@ -1,8 +1,7 @@
 //! The gateway serves the requests of other brokers, and brings commands to the controller.
 //!
-//! It exists from the moment in which the broker listens, and gains its abilities as the start
-//! proceeds: first it says who the broker is, then it takes commands, and last it reports the
-//! status of replicas.
+//! The gateway starts with the listener. It first serves probes, then commands, and finally status
+//! requests.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -28,7 +27,8 @@ use crate::view::View;
 pub(crate) const COMMAND_TIME_MAX: Duration = Duration::from_secs(8);
 /// Time within which a running broker answers a probe.
 pub(crate) const PROBE_TIME_MAX: Duration = Duration::from_secs(1);
-/// The longest pause between two attempts to connect. A broker that returns is found so quickly.
+/// The longest pause between two attempts to connect. It limits the time to detect a restarted
+/// broker.
 pub(crate) const CONNECT_PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The pause before a command that was not delivered is sent again.
 const RETRY_AFTER: Duration = Duration::from_millis(25);
@@ -103,7 +103,7 @@ impl Gateway {
         }
     }
 
-    /// Returns whichever broker listens at `address`.
+    /// Returns an anonymous peer for the broker at `address`.
     pub(crate) fn visit(&self, address: &Address) -> Peer {
         self.visitor.peer_at(to_rpc(address))
     }
@@ -116,7 +116,7 @@ impl Gateway {
         self.visitor.close().await;
     }
 
-    /// Waits until a cluster misses a broker at this broker's address, and returns its seeds.
+    /// Waits for an invitation for the broker `wanted`, or for any broker. Returns its seeds.
     pub(crate) async fn until_invited(&self, wanted: Option<NodeId>) -> Vec<Address> {
         let invitation = || self.invitation.take().filter(|(broker, _)| wanted.is_none_or(|wanted| wanted == *broker));
         self.invited.until(invitation).await.1
@@ -126,7 +126,7 @@ impl Gateway {
     fn accept(&self, request: &Received, is_member: bool) -> Option<Request> {
         let reason = match postcard::from_bytes::<Request>(&request.head) {
             Ok(request) if request.is_allowed(is_member) => return Some(request),
-            Ok(_) => "its sender may not make it",
+            Ok(_) => "the sender is not authorized",
             Err(_) => "it cannot be decoded",
         };
         if self.refusals.admits(reason) {
@@ -143,8 +143,8 @@ impl Gateway {
                 self.invited.notify_all();
                 encode(&self.profile()?)
             }
-            Request::Command { command, relay: true } => encode(&self.deliver(&*self.services()?, &command).await),
-            Request::Command { command, relay: false } => encode(&self.decide(&*self.services()?, &command).await),
+            Request::Command { command, forward: true } => encode(&self.deliver(&*self.services()?, &command).await),
+            Request::Command { command, forward: false } => encode(&self.decide(&*self.services()?, &command).await),
             Request::Status(known) => {
                 let (view, _) = self.services()?.running.clone()?;
                 encode(&gossip::answer(&view, self.process, known).await)
@@ -262,12 +262,12 @@ impl Gateway {
 }
 
 /// Sends a command to another broker, if there is a connection to it.
-pub(crate) async fn send_command(peer: &Peer, command: &Command, relay: bool) -> Outcome {
+pub(crate) async fn send_command(peer: &Peer, command: &Command, forward: bool) -> Outcome {
     // Waiting for a connection to a controller that has failed would outlast the next election.
     if peer.connection().is_none() {
         return Outcome::NotDelivered;
     }
-    match call(peer, &Request::Command { command: command.clone(), relay }, COMMAND_TIME_MAX).await {
+    match call(peer, &Request::Command { command: command.clone(), forward }, COMMAND_TIME_MAX).await {
         Ok(outcome) => outcome,
         Err(CallError::Unconnected(_) | CallError::Unserved) => Outcome::NotDelivered,
         Err(CallError::Unanswered(_) | CallError::TooLarge) => Outcome::Unknown,

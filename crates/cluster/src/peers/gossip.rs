@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(5);
 /// The pause after a request has failed.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 
-/// Returns this broker's news since `known`. Waits for a while if there is none.
+/// Returns the changes of this broker's status since `known`. Waits for a while if there are none.
 pub(crate) async fn answer(view: &View, process: u64, known: Option<StatusMark>) -> StatusUpdate {
     let mark =
         || StatusMark { process, version: view.statuses().version_of(view.node()), presence: view.own_presence() };
@@ -56,7 +56,7 @@ pub(crate) async fn collect(views: Sharded<View>, addresses: &Rc<Addresses>) {
     }
 }
 
-/// Asks `broker` for its news, or lets `relay` ask it.
+/// Asks `broker` for the changes of its status, or lets `relay` ask it.
 async fn ask(
     addresses: &Addresses,
     broker: NodeId,
@@ -70,7 +70,7 @@ async fn ask(
     update.map_err(|error| CallError::Unconnected(error.to_string()))
 }
 
-/// Returns a random other broker that serves.
+/// Returns a random other broker that serves clients.
 fn any_relay(view: &View) -> Option<NodeId> {
     let serves = |broker: &NodeId| *broker != view.node() && view.has_been(*broker, Presence::Serving, Duration::ZERO);
     let relays: Vec<NodeId> = view.state().nodes().filter(serves).collect();

@@ -1,4 +1,4 @@
-//! A broker visits the addresses of the brokers that it misses, without naming its own identity.
+//! Sends anonymous invitations to the addresses of unreachable brokers.
 //!
 //! The process there may have an empty data directory and no seeds, and must join this cluster
 //! instead of founding another one. Or the process may refuse this broker, because the cluster has
@@ -18,8 +18,8 @@ use crate::brokers::Address;
 use crate::identity::Identity;
 use crate::view::View;
 
-/// The time within which a cluster that misses a broker invites a new process at its address. It
-/// includes one repetition of TCP's first packet.
+/// Maximum time until a new process at the address of an unreachable broker is invited. It allows
+/// for one retransmission of a SYN.
 pub const INVITATION_TIME_MAX: Duration = Duration::from_millis(1500);
 
 /// Visits all unreachable brokers again and again. Runs until the future is dropped.
@@ -45,15 +45,15 @@ async fn invite(gateway: Rc<Gateway>, broker: NodeId, address: Address) {
         if let Ok(profile) = call(&peer, &Request::Invite { broker, seeds }, PROBE_TIME_MAX).await
             && let Some(services) = gateway.services()
         {
-            end_if_replaced(&services.identity, &profile);
+            exit_if_replaced(&services.identity, &profile);
         }
         rt::sleep(CONNECT_PAUSE_MAX).await;
     }
 }
 
-/// Ends a broker that was replaced. It would go on acknowledging records of partitions with one
-/// replica, which the cluster never reads.
-fn end_if_replaced(own: &Identity, profile: &Profile) {
+/// Exits if this broker was replaced. Otherwise it would acknowledge writes to unreplicated
+/// partitions that the cluster no longer reads.
+fn exit_if_replaced(own: &Identity, profile: &Profile) {
     if matches!(&profile.standing, Standing::Member(member) if member.has_replaced(own)) {
         tracing::error!("{}", admission::replaced_directory(own.node));
         rt::fatal(rt::Fatal::Config);

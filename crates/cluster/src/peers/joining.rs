@@ -1,7 +1,7 @@
 //! Makes a starting broker a member of its cluster: it founds or joins one if its data directory is
 //! empty, and registers with the controller in any case.
 //!
-//! A start never gives up because other brokers are not there. It ends only if it is refused.
+//! A start waits for other brokers without a time limit, and fails only if it is refused.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -193,7 +193,7 @@ async fn try_register(
 ) -> Result<Outcome, Refused> {
     let fellows = fellows(gateway, &services.identity, contacts)?;
     if fellows.is_empty() && contacts.answers().is_none() {
-        // An answer that is still to come may be a reason not to start.
+        // A pending probe may still show that this broker must not start.
         return Ok(Outcome::NotDelivered);
     }
     let mut outcome = gateway.deliver(services, registration).await;
@@ -213,7 +213,8 @@ async fn try_register(
 fn fellows<'a>(gateway: &Gateway, own: &Identity, contacts: &'a Contacts) -> Result<Vec<&'a Peer>, Refused> {
     let (fellows, strangers): (Vec<_>, Vec<_>) =
         contacts.members(gateway.process).into_iter().partition(|(_, _, member)| member.cluster_id == own.cluster_id);
-    // While a broker of this cluster may merely be down, one stranger is no reason to give up.
+    // One broker of another cluster does not prove that the seeds are wrong while other addresses
+    // are unreachable.
     let all_answer = contacts.answers().is_some_and(|answers| answers.iter().all(Result::is_ok));
     let is_certain =
         fellows.is_empty() && (all_answer || gateway.addresses.guessed().is_empty() || strangers.len() > 1);

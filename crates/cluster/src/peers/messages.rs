@@ -24,9 +24,9 @@ pub(crate) const ITEMS_MAX: usize = RESPONSE_BYTES_MAX as usize / 128;
 pub(crate) enum Request {
     /// Asks who the broker is. The response is a [`Profile`].
     Probe,
-    /// A command, which the broker decides if it is the controller. With `relay`, it otherwise
+    /// A command, which the broker decides if it is the controller. With `forward`, it otherwise
     /// forwards the command to the controller. The response is an [`Outcome`].
-    Command { command: Command, relay: bool },
+    Command { command: Command, forward: bool },
     /// Asks for news since the [`StatusMark`]. The response is a [`StatusUpdate`]. Without news it
     /// is sent after a while.
     Status(Option<StatusMark>),
@@ -35,13 +35,14 @@ pub(crate) enum Request {
     Positions(Vec<TopicIdPartition>),
     /// Like [`Request::Status`], for a third broker that the sender does not reach.
     StatusOf(NodeId, Option<StatusMark>),
-    /// Like [`Request::Probe`]. The sender misses `broker` at the receiver's address, and a
+    /// Like [`Request::Probe`]. The sender expects the unreachable `broker` at this address. A
     /// receiver with an empty data directory can join the cluster through `seeds`.
     Invite { broker: NodeId, seeds: Vec<Address> },
 }
 
 impl Request {
-    /// Returns whether the request is served. A sender that `is_member` has named the cluster's id.
+    /// Returns whether the request is served. `is_member` says that the sender has presented the
+    /// cluster id.
     pub(crate) fn is_allowed(&self, is_member: bool) -> bool {
         match self {
             Request::Probe | Request::Invite { .. } => true,

@@ -3,7 +3,8 @@
 //!
 //! `messages` has the requests, `addresses` knows where the other brokers are, `gateway` serves
 //! requests and forwards commands to the controller, `founding` decides how a new cluster begins,
-//! `joining` makes a starting broker a member, and `gossip` collects the status of other brokers.
+//! `joining` makes a starting broker a member, `gossip` collects the status of other brokers, and
+//! `invitations` looks after the unreachable ones.
 
 pub(crate) mod addresses;
 mod founding;

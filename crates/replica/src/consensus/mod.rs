@@ -292,14 +292,14 @@ impl Consensus {
         }
         let received = |body| Event::Received { from, message: Message { term, body } };
         match body {
-            // After a restart, the leader must check where this log ends.
+            // This follower may have restarted. Its second answer makes the leader check its log.
             RowBody::Core(Body::Heartbeat, _) if self.core().leader().is_none() => {
                 let has_changed = self.step(now, received(Body::Heartbeat), &[]);
                 self.send(from, self.core().term(), RowBody::Core(Body::Alive { complete: false }, Vec::new()));
                 has_changed
             }
             RowBody::Core(Body::Appended(answer), _) if self.has_lost_entries(now, from, term, answer.position) => {
-                self.lead_anew(endpoint.node);
+                self.begin_new_term(endpoint.node);
                 true
             }
             // The rows of idle logs need nothing of the log.
@@ -324,7 +324,7 @@ impl Consensus {
                 self.on_quiesce(now, from, term);
                 false
             }
-            // The entry that deletes the records comes after batches for which there is no space.
+            // A full follower cannot receive the entry of the deletion, because batches precede it.
             RowBody::Deleted(start) if self.log.check_space().is_err() => {
                 self.adopt_start(start.min(self.log.offset_after(self.log.last_committed())));
                 true
@@ -345,7 +345,7 @@ impl Consensus {
     }
 
     /// Begins a new term, because within one term the known position of a member never falls (S5).
-    fn lead_anew(&self, broker: NodeId) {
+    fn begin_new_term(&self, broker: NodeId) {
         rt::rare!("replica: a follower has lost flushed entries");
         tracing::error!(
             partition = %self.log.id().topic, %broker,

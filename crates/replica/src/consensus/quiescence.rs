@@ -42,8 +42,7 @@ impl Consensus {
         }
     }
 
-    /// Ends the quiescence, if there is one. Tells the other replicas, except one that is known to
-    /// have `resumed`.
+    /// Resumes this replica if it is quiescent, and tells the other replicas except `resumed`.
     #[inline]
     pub(crate) fn resume(&self, resumed: Option<ReplicaId>) {
         if self.is_quiescent.take() {

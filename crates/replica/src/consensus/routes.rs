@@ -26,7 +26,7 @@ pub(super) struct Route {
     pub(super) busy_until: Cell<u64>,
     /// Until this time in milliseconds, the replica is busy or copies segments.
     pub(super) lags_until: Cell<u64>,
-    /// Since this time in milliseconds, the replica denies entries that it has flushed before.
+    /// The time in milliseconds at which the replica first reported flushed entries as missing.
     pub(super) denies_since: Cell<Option<u64>>,
 }
 

@@ -15,6 +15,7 @@ pub mod actor;
 pub mod broker;
 pub mod check;
 pub mod cluster;
+pub mod convergence;
 pub mod draw;
 pub mod faults;
 pub mod history;
@@ -22,7 +23,6 @@ pub mod monitor;
 pub mod planted;
 pub mod run;
 pub mod scenario;
-pub mod settled;
 pub mod timeline;
 
 pub use run::{Report, run, run_scenario, run_with};

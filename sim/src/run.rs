@@ -12,7 +12,7 @@ use crate::draw::Draw;
 use crate::faults::{Break, Fault, Faults, Kind, Others};
 use crate::history::Answer;
 use crate::scenario::Scenario;
-use crate::{settled, timeline};
+use crate::{convergence, timeline};
 
 /// The longest virtual time for a step without faults: a start, a stop, or the audit.
 const STEP_MAX: Duration = Duration::from_secs(120);
@@ -24,7 +24,7 @@ const LOOK: Duration = Duration::from_millis(10);
 /// Faults are this many times as frequent and as short while a cluster is founded, which takes only
 /// a moment.
 const FOUNDING_PACE: u32 = 8;
-/// Time within which the followers of a settled cluster receive the last entries.
+/// Time within which the followers of a converged cluster receive the last entries.
 const REPLICATION_MAX: Duration = Duration::from_secs(2);
 /// Number of successes that each actor must have after the faults have ended.
 const PROGRESS_MIN: u64 = 3;
@@ -122,7 +122,7 @@ impl Stage {
         self.clusters.iter().for_each(Cluster::stop_actors);
         let ended = |clusters: &[Cluster]| clusters.iter().all(|cluster| cluster.running_actor().is_none());
         self.until(STEP_MAX, "the actors have ended", ended)?;
-        self.until_settled()?;
+        self.until_converged()?;
         self.run_until(self.world.now() + REPLICATION_MAX)?;
         self.audit("read everything", auditor::read_everything)?;
         self.clusters.iter().for_each(Cluster::audit_replicas);
@@ -150,11 +150,13 @@ impl Stage {
         }
     }
 
-    fn until_settled(&mut self) -> Result<(), String> {
+    fn until_converged(&mut self) -> Result<(), String> {
         let deadline = self.world.now() + RECOVERY_MAX;
-        while let Err(problem) = self.clusters.iter().try_for_each(|cluster| settled::check(&mut self.world, cluster)) {
+        while let Err(problem) =
+            self.clusters.iter().try_for_each(|cluster| convergence::check(&mut self.world, cluster))
+        {
             if self.world.now() >= deadline {
-                return Err(format!("violated: the cluster settles: {problem}"));
+                return Err(format!("violated: the cluster converges: {problem}"));
             }
             self.run_until(self.world.now() + 10 * LOOK)?;
         }
@@ -226,7 +228,7 @@ impl Stage {
         let cluster = draw.below(self.clusters.len() as u64) as usize;
         let cluster = &mut self.clusters[cluster];
         // Topics with one replica may be created until the actors start.
-        cluster.is_redundant |= !cluster.actors.is_empty() && settled::is_redundant(world, cluster);
+        cluster.is_redundant |= !cluster.actors.is_empty() && convergence::is_redundant(world, cluster);
         let number = draw.below(cluster.brokers.len() as u64) as usize;
         let mut peers: Vec<_> = cluster.brokers.iter().map(|broker| broker.machine).collect();
         peers.remove(number);

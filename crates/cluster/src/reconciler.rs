@@ -259,24 +259,24 @@ impl Reconciler {
     /// Opens a replica, and tries again until it succeeds or the replica is no longer desired.
     async fn open(self: Rc<Self>, partition: TopicIdPartition, replica: ReplicaId) {
         let (mut retry_after, mut failed) = (RETRY_AFTER, false);
-        while let Some(wish) = self.wish(partition, replica) {
+        while let Some(desired) = self.desired_replica(partition, replica) {
             let turn = self.opening.acquire(1).await;
             // On the heap, so that partitions that wait for their turn take little memory.
-            let opened = Box::pin(self.try_open(partition, &wish)).await;
+            let opened = Box::pin(self.try_open(partition, &desired)).await;
             drop(turn);
             match opened {
                 Ok(open) => {
                     if failed {
-                        tracing::info!(topic = %wish.topic, partition = %partition.partition, "partition is online again");
+                        tracing::info!(topic = %desired.topic, partition = %partition.partition, "partition is online again");
                     }
-                    self.opened(&wish, open);
+                    self.opened(&desired, open);
                     return;
                 }
                 Err(error) => {
                     // The default log level shows only the first failure, and not that of an
                     // offline log, which `housekeeping` reports.
                     let is_offline = self.found.borrow().get(&replica).is_some_and(|log| log.failed());
-                    let (topic, partition) = (&wish.topic, partition.partition);
+                    let (topic, partition) = (&desired.topic, partition.partition);
                     match std::mem::replace(&mut failed, true) || is_offline {
                         true => tracing::debug!(%topic, %partition, error, "partition still cannot be opened"),
                         false => {
@@ -301,7 +301,7 @@ impl Reconciler {
 
     /// Returns what opening `replica` requires, or `None` if it is no longer desired or the broker
     /// is stopping.
-    fn wish(&self, partition: TopicIdPartition, replica: ReplicaId) -> Option<Wish> {
+    fn desired_replica(&self, partition: TopicIdPartition, replica: ReplicaId) -> Option<DesiredReplica> {
         if !self.is_desired(partition, replica) {
             return None;
         }
@@ -309,35 +309,39 @@ impl Reconciler {
         let state = self.view.state();
         let (topic, placed) = (state.topic_by_id(partition.topic)?.name.clone(), state.partition(partition)?);
         let founders = placed.founders().iter().map(|founder| founder.voter()).collect();
-        Some(Wish { replica, topic, founders, refoundings: placed.refoundings, config, log_config })
+        Some(DesiredReplica { replica, topic, founders, refoundings: placed.refoundings, config, log_config })
     }
 
-    async fn try_open(&self, partition: TopicIdPartition, wish: &Wish) -> Result<Rc<Partition>, String> {
-        let log = self.take_log(partition, wish).await?;
-        let opened = self.open_replica(&log, wish).await.map_err(|error| error.to_string());
+    async fn try_open(&self, partition: TopicIdPartition, desired: &DesiredReplica) -> Result<Rc<Partition>, String> {
+        let log = self.take_log(partition, desired).await?;
+        let opened = self.open_replica(&log, desired).await.map_err(|error| error.to_string());
         if opened.is_err() {
-            self.found.borrow_mut().insert(wish.replica, log);
+            self.found.borrow_mut().insert(desired.replica, log);
         }
         opened
     }
 
-    async fn open_replica(&self, log: &Rc<Log>, wish: &Wish) -> Result<Rc<Partition>, Box<dyn std::error::Error>> {
-        if wish.founders == [Voter { node: self.node, replica: wish.replica }] {
-            ailurus_replica::refound(log, self.node, wish.refoundings).await?;
+    async fn open_replica(
+        &self,
+        log: &Rc<Log>,
+        desired: &DesiredReplica,
+    ) -> Result<Rc<Partition>, Box<dyn std::error::Error>> {
+        if desired.founders == [Voter { node: self.node, replica: desired.replica }] {
+            ailurus_replica::refound(log, self.node, desired.refoundings).await?;
         }
-        let partition = Partition::open(log.clone(), &self.host, &wish.founders, wish.config.clone()).await?;
+        let partition = Partition::open(log.clone(), &self.host, &desired.founders, desired.config.clone()).await?;
         partition.lead_if_alone().await.inspect_err(|_| partition.close())?;
         Ok(partition)
     }
 
     /// Returns the log that storage found at the start, or creates a new one.
-    async fn take_log(&self, partition: TopicIdPartition, wish: &Wish) -> Result<Rc<Log>, String> {
-        let config = wish.log_config.clone();
-        if let Some(log) = self.found.borrow_mut().remove(&wish.replica) {
+    async fn take_log(&self, partition: TopicIdPartition, desired: &DesiredReplica) -> Result<Rc<Log>, String> {
+        let config = desired.log_config.clone();
+        if let Some(log) = self.found.borrow_mut().remove(&desired.replica) {
             log.set_config(config);
             return Ok(log);
         }
-        let id = LogId { replica: wish.replica, topic: partition, owner_epoch: OwnerEpoch(1) };
+        let id = LogId { replica: desired.replica, topic: partition, owner_epoch: OwnerEpoch(1) };
         let log = self.storage.create_log(id, config).await;
         match log {
             Err(StorageError::NotHere(_) | StorageError::Corrupt { .. }) => {
@@ -349,14 +353,18 @@ impl Reconciler {
     }
 
     /// Takes in a replica that was just opened.
-    fn opened(self: &Rc<Self>, wish: &Wish, partition: Rc<Partition>) {
+    fn opened(self: &Rc<Self>, desired: &DesiredReplica, partition: Rc<Partition>) {
         // Settings may have been altered since the desired state was read.
         self.configure(&partition);
         partition.count_producers(&self.producer_budget);
         partition.replica().notify_of_status(self.roles_changed.clone());
         let at = partition.id();
-        let mut open =
-            Local::Open(OpenReplica { id: wish.replica, partition, refoundings: wish.refoundings, reported: None });
+        let mut open = Local::Open(OpenReplica {
+            id: desired.replica,
+            partition,
+            refoundings: desired.refoundings,
+            reported: None,
+        });
         self.send_reports(self.news(&mut open).into_iter().collect());
         self.local.borrow_mut().insert(at, open);
         self.view.changed().notify_all();
@@ -470,7 +478,7 @@ impl Reconciler {
 /// The desired state of a replica, as far as opening it requires. Does not contain the topic
 /// itself: when a thousand partitions open at once, each would hold a copy of the list of all
 /// thousand.
-struct Wish {
+struct DesiredReplica {
     replica: ReplicaId,
     topic: Rc<str>,
     founders: Vec<Voter>,

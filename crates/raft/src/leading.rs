@@ -194,8 +194,8 @@ impl Raft {
 
     pub(crate) fn on_transfer(&mut self, turn: &mut Turn<'_>, to: ReplicaId) {
         let until = turn.now + self.options.election_timeout;
-        let is_settled = self.committed >= self.members.changed_at() || planted!("S15");
-        let is_possible = is_settled && self.members.current().is_voter(to);
+        let are_members_committed = self.committed >= self.members.changed_at() || planted!("S15");
+        let is_possible = are_members_committed && self.members.current().is_voter(to);
         match &mut self.role {
             Role::Leader(leadership) if is_possible && to != self.id && leadership.transfer.is_none() => {
                 leadership.transfer = Some((to, until));

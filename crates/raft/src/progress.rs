@@ -55,7 +55,7 @@ impl Progress {
     /// Begins a new attempt at a position that the member may have.
     pub(crate) fn search_from(&mut self, position: Index) {
         self.attempt += 1;
-        self.sent = position.max(if planted!("volatile floor") { self.appended } else { self.flushed });
+        self.sent = position.max(if planted!("search from unflushed") { self.appended } else { self.flushed });
         self.appended = self.appended.min(self.sent);
         self.mark.1 = self.mark.1.min(self.sent);
         self.is_found = false;

@@ -193,7 +193,7 @@ impl Attack {
     }
 
     fn check(&mut self, log: usize) -> i64 {
-        self.cluster.settle(log);
+        self.cluster.until_caught_up(log);
         let history = self.workloads[log].history.clone();
         for node in self.desired[log].clone() {
             // The read fails until damage is repaired.

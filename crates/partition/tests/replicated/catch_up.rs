@@ -62,7 +62,7 @@ fn producers_arrive_with_the_segments() {
     cluster.on(1, 0, |partition| partition.expire_producers(rt::unix_ms(), 0));
     cluster.start(2);
     cluster.produce(0, [Batch::of(2, 60)]);
-    cluster.settle(0);
+    cluster.until_caught_up(0);
     cluster.restart(2);
     cluster.transfer(0, 2);
     for (batch, offset) in [(Batch::of(1, 0), 20), (Batch::of(2, 56), 79), (Batch::of(2, 60), 83)] {
@@ -96,7 +96,7 @@ fn a_power_cut_and_a_new_leader_during_a_copy_bring_no_key_back() {
         cluster.run_for(MS * (seed * 7 % 41) as u32);
         cluster.crash(0);
         cluster.restart(2);
-        cluster.settle(0);
+        cluster.until_caught_up(0);
         assert!(table(&cluster.content(2, 0).records).into_keys().eq(10..=20));
     }
 }
@@ -112,7 +112,7 @@ fn a_slow_refill_ends_although_the_follower_compacts() {
     cluster.produce(0, deletions());
     cluster.run_for(3 * SECOND);
     cluster.start(2);
-    cluster.settle(0);
+    cluster.until_caught_up(0);
     assert!(table(&cluster.content(2, 0).records).into_keys().eq(10..80));
 }
 
@@ -142,7 +142,7 @@ fn copies_are_throttled_and_cause_no_election() {
     let (begun, term) = (cluster.world.now(), cluster.replica(0, 0).term());
     cluster.run_for(2 * SECOND);
     assert_eq!(cluster.on(0, 0, |partition| partition.replica().in_sync_count()), Some(2));
-    cluster.settle(0);
+    cluster.until_caught_up(0);
     let rate = cluster.shard(2, 0).host.copied_bytes() as f64 / (cluster.world.now() - begun).as_secs_f64();
     assert!((3500.0..=4000.0).contains(&rate), "{rate} bytes per second");
     assert_eq!(cluster.replica(2, 0).term(), term);

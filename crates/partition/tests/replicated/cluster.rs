@@ -106,7 +106,7 @@ impl Cluster {
             let founders: Vec<Voter> = (0..cluster.setup.founders).map(|node| cluster.new_voter(node)).collect();
             founders.iter().rev().for_each(|founder| cluster.place(*founder, log, &founders));
         }
-        (0..cluster.setup.logs).for_each(|log| assert_eq!(cluster.settle(log), 0, "the first founder leads"));
+        (0..cluster.setup.logs).for_each(|log| assert_eq!(cluster.until_caught_up(log), 0, "the first founder leads"));
         cluster
     }
 
@@ -414,7 +414,7 @@ impl Cluster {
 
     /// Waits until all open replicas have committed all entries of the leader. Returns the leader.
     #[track_caller]
-    pub(crate) fn settle(&mut self, log: usize) -> usize {
+    pub(crate) fn until_caught_up(&mut self, log: usize) -> usize {
         self.until_some(|cluster| {
             let node = cluster.leader(log)?;
             let leader = cluster.replica(node, log);
@@ -428,10 +428,10 @@ impl Cluster {
         self.run(node, log, async |partition| Content::read(&partition).await).unwrap()
     }
 
-    /// Returns the content of a log once it has settled, and checks that all replicas have it.
+    /// Returns the content of a log once all replicas have caught up, and compares them.
     #[track_caller]
     pub(crate) fn agreed(&mut self, log: usize) -> Content {
-        let leader = self.settle(log);
+        let leader = self.until_caught_up(log);
         let content = self.content(leader, log);
         for node in self.replicas(log).map(|(node, _)| node).collect::<Vec<_>>() {
             assert_eq!(self.content(node, log), content, "broker {node} differs from the leader");
@@ -442,11 +442,11 @@ impl Cluster {
     /// Makes a broker the leader of a log.
     #[track_caller]
     pub(crate) fn transfer(&mut self, log: usize, to: usize) {
-        let (leader, voter) = (self.settle(log), self.voter(to, log));
+        let (leader, voter) = (self.until_caught_up(log), self.voter(to, log));
         if leader != to {
             self.until(|cluster| cluster.on(leader, log, |one| one.replica().in_sync().contains(&voter)).unwrap());
             assert!(self.run(leader, log, async move |partition| partition.replica().transfer(voter.replica).await));
-            assert_eq!(self.settle(log), to);
+            assert_eq!(self.until_caught_up(log), to);
         }
     }
 

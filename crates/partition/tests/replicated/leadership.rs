@@ -59,7 +59,7 @@ fn a_checkpoint_of_producers_survives_a_truncation() {
     cluster.run(0, 0, async |partition| partition.replica().log().keep_state().await);
     successor(&mut cluster);
     cluster.heal();
-    cluster.settle(0);
+    cluster.until_caught_up(0);
     cluster.restart(0);
     assert_eq!(sequences(&cluster, 0), [(1, 0)]);
 }

@@ -56,7 +56,7 @@ const BUGS: &[(&str, u64)] = &[
     ("deaf leader", 1_000),
     ("no protection", 20_000),
     ("lost message", 1_000),
-    ("volatile floor", 20_000),
+    ("search from unflushed", 20_000),
     ("early transfer", 1_000),
     ("reads move the timer", 1_000),
 ];

@@ -122,7 +122,7 @@ impl Stage {
                 self.kept.extend(self.letters.iter().filter(|letter| letter.is_on(links)).cloned());
             }
             ["release"] => self.letters.append(&mut self.kept),
-            ["settle", ref ids @ ..] => self.settle(ids),
+            ["complete", ref ids @ ..] => self.complete(ids),
             ["elect", id, "with", ref ids @ ..] => self.elect(id, ids),
             ["propose", id, count] => self.propose(replica(id), number(count)),
             ["transfer", id, to] => self.event(replica(id), Event::Transfer { to: replica(to) }, &[]),
@@ -196,7 +196,7 @@ impl Stage {
     }
 
     /// Lets disks work and messages arrive between these replicas, or all, until nothing is left.
-    fn settle(&mut self, ids: &[&str]) {
+    fn complete(&mut self, ids: &[&str]) {
         let all: Vec<String> = self.players.keys().map(ReplicaId::to_string).collect();
         let ids: Vec<&str> = if ids.is_empty() { all.iter().map(String::as_str).collect() } else { ids.to_vec() };
         let links: Vec<String> = ids.iter().flat_map(|from| ids.iter().map(move |to| format!("{from}-{to}"))).collect();

@@ -35,16 +35,16 @@ impl Log {
             return Ok(false);
         }
         let high_watermark = self.offset_after(self.state.borrow().committed());
-        let wished = self.segments.retention(now_ms, high_watermark, &|| self.undrained_bytes()).await;
-        let wished = wished.map_err(|error| self.failed_with_segments(error))?;
+        let in_segments = self.segments.retention(now_ms, high_watermark, &|| self.undrained_bytes()).await;
+        let in_segments = in_segments.map_err(|error| self.failed_with_segments(error))?;
         let end = self.segments.end();
         // Records in the tail can only be deleted if all segments before it are deleted.
-        let reaches_tail = match wished {
+        let reaches_tail = match in_segments {
             Some(start) => start.index >= end.index,
             None => self.segments.start_offset() == end.offset,
         };
         let expired = if reaches_tail { self.expired_in_tail(now_ms) } else { None };
-        let Some(start) = expired.or(wished).filter(|start| start.offset > self.log_start().offset) else {
+        let Some(start) = expired.or(in_segments).filter(|start| start.offset > self.log_start().offset) else {
             return Ok(false);
         };
         // This fails only if the log has gone offline meanwhile, which was reported then.

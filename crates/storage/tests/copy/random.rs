@@ -46,7 +46,7 @@ struct Follower {
 
 impl Follower {
     /// Checks that the log is the one before the last jump or the one after it.
-    fn settle(&self) {
+    fn check_jump(&self) {
         let Follower { history, promised, log, .. } = self;
         let Some(Jump { old, to, restarts }) = promised.jump.take() else { return };
         let (appended, expired) = (log.frontiers().appended, log.tombstones_removed_below());
@@ -66,7 +66,7 @@ impl Follower {
     async fn recover(&self) {
         let Follower { history, promised, log, .. } = self;
         assert!(!log.failed(), "{:?}", self.storage.take_offline());
-        self.settle();
+        self.check_jump();
         assert!(log.hard_state().term >= promised.term.get());
         if let Some((index, state)) = log.recovered_state().filter(|(index, _)| *index >= log.log_start().index) {
             assert_eq!(state, log.offset_after(index).to_string());
@@ -165,7 +165,7 @@ impl Follower {
             if faults && self.log.failed() {
                 return;
             }
-            self.settle();
+            self.check_jump();
             self.history.check_epochs(&self.log, self.promised.committed.get());
             assert_eq!(self.log.known_damage(), []);
         }

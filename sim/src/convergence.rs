@@ -1,4 +1,4 @@
-//! Without faults a cluster settles: each broker sees that all replicas vote and are in sync, and
+//! Without faults a cluster converges: each broker sees that all replicas vote and are in sync, and
 //! that the preferred replicas lead.
 
 use ailurus_cluster::change::CONTROLLER;
@@ -7,7 +7,7 @@ use ailurus_rt::sim::World;
 
 use crate::cluster::Cluster;
 
-/// Checks that the cluster has settled.
+/// Checks that the cluster has converged.
 pub fn check(world: &mut World, cluster: &Cluster) -> Result<(), String> {
     on_each_broker(world, cluster, |view| {
         preferred_replicas_lead(view)?;

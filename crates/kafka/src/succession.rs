@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use ailurus_cluster::Cluster;
+use ailurus_cluster::status::{BrokerStatus, Presence};
 use ailurus_model::TopicIdPartition;
 use ailurus_rt as rt;
 
@@ -37,6 +38,13 @@ pub(crate) fn is_changing(cluster: &Cluster, partition: TopicIdPartition) -> boo
         && cluster.status(partition).is_some_and(|status| match status.leader() {
             // A leader that refuses requests is handing over.
             Some((leader, _)) => leader == cluster.node(),
-            None => status.since().elapsed() < WAIT_MAX,
+            None => status.since().elapsed() < WAIT_MAX && !has_lost_broker(cluster),
         })
+}
+
+/// Returns whether a broker has just become unreachable. The elections then take longer than a
+/// response waits, and the wait would only delay the later requests of its connection.
+fn has_lost_broker(cluster: &Cluster) -> bool {
+    let is_lost = |status: BrokerStatus| status.presence == Presence::Unreachable && status.since.elapsed() < WAIT_MAX;
+    cluster.state().nodes().any(|broker| cluster.broker_status(broker).is_some_and(is_lost))
 }

@@ -210,7 +210,7 @@ class FaultsSuite(Suite):
         tools.run(out, "go", "build", "-o", tools.CACHE / "franz-load", "./load", cwd=tools.COMPAT / "franz")
 
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        folder, rounds = tools.COMPAT / "faults", self.rounds_full if options.full else self.rounds
+        folder, rounds = tools.COMPAT / "faults", options.rounds or (self.rounds_full if options.full else self.rounds)
         tools.run(out, sys.executable, "-m", "unittest", "discover", folder)
         words = [broker.program, "--brokers", max(3, options.brokers), "--rounds", rounds]
         words += ["--seed", options.seed] if options.seed is not None else []

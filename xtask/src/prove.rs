@@ -106,6 +106,13 @@ const STEPS: &[Step] = &[
         summary: last_suite,
     },
     Step {
+        name: "librdkafka-cluster",
+        about: "librdkafka's own tests with three brokers and replicated topics",
+        command: "compat/run --brokers 3 librdkafka",
+        minutes_max: 120,
+        summary: last_suite,
+    },
+    Step {
         name: "fuzz",
         about: "each fuzz target for ten minutes",
         command: "fuzz/smoke 600",
@@ -117,7 +124,7 @@ const STEPS: &[Step] = &[
 const HEAD: &str = "# Proof
 
 Results of the long tests that `cargo xtask prove` runs, and the commits that were tested. CI runs
-short forms of these tests for every change (`bash .ci/run`). A row stays until its step is run
+short forms of most of them for every change (`bash .ci/run`). A row stays until its step is run
 again.
 
 | step | what | command | result | took | commit | date |

@@ -23,6 +23,10 @@ use crate::transport::{Stream, Writer};
 /// for at most [`crate::Config::opening_max`].
 const HANDSHAKES_MAX: u64 = 256;
 
+/// The largest message of a sender that names no cluster. It only probes and joins, and sends no
+/// record batches.
+const ANONYMOUS_MESSAGE_BYTES_MAX: u32 = 768 << 10;
+
 /// The listener for other brokers.
 pub struct Server {
     shards: Sharded<Rpc>,
@@ -130,7 +134,11 @@ async fn accept(core: Rc<Core>, mut stream: Stream, hello: Hello, version: u16) 
     if !core.has_place() {
         return refuse(&core, host, stream.tx, "the shard has too many connections of other brokers").await;
     }
-    let welcome = Welcome { version, from: core.identity.borrow().clone(), limits: core.limits() };
+    let mut limits = core.limits();
+    if hello.from.cluster.is_none() {
+        limits.message_bytes_max = limits.message_bytes_max.min(ANONYMOUS_MESSAGE_BYTES_MAX);
+    }
+    let welcome = Welcome { version, from: core.identity.borrow().clone(), limits };
     let is_sent = rt::timeout(core.config.opening_max, stream.tx.write(vec![welcome.encode()])).await;
     if !matches!(is_sent, Ok(Ok(()))) {
         return tracing::debug!(%host, "a connection ended during its handshake");

@@ -77,6 +77,8 @@ fn a_broker_that_joins_knows_only_an_address() {
         until(|| peer.connection().is_some()).await;
         let remote = peer.connection().expect("it is open").remote().clone();
         assert_eq!((remote.broker, remote.shard), (identity(2), ShardId(0)));
+        let large = ailurus_rpc::Content::head(vec![0; 1 << 20]);
+        assert_eq!(peer.send(ailurus_rpc::Channel::Raft, large), Err(ailurus_rpc::Unsent::TooLarge));
         running.stop().await;
     });
 }

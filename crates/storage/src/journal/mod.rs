@@ -384,6 +384,8 @@ impl Journal {
                         self.turned.notify_all();
                         continue;
                     }
+                    // A file was recycled meanwhile, so the journal lacks none.
+                    Err(_) if !self.may_prepare() => {}
                     Err(error) if is_full(&error) => self.lacks_a_file(&error),
                     // The journal does not need this file yet, so a warning is enough.
                     Err(error) if !told => tracing::warn!(%error, "no spare journal file could be prepared"),

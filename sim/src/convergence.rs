@@ -11,6 +11,7 @@ use crate::cluster::Cluster;
 pub fn check(world: &mut World, cluster: &Cluster) -> Result<(), String> {
     on_each_broker(world, cluster, |view| {
         preferred_replicas_lead(view)?;
+        all_have_caught_up(cluster, view)?;
         if cluster.brokers.len() > 1 { all_vote(cluster, view, 1) } else { Ok(()) }
     })
 }
@@ -45,6 +46,14 @@ fn preferred_replicas_lead(view: &ailurus_cluster::Cluster) -> Result<(), String
         }
     }
     Ok(())
+}
+
+/// A connection that was opened during the faults may stay slow, so no fixed time is sufficient.
+fn all_have_caught_up(cluster: &Cluster, view: &ailurus_cluster::Cluster) -> Result<(), String> {
+    let state = view.state();
+    let mut logs = state.topics().flat_map(|topic| topic.iter()).map(|(log, _)| log);
+    logs.find(|log| !cluster.monitor.all_have_caught_up(*log))
+        .map_or(Ok(()), |log| Err(format!("a replica of {log} lags")))
 }
 
 fn all_vote(cluster: &Cluster, view: &ailurus_cluster::Cluster, replicas_min: usize) -> Result<(), String> {

@@ -60,6 +60,11 @@ impl Monitor {
         self.0.borrow().logs.get(&log).ok_or("no replica is open")?.voters.all_vote(count)
     }
 
+    /// Returns whether all replicas of a log have committed the same entries.
+    pub fn all_have_caught_up(&self, log: TopicIdPartition) -> bool {
+        self.0.borrow().logs.get(&log).is_none_or(|rules| rules.voters.all_have_caught_up())
+    }
+
     /// Records that the replicas on `machine` no longer exist.
     pub fn on_disk_lost(&self, machine: MachineId) {
         self.0.borrow_mut().logs.values_mut().for_each(|rules| rules.voters.forget(machine));

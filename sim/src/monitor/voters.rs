@@ -36,6 +36,11 @@ impl Voters {
         self.0.remove(&machine);
     }
 
+    pub(super) fn all_have_caught_up(&self) -> bool {
+        let committed = || self.0.values().map(|known| known.committed);
+        committed().min() == committed().max()
+    }
+
     pub(super) fn all_vote(&self, count: usize) -> Result<(), String> {
         let mut all: Vec<ReplicaId> = self.0.values().map(|known| known.own).collect();
         all.sort_unstable();

@@ -1,5 +1,8 @@
 //! A client that creates topics of its own, adds partitions, changes settings and deletes them.
 
+use std::cell::Cell;
+use std::rc::Rc;
+
 use ailurus_client::admin::{ConfigChange, NewTopic, Resource};
 use ailurus_client::{Client, ClientError};
 use ailurus_rt as rt;
@@ -27,8 +30,13 @@ async fn live(context: &Context, client: &Client, topic: &str) -> Result<(), Cli
     let record = |step| context.history.topic(topic, step);
     record(TopicStep::Creating);
     let new = NewTopic { name: topic.to_owned(), partitions: 1, replicas: -1, configs: Vec::new() };
+    let was_repeated = Rc::new(Cell::new(false));
+    let flag = was_repeated.clone();
+    client.observe_connection(move |_| flag.set(true));
     // An attempt whose answer was lost may have created the topic.
     one(client.create_topics(&[new], false).await?, ErrorCode::TopicAlreadyExists)?;
+    // An abandoned attempt may still wait in a broker, and create the topic after its deletion.
+    let may_return = was_repeated.get();
     record(TopicStep::Exists { partitions: 1 });
     if rt::random_below(2) == 0 {
         let total = 2 + rt::random_below(4) as i32;
@@ -43,7 +51,7 @@ async fn live(context: &Context, client: &Client, topic: &str) -> Result<(), Cli
     if rt::random_below(4) > 0 {
         record(TopicStep::Deleting);
         one(client.delete_topics(&[topic.to_owned()]).await?, ErrorCode::UnknownTopicOrPartition)?;
-        record(TopicStep::Deleted);
+        record(if may_return { TopicStep::Deleting } else { TopicStep::Deleted });
     }
     context.progressed();
     Ok(())

@@ -247,7 +247,7 @@ impl Journal {
                 tracing::warn!(
                     live_bytes = bytes,
                     limit = before,
-                    "checkpoints of all partitions take more than a quarter of journal.max.bytes: the journal becomes larger than that"
+                    "checkpoints and uncommitted records take more than a quarter of journal.max.bytes: the journal may become larger than that"
                 );
             }
             // There may be space for a spare file now.

@@ -413,6 +413,32 @@ fn a_truncation_leaves_the_state_of_the_committed_entries() {
     .finished();
 }
 
+/// The creation of a spare journal file may fail just after another file was recycled.
+#[test]
+fn a_disk_that_was_full_at_any_moment_takes_records_again() {
+    // Seed 67 has this order of events.
+    for seed in seeds(5).chain([67]) {
+        let faults = |space| DiskFaults { space, latency: Duration::from_millis(1), ..DiskFaults::default() };
+        let test = async move || {
+            let (_dir, storage, _) = open_with(tiny()).await.expect("it opens");
+            let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
+            for _ in 0..20 {
+                let free = rt::random_below(24 << 10);
+                rt::sim::with_disk(|disk| disk.set_faults(faults(Some(disk.used() + free))));
+                for _ in 0..rt::random_below(20) {
+                    let _may_be_full = log.append(TERM, batch(log.end_offset(), 100));
+                    log.committed(log.frontiers().durable);
+                    rt::sleep(Duration::from_millis(2)).await;
+                }
+                rt::sim::with_disk(|disk| disk.set_faults(faults(None)));
+                rt::sleep(Duration::from_millis(300)).await;
+                assert!(!storage.is_full(), "seed {seed}");
+            }
+        };
+        sim(seed, faults(None)).run(test).finished();
+    }
+}
+
 #[test]
 fn a_full_disk_refuses_clients_and_resumes_by_itself() {
     sim(9, DiskFaults { space: Some(600 << 10), ..DiskFaults::default() })

@@ -127,7 +127,7 @@ pub(crate) struct Cache {
 
 impl Cache {
     pub(crate) fn learn(&mut self, metadata: &Metadata) {
-        self.controller = metadata.controller;
+        self.controller = metadata.broker(metadata.controller).map_or(-1, |broker| broker.id);
         self.brokers = metadata.brokers.iter().map(|broker| (broker.id, broker.clone())).collect();
         for topic in &metadata.topics {
             match topic.error.is_none() {

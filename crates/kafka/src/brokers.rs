@@ -87,7 +87,9 @@ impl<'a> Brokers<'a> {
     /// Returns the node to which clients should send commands. Every broker forwards them, so this
     /// broker stands in while there is no controller.
     pub(crate) fn controller(self) -> i32 {
-        let controller = self.cluster.controller_id().filter(|broker| self.is_alive(*broker));
+        // A founder can be elected before it has registered its addresses.
+        let is_listed = |broker| self.cluster.state().broker(broker).is_some_and(|it| !it.endpoints.is_empty());
+        let controller = self.cluster.controller_id().filter(|broker| self.is_alive(*broker) && is_listed(*broker));
         self.first_node(controller.unwrap_or(self.cluster.node()))
     }
 

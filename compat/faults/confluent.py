@@ -8,7 +8,7 @@ import json
 import sys
 import time
 
-from confluent_kafka import Consumer, Producer
+from confluent_kafka import Consumer, KafkaError, Producer
 
 
 def say(name: str, error: object, record: object) -> None:
@@ -32,6 +32,10 @@ def main(bootstrap: str, topic: str) -> None:
         for record in consumer.consume(1000, 0):
             if record.error():
                 print(record.error(), file=sys.stderr)
+                # librdkafka does not repeat an OffsetFetch after this error (its issue 5586).
+                if record.error().code() == KafkaError.NOT_COORDINATOR:
+                    consumer.unsubscribe()
+                    consumer.subscribe([topic])
             else:
                 say("record_data", None, record)
         time.sleep(0.01)  # the pace of the load

@@ -48,7 +48,7 @@ fn preferred_replicas_lead(view: &ailurus_cluster::Cluster) -> Result<(), String
     Ok(())
 }
 
-/// A connection that was opened during the faults may stay slow, so no fixed time is sufficient.
+/// A replica that is in sync may still lack the latest entries.
 fn all_have_caught_up(cluster: &Cluster, view: &ailurus_cluster::Cluster) -> Result<(), String> {
     let state = view.state();
     let mut logs = state.topics().flat_map(|topic| topic.iter()).map(|(log, _)| log);

@@ -274,7 +274,8 @@ impl Stage {
         timeline::set_time(self.world.now());
         tracing::info!("the faults end");
         self.world.network().heal();
-        self.world.network().set_faults(NetworkFaults::default());
+        // Without this latency, connections that were opened as slow ones are slow no longer.
+        self.world.network().set_faults(NetworkFaults { latency_slow: Duration::ZERO, ..NetworkFaults::default() });
         for cluster in &mut self.clusters {
             for (broker, plan) in cluster.brokers.iter_mut().zip(&cluster.plan.brokers) {
                 self.world.disk(broker.machine).set_faults(DiskFaults::default());

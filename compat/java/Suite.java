@@ -143,8 +143,8 @@ public class Suite {
         require(!topic.topicId().equals(Uuid.ZERO_UUID), "no topic id");
         for (TopicPartitionInfo partition : topic.partitions()) {
             require(partition.leader() != null && partition.replicas().size() == REPLICAS, "" + partition);
-            require(partition.isr().size() == REPLICAS, "" + partition);
         }
+        until("all replicas are in sync", () -> describe(run).partitions().stream().allMatch(p -> p.isr().size() == REPLICAS));
     }
 
     void codecRoundTrip(String codec) throws Exception {

@@ -198,10 +198,11 @@ def producers(address: str, admin: int, seconds: float) -> str:
     ready(address).create("heavy", 12, retention_bytes=64 << 20, segment_bytes=16 << 20)
     served(address, "heavy", 12)
     batch = wire.batch(os.urandom(900_000))
-    end = time.monotonic() + seconds
     written, read, codes = [0] * 60, [0] * 10, []
+    # Busy threads would delay the start of further ones, possibly until the end of the load.
+    all_started = threading.Barrier(70)
 
-    def produce(number: int) -> None:
+    def produce(number: int, end: float) -> None:
         client = wire.Client(address, PATIENCE)
         while time.monotonic() < end:
             code = client.produce_codes("heavy", batch, [number % 12])[0]
@@ -209,7 +210,7 @@ def producers(address: str, admin: int, seconds: float) -> str:
             if code:
                 codes.append(code)
 
-    def consume(number: int) -> None:
+    def consume(number: int, end: float) -> None:
         client, offset = wire.Client(address, PATIENCE), 0
         while time.monotonic() < end:
             code, batches = client.fetch("heavy", number, offset)
@@ -220,7 +221,9 @@ def producers(address: str, admin: int, seconds: float) -> str:
             offset = found[-1][1] + 1 if found else offset
 
     def both(number: int) -> None:
-        produce(number) if number < 60 else consume(number - 60)
+        all_started.wait()
+        end = time.monotonic() + seconds
+        produce(number, end) if number < 60 else consume(number - 60, end)
 
     in_threads(70, both)
     still_serves(address)

@@ -262,6 +262,8 @@ pub struct Space {
     pub total: u64,
     /// Number of free bytes.
     pub free: u64,
+    /// Number of bytes in use. The remainder of `total` is reserved for other users.
+    pub used: u64,
 }
 
 /// Returns the disk space of the file system of `path`, limited by
@@ -274,12 +276,13 @@ pub async fn space(path: &Path) -> io::Result<Space> {
     let hub = Shard::with(|shard| shard.hub.clone());
     let real = move || {
         let about = rustix::fs::statvfs(&path)?;
-        let disk = Space { total: about.f_blocks * about.f_frsize, free: about.f_bavail * about.f_frsize };
+        let blocks = [about.f_blocks, about.f_bavail, about.f_blocks.saturating_sub(about.f_bfree)];
+        let [total, free, used] = blocks.map(|blocks| blocks * about.f_frsize);
         let limits = hub.space.covers(&path).then(|| (hub.space.max(), hub.space.free()));
-        let (total, free) = limits.unwrap_or((u64::MAX, u64::MAX));
-        Ok(Space { total: disk.total.min(total), free: disk.free.min(free) })
+        let (max, left) = limits.unwrap_or((u64::MAX, u64::MAX));
+        Ok(Space { total: total.min(max), free: free.min(left), used: if left < free { max - left } else { used } })
     };
-    on_machine!(machine => machine.name_op(|disk| Ok(Space { total: disk.used().saturating_add(disk.free()), free: disk.free() })).await, real)
+    on_machine!(machine => machine.name_op(|disk| Ok(Space { total: disk.used().saturating_add(disk.free()), free: disk.free(), used: disk.used() })).await, real)
 }
 
 /// Returns the number of bytes that can still be written to the file system of `path`.

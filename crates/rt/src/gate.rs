@@ -45,7 +45,12 @@ impl Gate {
         self.0.inside.until(|inside| inside == 0).await;
     }
 
-    /// Returns true once `close` has been called.
+    /// Gives out passes again.
+    pub fn reopen(&self) {
+        self.0.closed.set(false);
+    }
+
+    /// Returns whether the gate refuses passes.
     pub fn is_closed(&self) -> bool {
         self.0.closed.get()
     }

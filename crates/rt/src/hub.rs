@@ -18,7 +18,7 @@ use crossbeam_queue::{ArrayQueue, SegQueue};
 use rustix::thread::CpuSet;
 use std::io;
 use std::rc::Rc;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU8, AtomicU32, AtomicUsize, Ordering, fence};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU8, AtomicU16, AtomicU32, AtomicUsize, Ordering, fence};
 use std::sync::{Arc, OnceLock};
 use std::task::Waker;
 
@@ -35,6 +35,8 @@ pub(crate) struct Hub {
     /// Credit counters, at `lanes[from * shards + to]`.
     lanes: Vec<Padded<Lanes>>,
     pub(crate) next_slot: AtomicUsize,
+    /// See [`crate::active_shards`].
+    pub(crate) active: AtomicU16,
     /// Number of connections of all shards. This is a single counter, so that when two shards add a
     /// connection at the same time, one of them comes first.
     pub(crate) connections: AtomicUsize,
@@ -107,6 +109,7 @@ impl Hub {
             inboxes: (0..shards).map(|id| Arc::new(Inbox::new(ShardId(id)))).collect(),
             lanes: (0..pairs).map(|_| Padded::default()).collect(),
             next_slot: AtomicUsize::new(0),
+            active: AtomicU16::new(shards),
             connections: AtomicUsize::new(0),
             admitted: AtomicUsize::new(0),
             phase: Phase::default(),

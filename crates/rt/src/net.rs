@@ -27,7 +27,7 @@ use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 
 pub use connection::{Closer, Conn, ConnRx, ConnTx, READ_AHEAD};
-pub use count::connection_count;
+pub use count::{better_shard, connection_count};
 pub(crate) use frame::as_uninit;
 pub use frame::{Frame, footprint};
 pub use listener::Listener;

@@ -2,6 +2,7 @@
 
 use crate::hub::{Hub, Inbox};
 use crate::shard::Shard;
+use ailurus_model::ShardId;
 use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,9 +13,20 @@ pub fn connection_count() -> usize {
     Shard::with(|shard| shard.hub.connections.load(Ordering::Relaxed))
 }
 
-/// Returns the inbox of the shard with the fewest connections.
+/// Returns the shard to which a connection of this shard should move, if this shard is spare or has
+/// at least two more connections than that shard.
+pub fn better_shard() -> Option<ShardId> {
+    Shard::with(|shard| {
+        let (fewest, count) = (with_the_fewest(shard), |inbox: &Inbox| inbox.connections.load(Ordering::Relaxed));
+        let is_spare = shard.id.0 >= shard.hub.active.load(Ordering::Relaxed);
+        (is_spare || count(&shard.inbox) > count(fewest) + 1).then_some(fewest.id)
+    })
+}
+
+/// Returns the inbox of the active shard with the fewest connections.
 pub(super) fn with_the_fewest(shard: &Shard) -> &Arc<Inbox> {
-    let least = shard.hub.inboxes.iter().min_by_key(|inbox| inbox.connections.load(Ordering::Relaxed));
+    let active = &shard.hub.inboxes[..usize::from(shard.hub.active.load(Ordering::Relaxed))];
+    let least = active.iter().min_by_key(|inbox| inbox.connections.load(Ordering::Relaxed));
     least.expect("there is at least one shard")
 }
 

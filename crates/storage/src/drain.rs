@@ -158,6 +158,7 @@ async fn make_space(logs: &Logs) -> bool {
     let Some(oldest) = shared.journal.wants_space() else { return true };
     let mut needing = logs.all();
     needing.extend(logs.removing());
+    needing.extend(logs.departed());
     needing.retain(|log| log.needs(oldest));
     let (small, large): (Vec<_>, Vec<_>) = needing.iter().cloned().partition(|log| is_small(shared, log, oldest));
     drain_together(shared, &large).await;

@@ -28,6 +28,7 @@
 //! - `offline`: reports of logs that went offline.
 //! - [`shared`], [`logs`], [`drain`], [`housekeeping`], `scrubber`, [`storage`], [`datadir`]: the
 //!   storage of one shard, its background tasks, and the data directory.
+//! - `relocation`: how a log changes its shard while it is in use.
 //! - `set_aside`: how a data directory with a damaged journal is emptied.
 
 mod background;
@@ -48,6 +49,7 @@ mod logs;
 mod offline;
 mod position;
 mod recovery;
+mod relocation;
 mod scrubber;
 pub mod segment;
 mod set_aside;
@@ -66,7 +68,8 @@ pub use journal::JournalStats;
 pub use log::{CopiedState, FoundByTime, Log, ProducerSource, Read, SegmentCopy, StateSink, StateSource};
 pub use offline::OfflineLog;
 pub use position::{LogStart, Position};
+pub use relocation::{Arrival, Departed, Departure, FrozenSegments, LogInTransit};
 pub use scrubber::ScrubCounts;
 pub use segment::{Damage, Piece, SegmentError};
 pub use shared::DrainCounts;
-pub use storage::{Storage, StorageStats};
+pub use storage::{ScannedJournal, Storage, StorageStats};

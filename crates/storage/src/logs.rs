@@ -17,6 +17,8 @@ use crate::{Log, StorageError};
 pub(crate) struct Logs {
     shared: Rc<Shared>,
     known: RefCell<BTreeMap<ReplicaId, Rc<Log>>>,
+    /// A log that has left for another shard, whose journal may not have it durably yet.
+    departed: RefCell<Option<Rc<Log>>>,
     /// Removed logs whose directory may still exist.
     removing: RefCell<BTreeMap<ReplicaId, Rc<Log>>>,
     /// Removed logs of which the journal may still have entries, each with the sequence number of
@@ -27,7 +29,13 @@ pub(crate) struct Logs {
 impl Logs {
     /// Creates an empty set of logs that share `shared`.
     pub(crate) fn new(shared: Rc<Shared>) -> Rc<Self> {
-        Rc::new(Logs { shared, known: RefCell::default(), removing: RefCell::default(), removed: RefCell::default() })
+        Rc::new(Logs {
+            shared,
+            departed: RefCell::default(),
+            known: RefCell::default(),
+            removing: RefCell::default(),
+            removed: RefCell::default(),
+        })
     }
 
     /// Returns the state that these logs share.
@@ -55,6 +63,24 @@ impl Logs {
     /// Removes a log that was released to another shard.
     pub(crate) fn forget(&self, replica: ReplicaId) {
         self.known.borrow_mut().remove(&replica);
+    }
+
+    /// Removes a log that has left for another shard. The journal keeps it until [`Logs::release`].
+    pub(crate) fn note_departed(&self, log: &Rc<Log>) {
+        self.forget(log.id().replica);
+        assert!(self.departed.replace(Some(log.clone())).is_none(), "one log leaves at a time");
+    }
+
+    /// Returns the log that has left and is not released yet.
+    pub(crate) fn departed(&self) -> Option<Rc<Log>> {
+        self.departed.borrow().clone()
+    }
+
+    /// Ends a log that is durable in the journal of another shard.
+    pub(crate) fn release(&self, log: &Rc<Log>) {
+        self.forget(log.id().replica);
+        self.departed.take();
+        log.end(Kind::LogReleased);
     }
 
     /// Returns whether the log of `replica` was removed but may still have data on the disk. A new

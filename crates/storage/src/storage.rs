@@ -33,10 +33,37 @@ const LAST_FLUSH_MAX: Duration = Duration::from_secs(5);
 /// The storage of one shard.
 pub struct Storage {
     shared: Rc<Shared>,
-    logs: Rc<Logs>,
+    pub(crate) logs: Rc<Logs>,
     scrubber: Rc<Scrubber>,
     writer: RefCell<Option<rt::Task<()>>>,
     keepers: RefCell<Vec<rt::Task<()>>>,
+}
+
+/// The storage of one shard after its journal was read, and before any segment is opened.
+pub struct ScannedJournal {
+    storage: Rc<Storage>,
+    logs: FoundLogs,
+}
+
+impl ScannedJournal {
+    /// Returns the logs in the journal, with their owner epochs.
+    pub fn owner_epochs(&self) -> Vec<(ReplicaId, OwnerEpoch)> {
+        self.logs.iter().filter_map(|(replica, found)| Some((*replica, found.as_ref().ok()?.last.0))).collect()
+    }
+
+    /// Opens the logs. The `outdated` ones are released, because a crash has interrupted their
+    /// relocation and the journal of another shard has them with a higher owner epoch.
+    ///
+    /// # Errors
+    /// As [`Storage::open`].
+    pub async fn open(self, outdated: &[(ReplicaId, OwnerEpoch)]) -> Result<Rc<Storage>, StorageError> {
+        self.storage.open_logs(self.logs, outdated).await?;
+        self.storage.start();
+        if !outdated.is_empty() {
+            self.storage.flush_all().await;
+        }
+        Ok(self.storage)
+    }
 }
 
 /// Statistics of one shard's storage.
@@ -74,6 +101,17 @@ impl Storage {
     /// [`StorageError::Layout`], [`StorageError::Corrupt`], [`StorageError::Version`], or an I/O
     /// error.
     pub async fn open(config: StorageConfig, shard: ShardId) -> Result<(Rc<Storage>, Vec<Rc<Log>>), StorageError> {
+        let storage = Storage::scan(config, shard).await?.open(&[]).await?;
+        let logs = storage.logs();
+        Ok((storage, logs))
+    }
+
+    /// Does the first half of [`Storage::open`]. If logs are relocated, the journals of all shards
+    /// must be compared before the second half.
+    ///
+    /// # Errors
+    /// As [`Storage::open`].
+    pub async fn scan(config: StorageConfig, shard: ShardId) -> Result<ScannedJournal, StorageError> {
         let config = Rc::new(config);
         let layout = datadir::read_layout(&config.dir).await?;
         let Some(layout) = layout.filter(|layout| shard.0 < layout.shards) else {
@@ -101,15 +139,17 @@ impl Storage {
             writer: RefCell::new(None),
             keepers: RefCell::default(),
         });
-        storage.open_logs(logs).await?;
-        storage.start();
-        let logs = storage.logs();
-        Ok((storage, logs))
+        Ok(ScannedJournal { storage, logs })
     }
 
-    async fn open_logs(&self, logs: FoundLogs) -> Result<(), StorageError> {
+    async fn open_logs(&self, logs: FoundLogs, outdated: &[(ReplicaId, OwnerEpoch)]) -> Result<(), StorageError> {
         for (replica, found) in logs {
             match found {
+                Ok(found) if outdated.contains(&(replica, found.last.0)) => {
+                    rt::rare!("storage: two journals have the same log");
+                    let segments = self.offline_segments(&found)?;
+                    self.logs.release(&self.assemble(found, LogConfig::keeping(), segments));
+                }
                 Ok(found) => {
                     let segments = self.open_or_offline(&found).await?;
                     self.assemble(found, LogConfig::keeping(), segments);
@@ -129,20 +169,24 @@ impl Storage {
     /// offline: the journal keeps its entries of the log, and the next start tries again.
     async fn open_or_offline(&self, found: &Found) -> Result<OpenedSegments, StorageError> {
         let (config, dir) = (LogConfig::keeping(), self.log_dir(found));
-        match datadir::open_segments(&self.shared.segments, &dir, found, config.clone()).await {
+        match datadir::open_segments(&self.shared.segments, &dir, found, config).await {
             Err(StorageError::Segment(error)) if !error.is_passing() => {
                 let (replica, topic) = (found.replica, found.checkpoint.topic);
                 self.shared.offline.add(LogId { replica, topic, owner_epoch: found.last.0 }, error.to_string());
-                let at = datadir::segment_checkpoint(&dir, found)?;
-                let end = found.checkpoint.drained;
-                Ok((SegmentSet::offline(self.shared.segments.clone(), dir, replica, config, end), at))
+                self.offline_segments(found)
             }
             opened => opened,
         }
     }
 
+    fn offline_segments(&self, found: &Found) -> Result<OpenedSegments, StorageError> {
+        let (shard, dir) = (self.shared.segments.clone(), self.log_dir(found));
+        let at = datadir::segment_checkpoint(&dir, found)?;
+        Ok((SegmentSet::offline(shard, dir, found.replica, LogConfig::keeping(), found.checkpoint.drained), at))
+    }
+
     /// Creates the log that `found` describes and adds it to the known logs.
-    fn assemble(&self, found: Found, config: LogConfig, (segments, at): OpenedSegments) -> Rc<Log> {
+    pub(crate) fn assemble(&self, found: Found, config: LogConfig, (segments, at): OpenedSegments) -> Rc<Log> {
         let (replica, checkpoint) = (found.replica, &found.checkpoint);
         let config = LogConfig { internal: config.internal || checkpoint.internal, ..config };
         let id = LogId { replica, topic: checkpoint.topic, owner_epoch: found.last.0 };

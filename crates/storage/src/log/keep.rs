@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ailurus_base::HashMap;
 use ailurus_base::sync::Units;
-use ailurus_model::{Index, Offset};
+use ailurus_model::{Index, Offset, OwnerEpoch};
 use ailurus_rt as rt;
 use bytes::Bytes;
 
@@ -18,6 +18,7 @@ use crate::journal::format::Kind;
 use crate::journal::gather::Due;
 use crate::position::Position;
 use crate::recovery::checkpoint::{Checkpoint, CheckpointFile, encode_names};
+use crate::recovery::collect::Found;
 use crate::segment::{Frame, SegmentCheckpoint, SegmentError};
 
 /// How long a checkpoint waits to be written together with another commit. With a shorter time,
@@ -70,7 +71,7 @@ impl Log {
     pub(crate) fn is_drainable(&self) -> bool {
         let state = self.state.borrow();
         let front = state.tail.entries().front();
-        state.life == Life::Open && front.is_some_and(|entry| entry.last <= state.committed())
+        state.life == Life::Open && !self.is_frozen.get() && front.is_some_and(|entry| entry.last <= state.committed())
     }
 
     /// Returns the bytes of this log that the journal writes again when all of its files are
@@ -93,6 +94,9 @@ impl Log {
         hold: Hold,
         rolls_left: &mut usize,
     ) -> Result<Option<Drained>, SegmentError> {
+        if self.is_frozen.get() {
+            return Ok(None);
+        }
         let keeper = self.keeper.acquire(1).await;
         let (frames, since_ms) = {
             let state = self.state.borrow();
@@ -280,6 +284,27 @@ impl Log {
             segments: Bytes::from(segments.encode()),
             controls: state.controls_before(drained.index),
         }
+    }
+
+    /// Returns whether all journal entries of the log are durable.
+    pub(crate) fn is_flushed(&self) -> bool {
+        let state = self.state.borrow();
+        state.durable_sequence >= state.sequence
+    }
+
+    /// Takes the log offline, and returns its state for the next owner. As for any offline log, the
+    /// journal keeps its entries.
+    pub(crate) fn give_up(&self, segments: &SegmentCheckpoint) -> Found {
+        assert!(self.is_flushed() && !self.failed(), "the next owner treats all entries as durable");
+        assert_eq!(segments.end.index, self.drained().index, "the tail begins at the end of the segments");
+        let checkpoint = self.current(segments);
+        self.segments.forget_files();
+        let mut state = self.state.borrow_mut();
+        state.life = Life::Failed;
+        self.charge(&mut state);
+        let frames = state.tail.entries().iter().map(|entry| (entry.sequence, entry.frame.clone())).collect();
+        let last = (OwnerEpoch(self.id.owner_epoch.0 + 1), state.sequence);
+        Found { replica: self.id.replica, last, checkpoint, frames, cut: None }
     }
 
     /// Stops accepting entries, if all entries of the log are in segments, which end at `end`.

@@ -79,6 +79,8 @@ pub struct Log {
     pub(crate) keeper: Rc<Semaphore>,
     /// Whether the log should be compacted before the next round of compaction.
     pub(crate) to_compact: Cell<bool>,
+    /// Whether a relocation holds `keeper`. Drains skip the log, so that other logs need not wait.
+    pub(crate) is_frozen: Cell<bool>,
     state_source: RefCell<Option<StateSource>>,
     state_sink: RefCell<Option<StateSink>>,
     producer_source: RefCell<Option<ProducerSource>>,
@@ -108,6 +110,7 @@ impl Log {
             progress: Notify::new(),
             commit_slot: CommitSlot::default(),
             to_compact: Cell::new(false),
+            is_frozen: Cell::new(false),
             keeper: Semaphore::new(1),
             state_source: RefCell::new(None),
             state_sink: RefCell::new(None),

@@ -166,7 +166,7 @@ impl History {
         drop_older(&mut self.start, end);
     }
 
-    fn finish(self, id: ReplicaId) -> Result<Result<Found, Ended>, Senseless> {
+    fn finish(mut self, id: ReplicaId) -> Result<Result<Found, Ended>, Senseless> {
         let senseless = |key: Key, what| Senseless { replica: id, sequence: key.1, what };
         let Some((key, mut checkpoint)) = self.checkpoint else {
             return match self.end {
@@ -182,6 +182,8 @@ impl History {
         if let Some((_, start)) = self.start.filter(|(at, start)| *at > key && start.index > checkpoint.start.index) {
             checkpoint.start = start;
         }
+        // A new owner writes all undrained entries again, together with its first checkpoint.
+        self.steps.retain(|(owner_epoch, _), _| *owner_epoch >= key.0);
         let (frames, cut) = replay(&checkpoint, key, self.steps).map_err(|(key, what)| senseless(key, what))?;
         if checkpoint.state.as_ref().is_some_and(|(index, _)| cut.is_some_and(|cut| *index >= cut)) {
             checkpoint.state = None;
@@ -231,8 +233,7 @@ fn replay(
     if let Some((key, _)) = gap {
         return Err((key, "an entry does not follow the one before it"));
     }
-    // A shard takes over a log only when it is drained, so all entries must have the owner epoch of
-    // the checkpoint.
+    // The first entry of each owner is a checkpoint.
     match frames.iter().find(|(key, _, _)| key.0 != at.0) {
         Some((key, _, _)) => Err((*key, "an undrained entry has another owner epoch than the checkpoint")),
         None => Ok((frames.into_iter().map(|(key, frame, _)| (key.1, frame)).collect(), cut)),

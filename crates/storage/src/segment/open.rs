@@ -60,6 +60,26 @@ impl SegmentSet {
         Ok(set)
     }
 
+    /// Opens segments that another shard has flushed up to `checkpoint`, and no longer changes.
+    /// Unlike [`SegmentSet::open`], this changes no segment, so the other shard may still continue.
+    pub(crate) async fn open_frozen(
+        shard: Rc<SegmentShard>,
+        dir: PathBuf,
+        replica: ReplicaId,
+        config: LogConfig,
+        (checkpoint, start): (&SegmentCheckpoint, Position),
+    ) -> Result<Rc<SegmentSet>, SegmentError> {
+        let dir_exists = fs::exists(&dir).await.map_err(SegmentError::io("open", &dir))?;
+        let state = State::new(config, checkpoint.end, checkpoint.closed_below(), dir_exists);
+        let set = SegmentSet::assemble(shard, dir, replica, state);
+        if dir_exists {
+            set.finish_merges().await?;
+            set.adopt_files(checkpoint, &mut set.list().await?.0);
+        }
+        set.check_complete(OpenAt { checkpoint: Some(checkpoint), start })?;
+        Ok(set)
+    }
+
     /// Returns the set of a log whose files cannot be opened. It is offline until the files are
     /// repaired and opened again.
     pub(crate) fn offline(
@@ -86,11 +106,7 @@ impl SegmentSet {
             }
         }
         if let Some(checkpoint) = at.checkpoint {
-            let later = files.partition_point(|file| file.0.base < closed);
-            let closed = files.drain(..later).map(|(name, bytes)| self.closed_segment(name, bytes)).collect();
-            self.state.borrow_mut().adopt_closed(closed);
-            self.adopt_growing(checkpoint, &mut files);
-            self.trust_names();
+            self.adopt_files(checkpoint, &mut files);
             self.scan_on(&mut files).await?;
         }
         // Check first, so that no file is removed if any entries are missing.
@@ -101,6 +117,15 @@ impl SegmentSet {
             self.remove_file(&name.index()).await?;
         }
         Ok(())
+    }
+
+    /// Adds the segments that `checkpoint` covers to the set, and removes them from `files`.
+    fn adopt_files(&self, checkpoint: &SegmentCheckpoint, files: &mut Vec<(SegmentName, u64)>) {
+        let later = files.partition_point(|file| file.0.base < checkpoint.closed_below());
+        let closed = files.drain(..later).map(|(name, bytes)| self.closed_segment(name, bytes)).collect();
+        self.state.borrow_mut().adopt_closed(closed);
+        self.adopt_growing(checkpoint, files);
+        self.trust_names();
     }
 
     /// Completes the replacement of segments by compacted files that were committed before the

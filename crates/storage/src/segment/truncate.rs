@@ -166,6 +166,19 @@ impl SegmentSet {
         self.gate.close().await;
     }
 
+    /// Allows background tasks again after [`SegmentSet::end_compaction`].
+    pub(crate) fn allow_compaction(&self) {
+        self.gate.reopen();
+    }
+
+    /// Takes the set offline, and removes its files from the caches of the shard.
+    pub(crate) fn forget_files(&self) {
+        let ids = self.state.borrow_mut().remove_all();
+        ids.into_iter().for_each(|id| self.shard.forget(id));
+        self.shard.cache.borrow_mut().forget(self.replica, Offset(0), Offset(i64::MAX));
+        self.shard.damages.forget(self.replica, Offset(0), Offset(i64::MAX));
+    }
+
     /// Deletes all files durably, after all background tasks on them have ended. A running
     /// compaction ends at its next batch.
     ///
@@ -174,10 +187,7 @@ impl SegmentSet {
     pub async fn remove(&self) -> Result<(), SegmentError> {
         self.gate.close().await;
         let _units = self.writer.acquire(1).await;
-        let ids = self.state.borrow_mut().remove_all();
-        ids.into_iter().for_each(|id| self.shard.forget(id));
-        self.shard.cache.borrow_mut().forget(self.replica, Offset(0), Offset(i64::MAX));
-        self.shard.damages.forget(self.replica, Offset(0), Offset(i64::MAX));
+        self.forget_files();
         if self.state.borrow().dir_exists() {
             let parent = self.dir.parent().expect("it lies in the data directory");
             // The operator may have deleted the directories.

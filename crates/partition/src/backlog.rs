@@ -46,6 +46,10 @@ impl Backlog {
         Some(BacklogSlot { backlog: self.clone(), replica: replica.clone(), number })
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.slots.borrow().is_empty()
+    }
+
     /// Returns how much longer batches wait if the committed records keep ending at `committed`.
     fn time_left(&self, committed: Offset) -> Duration {
         let since = self.progress.get().filter(|(end, _)| *end == committed).map_or(rt::now(), |(_, since)| since);

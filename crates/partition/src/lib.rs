@@ -25,6 +25,6 @@ pub use ailurus_replica::{LeadError, Refused, Registration, Waiter};
 pub use ailurus_storage::{Background, Damage};
 pub use append::{AppendOutcome, Appended, Refusal};
 pub use backlog::BacklogSlot;
-pub use partition::{EpochMismatch, OpenError, Partition};
+pub use partition::{COPIES_INTERVAL, EpochMismatch, OpenError, Partition, PartitionInTransit, Traffic};
 pub use producer_budget::ProducerBudget;
 pub use read::{OffsetAt, Read, ReadError};

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use ailurus_model::{Index, NodeId, Offset, Term, TopicIdPartition, Voter};
 use ailurus_record::{BatchHeader, VerifiedBatch};
-use ailurus_replica::{AckOutcome, Host, LeadError, Observer, Receipt, Refused, Registration, Replica, Role, Waiter};
+use ailurus_replica::{
+    AckOutcome, Host, LeadError, Observer, Receipt, Refused, Registration, Replica, ReplicaInTransit, Role, Waiter,
+};
 use ailurus_rt as rt;
 use ailurus_settings::TopicConfig;
 use ailurus_storage::{Log, StorageError};
@@ -15,6 +17,8 @@ use crate::backlog::{Backlog, BacklogSlot};
 use crate::producer_budget::{ProducerBudget, Share};
 use crate::producers::{self, ProducerBatch, ProducerView, Producers};
 
+/// The interval at which a leader checks whether more than a majority of the replicas has a batch.
+pub const COPIES_INTERVAL: Duration = Duration::from_millis(1);
 /// Time within which producers send a batch again that was refused, or lost with a leader.
 const RESEND_TIME: Duration = Duration::from_secs(10);
 
@@ -44,32 +48,53 @@ pub struct PartitionStats {
     pub bytes_in: u64,
 }
 
+/// The work that a replica has done, as a leader or as a follower.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub struct Traffic {
+    /// Number of appends and reads.
+    pub operations: u64,
+    /// Bytes appended.
+    pub bytes_in: u64,
+    /// Bytes sent to consumers and followers.
+    pub bytes_out: u64,
+}
+
+/// The state of a partition on its way between two shards.
+pub struct PartitionInTransit {
+    replica: ReplicaInTransit,
+    producers: Producers,
+    interrupted_at: Option<rt::Instant>,
+    stats: PartitionStats,
+}
+
 /// A partition on the shard that owns it.
 pub struct Partition {
     id: TopicIdPartition,
     replica: Rc<Replica>,
     config: RefCell<Rc<TopicConfig>>,
-    state: Rc<ProducerState>,
+    state: Rc<LogObserver>,
     backlog: Rc<Backlog>,
     stats: Cell<PartitionStats>,
 }
 
-/// The producers of a partition. They follow the log on leaders and on followers.
-struct ProducerState {
+/// The producers and the traffic of a partition. They follow the log on leaders and on followers.
+struct LogObserver {
     producers: Rc<RefCell<Producers>>,
     /// The part of the shard's budget that `producers` takes.
     share: OnceCell<Rc<Share>>,
     /// When batches of producers may last have been refused, or lost with a leader.
     interrupted_at: Cell<Option<rt::Instant>>,
+    traffic: Cell<Traffic>,
 }
 
-impl ProducerState {
+impl LogObserver {
     /// Connects `producers` with the checkpoints, the compaction and the copies of `log`.
-    fn attach(producers: Producers, log: &Log) -> Rc<ProducerState> {
-        let state = Rc::new(ProducerState {
+    fn attach(producers: Producers, log: &Log) -> Rc<LogObserver> {
+        let state = Rc::new(LogObserver {
             producers: Rc::new(RefCell::new(producers)),
             share: OnceCell::new(),
             interrupted_at: Cell::new(None),
+            traffic: Cell::default(),
         });
         let source = state.producers.clone();
         log.set_state_source(Rc::new(move |committed| producers::encode(&source.borrow(), committed).into()));
@@ -84,6 +109,14 @@ impl ProducerState {
         state
     }
 
+    fn count(&self, bytes_in: u64, bytes_out: u64) {
+        self.traffic.update(|so_far| Traffic {
+            operations: so_far.operations + 1,
+            bytes_in: so_far.bytes_in + bytes_in,
+            bytes_out: so_far.bytes_out + bytes_out,
+        });
+    }
+
     /// Updates the budget after the number of producers may have changed.
     fn changed(&self) {
         if let Some(share) = self.share.get() {
@@ -92,8 +125,9 @@ impl ProducerState {
     }
 }
 
-impl Observer for ProducerState {
+impl Observer for LogObserver {
     fn on_replicated(&self, header: &BatchHeader, committed: Offset) {
+        self.count(header.size_in_bytes() as u64, 0);
         if let Some(batch) = ProducerBatch::of(header) {
             self.producers.borrow_mut().replay(&batch, header.last_offset(), committed, rt::unix_ms());
             self.changed();
@@ -127,22 +161,55 @@ impl Partition {
         config: Rc<TopicConfig>,
     ) -> Result<Rc<Partition>, OpenError> {
         let (producers, is_news) = rebuild(&log).await?;
-        let state = ProducerState::attach(producers, &log);
+        let state = LogObserver::attach(producers, &log);
         if is_news {
             // The checkpoint must record that batches may be missing, because the next start may
             // not detect it.
             log.keep_state().await;
         }
-        let (id, replica) = (log.id().topic, host.open(log, founders));
+        let replica = host.open(log, founders);
         replica.observe(state.clone());
-        Ok(Rc::new(Partition {
-            id,
-            replica,
-            config: RefCell::new(config),
-            state,
-            backlog: Rc::default(),
-            stats: Cell::default(),
-        }))
+        Ok(Partition::assemble(replica, state, config, PartitionStats::default()))
+    }
+
+    fn assemble(
+        replica: Rc<Replica>,
+        state: Rc<LogObserver>,
+        config: Rc<TopicConfig>,
+        stats: PartitionStats,
+    ) -> Rc<Self> {
+        let (id, config) = (replica.log().id().topic, RefCell::new(config));
+        Rc::new(Partition { id, replica, config, state, backlog: Rc::default(), stats: Cell::new(stats) })
+    }
+
+    /// Like [`Replica::leave`]. The batches in the backlog are appended first.
+    pub async fn leave(&self, flushed: impl Future<Output = ()>) -> Option<PartitionInTransit> {
+        self.replica.moved().until(|| self.backlog.is_empty().then_some(())).await;
+        while self.awaits_copies() {
+            rt::sleep(COPIES_INTERVAL).await;
+        }
+        let replica = self.replica.leave(flushed).await?;
+        let (producers, interrupted_at) = (self.producers().clone(), self.state.interrupted_at.get());
+        Some(PartitionInTransit { replica, producers, interrupted_at, stats: self.stats() })
+    }
+
+    /// Returns whether `min.insync.replicas` exceeds a majority, and the last batch still waits for
+    /// that many replicas.
+    fn awaits_copies(&self) -> bool {
+        let (replica, wanted) = (&self.replica, self.config().min_insync_replicas as usize);
+        let last = replica.next_offset().plus(-1);
+        self.is_leader()
+            && !replica.log().caches()
+            && last >= self.log_start()
+            && (replica.voters_count() / 2 + 2..=replica.in_sync_count()).contains(&wanted)
+            && replica.copies_count(replica.receipt_of(last, last)) < wanted
+    }
+
+    /// Continues a partition that has left another shard.
+    pub fn take_over(log: Rc<Log>, host: &Host, transit: PartitionInTransit, config: Rc<TopicConfig>) -> Rc<Partition> {
+        let state = LogObserver::attach(transit.producers, &log);
+        state.interrupted_at.set(transit.interrupted_at);
+        Partition::assemble(host.take_over(log, transit.replica, state.clone()), state, config, transit.stats)
     }
 
     /// Opens a partition that has no other replicas, and never gets any. It leads after
@@ -310,6 +377,11 @@ impl Partition {
         self.stats.get()
     }
 
+    /// Returns the traffic since the last call.
+    pub fn take_traffic(&self) -> Traffic {
+        self.state.traffic.take()
+    }
+
     /// Returns the size of the log in bytes, in segments and in memory.
     pub fn size_bytes(&self) -> u64 {
         self.replica.log().size_bytes()
@@ -330,7 +402,7 @@ impl Partition {
     /// missing batch went to another leader, or was refused, and is about to be sent again.
     pub(crate) fn awaits_resends(&self) -> bool {
         // A refounded log has one voter until its new replicas have caught up.
-        let is_replicated = self.replica.voters_count() > 1 || ailurus_replica::refoundings(self.replica.log()) > 0;
+        let is_replicated = self.replica.knows_others() || ailurus_replica::refoundings(self.replica.log()) > 0;
         is_replicated && self.state.interrupted_at.get().is_some_and(|at| at.elapsed() < RESEND_TIME)
     }
 
@@ -348,6 +420,12 @@ impl Partition {
         stats.records_in += batch.header.records_count as u64;
         stats.bytes_in += batch.header.size_in_bytes() as u64;
         self.stats.set(stats);
+        let (bytes, followers) = (batch.header.size_in_bytes() as u64, self.replica.voters_count() as u64 - 1);
+        self.state.count(bytes, followers * bytes);
+    }
+
+    pub(crate) fn count_read(&self, bytes: usize) {
+        self.state.count(0, bytes as u64);
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reads a partition: batches, and offsets by timestamp.
 
 use ailurus_model::{Offset, Term};
+use ailurus_replica::Role;
 use ailurus_storage::{self as storage, Damage, SegmentError};
 use bytes::Bytes;
 
@@ -71,6 +72,7 @@ impl Partition {
         let found = self.replica().log().read(from, high_watermark, max_bytes, at_least_one).await;
         read.batches = found.map_err(|error| self.read_error(&error))?.batches;
         read.bytes = read.batches.iter().map(Bytes::len).sum();
+        self.count_read(read.bytes);
         Ok(read)
     }
 
@@ -136,6 +138,8 @@ impl Partition {
 
     fn read_error(&self, error: &storage::ReadError) -> ReadError {
         match error {
+            // The replica has left during the read.
+            _ if self.replica().role() == Role::Offline => ReadError::NotLeader,
             // The leader may have the records.
             storage::ReadError::OutOfRange | storage::ReadError::Damaged(_) if !self.is_leader() => {
                 ReadError::NotLeader

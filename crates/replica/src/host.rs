@@ -19,6 +19,7 @@ use ailurus_rt::{self as rt, TaskClass};
 use ailurus_storage::{Log, Storage};
 
 use crate::config::{Config, now_ms};
+use crate::consensus::{Consensus, ReplicaInTransit};
 use crate::copy::catch_up::catch_up;
 use crate::copy::copier::{CopyError, Throttle};
 use crate::copy::repair::repair;
@@ -29,6 +30,7 @@ use crate::format::rows::{Row, RowBody};
 use crate::links::Links;
 use crate::membership::Membership;
 use crate::network::{Endpoint, Isolated, Network};
+use crate::observer::Observer;
 use crate::replica::{Replica, Role};
 
 /// The pause after a copy has failed, and between two attempts to repair the same damage.
@@ -55,10 +57,22 @@ struct Replicas(RefCell<HashMap<ReplicaId, Weak<Replica>>>);
 /// The copies that are in progress on one shard.
 struct Copies {
     throttle: Throttle,
+    /// Applies to the replicas in `moving`. They must not delay a follower that catches up.
+    throttle_of_moves: Throttle,
+    moving: RefCell<BTreeSet<ReplicaId>>,
     running: RefCell<BTreeSet<ReplicaId>>,
     /// Copies that have failed within [`RETRY_AFTER`]. One for the other purpose may run meanwhile.
     paused: RefCell<BTreeSet<(ReplicaId, Purpose)>>,
     warnings: rt::LogLimit<&'static str>,
+}
+
+/// See [`Host::forbid_copies`].
+pub struct NoCopies(Rc<Copies>, ReplicaId);
+
+impl Drop for NoCopies {
+    fn drop(&mut self) {
+        self.0.running.borrow_mut().remove(&self.1);
+    }
 }
 
 /// The reason for a copy.
@@ -84,6 +98,8 @@ impl Host {
         });
         let copies = Copies {
             throttle: Throttle::new(&config),
+            throttle_of_moves: Throttle::of_moves(&config),
+            moving: RefCell::default(),
             running: RefCell::default(),
             paused: RefCell::default(),
             warnings,
@@ -104,7 +120,8 @@ impl Host {
     /// the same ones, each time that they are opened. The first founder tries to lead a new log at
     /// once. A replica that was added later may name none; it learns the members from the leader.
     pub fn open(&self, log: Rc<Log>, founders: &[Voter]) -> Rc<Replica> {
-        let replica = Replica::open(log, Membership::of_voters(founders), self.links.clone());
+        let consensus = Consensus::new(log.clone(), Membership::of_voters(founders), self.links.clone());
+        let replica = Replica::open(log, consensus);
         self.replicas.add(&replica);
         if founders.len() > 1 {
             replica.on_time(now_ms());
@@ -112,9 +129,33 @@ impl Host {
         replica
     }
 
+    /// Continues a replica that has left another shard, in the same role and term.
+    pub fn take_over(&self, log: Rc<Log>, mut transit: ReplicaInTransit, observer: Rc<dyn Observer>) -> Rc<Replica> {
+        let rows = std::mem::take(&mut transit.rows);
+        let replica = Replica::open(log.clone(), Consensus::arrive(log, transit, self.links.clone()));
+        self.replicas.add(&replica);
+        replica.observe(observer);
+        replica.consensus().take_rows(rows);
+        replica.refresh();
+        replica
+    }
+
+    /// Keeps a replica from copying segments until the result is dropped. Returns `None` if a copy
+    /// is in progress.
+    pub fn forbid_copies(&self, replica: ReplicaId) -> Option<NoCopies> {
+        let is_idle = self.copies.running.borrow_mut().insert(replica);
+        is_idle.then(|| NoCopies(self.copies.clone(), replica))
+    }
+
+    /// Sets the replicas that moves bring to this shard, and the rate at which they copy together.
+    pub fn pace_moves(&self, replicas: BTreeSet<ReplicaId>, bytes_per_second: u64) {
+        self.copies.moving.replace(replicas);
+        self.copies.throttle_of_moves.set_rate(bytes_per_second);
+    }
+
     /// Returns the number of bytes that the replicas have copied from the segments of others.
     pub fn copied_bytes(&self) -> u64 {
-        self.copies.throttle.copied_bytes()
+        self.copies.throttle.copied_bytes() + self.copies.throttle_of_moves.copied_bytes()
     }
 
     /// Returns the partitions whose replicas were active at any time since the last call. The
@@ -271,7 +312,8 @@ impl Copies {
             return;
         }
         let run = async move {
-            let result = copy(&replica, &this.throttle).await;
+            let is_moving = this.moving.borrow().contains(&id.replica);
+            let result = copy(&replica, if is_moving { &this.throttle_of_moves } else { &this.throttle }).await;
             this.running.borrow_mut().remove(&id.replica);
             match result {
                 Err(error) if !matches!(error, CopyError::Outdated) && replica.role() != Role::Offline => {

@@ -56,7 +56,8 @@ mod replica;
 mod waiters;
 
 pub use config::Config;
-pub use host::Host;
+pub use consensus::ReplicaInTransit;
+pub use host::{Host, NoCopies};
 pub use inspection::Inspection;
 pub use membership::Membership;
 pub use network::{Endpoint, Network};

@@ -3,6 +3,7 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::time::Duration;
 
 use ailurus_base::sync::Notify;
 use ailurus_model::{Acks, Index, NodeId, Offset, ReplicaId, Term, Voter};
@@ -10,9 +11,8 @@ use ailurus_raft::Event;
 use ailurus_rt as rt;
 use ailurus_storage::{Damage, Entry, Log, StorageError};
 
-use crate::consensus::Consensus;
+use crate::consensus::{Consensus, ReplicaInTransit};
 use crate::inspection::Inspection;
-use crate::links::Links;
 use crate::membership::Membership;
 use crate::observer::Observer;
 use crate::positions::{End, Positions};
@@ -23,6 +23,9 @@ const TERM_MAX: Term = Term(i32::MAX - 1);
 
 /// Number of failed repairs, about one per second, after which damaged records count as lost.
 const FAILED_REPAIRS_MAX: u32 = 10;
+
+/// The interval at which [`Replica::probe`] looks for the answer.
+const PROBE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The reason why a replica did not become the leader.
 #[derive(Debug, thiserror::Error)]
@@ -119,15 +122,17 @@ pub struct Replica {
     status_changed: OnceCell<Rc<Notify>>,
     /// Number of failed repairs of each damaged range, by the offset at its end.
     failed_repairs: RefCell<BTreeMap<Offset, u32>>,
+    /// See [`Replica::staged_bytes`].
+    pub(crate) staged_bytes: Cell<u64>,
     driver: Cell<Option<rt::Task<()>>>,
 }
 
 impl Replica {
     /// See [`crate::Host::open`].
-    pub(crate) fn open(log: Rc<Log>, founders: Membership, links: Rc<Links>) -> Rc<Replica> {
+    pub(crate) fn open(log: Rc<Log>, consensus: Consensus) -> Rc<Replica> {
         let committed = log.last_committed();
         let replica = Rc::new(Replica {
-            consensus: Consensus::new(log.clone(), founders, links),
+            consensus,
             transfers: Cell::new(0),
             role: Cell::new(Role::Follower),
             positions: Cell::new(Positions::new(End { last: committed, next: log.offset_after(committed) })),
@@ -137,6 +142,7 @@ impl Replica {
             told_truncations: Cell::new(log.frontiers().truncations),
             status_changed: OnceCell::new(),
             failed_repairs: RefCell::default(),
+            staged_bytes: Cell::new(0),
             driver: Cell::new(None),
             log,
         });
@@ -263,17 +269,43 @@ impl Replica {
     /// A leader that removes itself steps down. To avoid the wait for an election, transfer the
     /// leadership first.
     pub fn reconcile_members(&self, desired: &Membership) -> bool {
-        if self.leads_in().is_err() || !self.consensus.core().members_are_committed() {
-            return false;
-        }
-        if *self.consensus.core().members() == desired.ids() {
-            return true;
-        }
-        if let Some(next) = self.members().step_towards(desired, &self.in_sync(), self.consensus.own()) {
+        let is_done = self.has_members(desired);
+        if let Some(next) = self.next_members(desired) {
             self.consensus.change_members(&next);
             self.refresh();
         }
-        false
+        is_done
+    }
+
+    /// Returns whether this replica leads, and `desired` are the committed members.
+    pub fn has_members(&self, desired: &Membership) -> bool {
+        let core = self.consensus.core();
+        self.accepts() && core.members_are_committed() && *core.members() == desired.ids()
+    }
+
+    /// Returns the members that [`Replica::reconcile_members`] would propose now.
+    pub fn next_members(&self, desired: &Membership) -> Option<Membership> {
+        let may_change = self.accepts() && self.consensus.core().members_are_committed() && !self.has_members(desired);
+        may_change.then(|| self.members().step_towards(desired, &self.in_sync(), self.consensus.own()))?
+    }
+
+    /// Returns whether the log has other members, or had some recently.
+    pub fn knows_others(&self) -> bool {
+        self.consensus.knows_others()
+    }
+
+    /// Closes the replica, and returns its state for [`crate::Host::take_over`] on another shard.
+    /// A leader first waits until its entries are acknowledged. Every replica then waits for
+    /// `flushed`. If the result is `None`, or if the future is dropped, the replica continues here.
+    pub async fn leave(&self, flushed: impl Future<Output = ()>) -> Option<ReplicaInTransit> {
+        let _refusing = Counted::new(&self.transfers);
+        let is_acked = || self.role() != Role::Leader || self.acked_by_all() >= self.log.frontiers().appended;
+        self.moved.until(|| is_acked().then_some(())).await;
+        let _suspension = self.consensus.may_leave().then(|| Suspension::begin(self))?;
+        flushed.await;
+        let transit = (self.consensus.is_suspended() && !self.log.failed()).then(|| self.consensus.in_transit())?;
+        self.close();
+        Some(transit)
     }
 
     /// Hands the leadership to the voter `to`, and returns whether this replica has stepped down.
@@ -319,6 +351,21 @@ impl Replica {
         self.moved.until(outcome).await
     }
 
+    /// Returns whether another member answers a new message of this leader. [`Replica::in_sync`]
+    /// does not show this, because a failed member stays in sync for an election timeout.
+    pub async fn probe(&self, member: ReplicaId) -> bool {
+        let rounds = || self.consensus.core().rounds(member).filter(|_| self.consensus.is_in_sync(member));
+        let (term, Some((begun, _))) = (self.term(), rounds()) else { return false };
+        let _begins_a_round = self.consensus.read();
+        while let Some((_, answered)) = rounds().filter(|_| self.term() == term && self.accepts()) {
+            if answered > begun {
+                return true;
+            }
+            rt::sleep(PROBE_INTERVAL).await;
+        }
+        false
+    }
+
     /// Returns whether damaged records will probably be replaced by those of another replica.
     pub fn may_repair(&self, damage: &Damage) -> bool {
         let failures = self.failed_repairs.borrow().get(&damage.to).copied().unwrap_or(0);
@@ -331,6 +378,11 @@ impl Replica {
 
     pub(crate) fn note_failed_repair(&self, damage: &Damage) {
         *self.failed_repairs.borrow_mut().entry(damage.to).or_default() += 1;
+    }
+
+    /// Returns the bytes of a segment that is being copied, and is not part of the log yet.
+    pub fn staged_bytes(&self) -> u64 {
+        self.staged_bytes.get()
     }
 
     /// Returns the current role.
@@ -625,7 +677,7 @@ impl Replica {
     /// Updates the role and the positions from the core and the log, and notifies the tasks that
     /// wait for a change.
     pub(crate) fn refresh(&self) {
-        if self.consensus.is_installing() {
+        if self.consensus.is_suspended() {
             return;
         }
         let before = (self.role.get(), self.positions.get());
@@ -700,6 +752,23 @@ impl Replica {
 
     fn end_at(&self, last: Index) -> End {
         End { last, next: self.log.offset_after(last) }
+    }
+}
+
+/// A guard that suspends the core of a replica until this value is dropped.
+struct Suspension<'a>(&'a Replica);
+
+impl<'a> Suspension<'a> {
+    fn begin(replica: &'a Replica) -> Self {
+        replica.consensus.begin_leaving();
+        Suspension(replica)
+    }
+}
+
+impl Drop for Suspension<'_> {
+    fn drop(&mut self) {
+        self.0.consensus.stay();
+        self.0.advance();
     }
 }
 

@@ -11,9 +11,11 @@
 //!
 //! `stored` reads the core's state from the log, `routes` finds the other replicas, this file has
 //! the events, `actions` performs what the core decides, and `quiescence` lets idle logs rest.
+//! `relocation` carries the core to another shard.
 
 mod actions;
 mod quiescence;
+mod relocation;
 mod routes;
 mod stored;
 
@@ -36,6 +38,7 @@ use crate::links::Links;
 use crate::membership::Membership;
 use crate::network::Endpoint;
 use crate::observer::Observer;
+pub use relocation::ReplicaInTransit;
 use routes::{Routes, Sendable};
 
 /// The leader of [`Consensus::follow_rival`]. No replica has this id.
@@ -55,8 +58,9 @@ const ADOPTED: Index = Index(-1);
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Mode {
     Running,
-    /// A copy is being installed in the log. Events are dropped, like messages that are lost.
-    Installing,
+    /// A copy is being installed in the log, or the replica is being relocated. Events are dropped,
+    /// like messages that are lost.
+    Suspended,
     /// The replica was closed, or the log refused an entry of the core.
     Stopped,
 }
@@ -71,7 +75,7 @@ pub(crate) struct Consensus {
     raft: RefCell<Raft>,
     mode: Cell<Mode>,
     is_quiescent: Cell<bool>,
-    /// The log's number of truncations before the core was created.
+    /// The log's number of truncations minus that of the core. Wraps around.
     truncations_before: u32,
     /// Index of the entry that began the latest term in which this replica was elected.
     term_start: Cell<Index>,
@@ -82,6 +86,8 @@ pub(crate) struct Consensus {
     /// Reads that wait for a majority, by their tokens, which ascend.
     reads: RefCell<Vec<(u64, oneshot::Sender<Index>)>>,
     observer: OnceCell<Rc<dyn Observer>>,
+    /// The rows that wait for the end of a relocation.
+    deferred: RefCell<Option<Vec<(Endpoint, Row)>>>,
 }
 
 thread_local! {
@@ -106,6 +112,7 @@ impl Consensus {
             starts: RefCell::default(),
             reads: RefCell::default(),
             observer: OnceCell::new(),
+            deferred: RefCell::default(),
             own,
             founders,
             links,
@@ -154,6 +161,11 @@ impl Consensus {
         self.routes.borrow().get(replica).map(|route| route.link.to)
     }
 
+    /// Returns whether this replica knows of another one, even a former member.
+    pub(crate) fn knows_others(&self) -> bool {
+        !self.routes.borrow().is_empty()
+    }
+
     /// Returns a replica with its broker, if this is known.
     pub(crate) fn locate(&self, replica: ReplicaId) -> Option<Voter> {
         if replica == self.own.replica {
@@ -198,9 +210,9 @@ impl Consensus {
         self.saving.get().is_some()
     }
 
-    /// Returns whether a copy is being installed. The core and the log may differ meanwhile.
-    pub(crate) fn is_installing(&self) -> bool {
-        self.mode.get() == Mode::Installing
+    /// Returns whether events are dropped for a while. The core and the log may differ meanwhile.
+    pub(crate) fn is_suspended(&self) -> bool {
+        self.mode.get() == Mode::Suspended
     }
 
     /// Ignores all further events.
@@ -285,6 +297,10 @@ impl Consensus {
 
     /// Takes a row of another replica. Returns whether the role or a position may have changed.
     pub(crate) fn on_row(&self, now: u64, endpoint: Endpoint, row: Row) -> bool {
+        if let Some(deferred) = &mut *self.deferred.borrow_mut() {
+            deferred.push((endpoint, row));
+            return false;
+        }
         let Row { from, term, body, .. } = row;
         self.resume(matches!(body, RowBody::Resume).then_some(from));
         if from == self.own.replica || !self.routes.borrow_mut().admit(from, endpoint, &self.links) {
@@ -386,7 +402,7 @@ impl Consensus {
     /// Tells the core which entries and which vote are durable.
     pub(crate) fn on_progress(&self) {
         if let Some((_, state)) = self.saving.get().filter(|(ticket, _)| self.log.is_durable(*ticket))
-            && !self.is_installing()
+            && !self.is_suspended()
         {
             self.saving.set(None);
             self.take(Event::Saved(state));
@@ -394,7 +410,7 @@ impl Consensus {
         let frontiers = self.log.frontiers();
         let last =
             if rt::planted!("report appended entries as flushed") { frontiers.appended } else { frontiers.durable };
-        self.take(Event::Flushed { truncations: frontiers.truncations - self.truncations_before, last });
+        self.take(Event::Flushed { truncations: frontiers.truncations.wrapping_sub(self.truncations_before), last });
     }
 
     /// Appends the entry that moves the log start, and returns its index. This replica must lead.
@@ -443,15 +459,15 @@ impl Consensus {
         entry.index <= self.core().committed() || self.core().log().at(entry.index) == Some(entry)
     }
 
-    /// Drops all events until [`Consensus::end_install`].
-    pub(crate) fn begin_install(&self) {
+    /// Drops all events until [`Consensus::end_suspension`].
+    pub(crate) fn suspend(&self) {
         self.resume(None);
-        assert!(self.mode.replace(Mode::Installing) == Mode::Running, "one copy is installed at a time");
+        assert!(self.mode.replace(Mode::Suspended) == Mode::Running, "only a running core is suspended");
     }
 
     /// Takes events again. If the log has changed, it ends with copied entries now.
-    pub(crate) fn end_install(&self, has_changed: bool) {
-        if !self.is_installing() {
+    pub(crate) fn end_suspension(&self, has_changed: bool) {
+        if !self.is_suspended() {
             return;
         }
         self.mode.set(Mode::Running);

@@ -68,12 +68,17 @@ impl Routes {
             rt::rare!("replica: a row of a former replica is refused");
             return false;
         }
-        self.add(Voter { node: from.node, replica: sender }, links);
-        if let Some(route) = self.0.iter_mut().find(|route| route.replica == sender && route.link.to != from) {
-            route.link = links.link(from);
+        self.set(sender, from, links);
+        true
+    }
+
+    /// Records on which shard a replica is.
+    pub(super) fn set(&mut self, replica: ReplicaId, at: Endpoint, links: &Links) {
+        self.add(Voter { node: at.node, replica }, links);
+        if let Some(route) = self.0.iter_mut().find(|route| route.replica == replica && route.link.to != at) {
+            route.link = links.link(at);
             route.is_blocked.set(false);
         }
-        true
     }
 
     /// Records that the link to an endpoint has space again.

@@ -33,11 +33,15 @@ pub(crate) async fn catch_up(
     throttle: &Throttle,
 ) -> Result<(), CopyError> {
     let mut catch_up = CatchUp { replica, leader, term, copier: Copier::new(replica, leader, throttle) };
+    let kept_turn = if throttle.keeps_turns { throttle.turn(replica.log()).await } else { None };
     loop {
         let from = catch_up.committed_position().await?;
-        // The turn ends after each segment, so that a long log does not delay the short ones.
-        let _turn = throttle.turn(replica.log()).await;
-        match catch_up.step(from).await {
+        // A turn that is not kept ends after each segment, so that a long log does not delay the
+        // short ones.
+        let _turn = if kept_turn.is_none() { throttle.turn(replica.log()).await } else { None };
+        let step = catch_up.step(from).await;
+        replica.staged_bytes.take();
+        match step {
             Ok(true) => return Ok(()),
             Ok(false) => {}
             Err(CopyError::MissedTombstones) => catch_up.copier.refill(from.offset).await?,
@@ -106,6 +110,7 @@ impl CatchUp<'_> {
             self.check_leader()?;
             log.check_space()?;
             self.copier.append(&mut copy, &piece).await?;
+            self.replica.staged_bytes.update(|bytes| bytes + piece.frames.iter().map(Frame::encoded_len).sum::<u64>());
             match state {
                 Some(state) => break (is_last, state),
                 None => response = self.copier.request(piece.end, None).await?,
@@ -135,9 +140,9 @@ impl CatchUp<'_> {
         self.check_leader()?;
         if !self.has_entry_before(end) {
             let consensus = self.replica.consensus();
-            consensus.begin_install();
+            consensus.suspend();
             let changed = change.await;
-            consensus.end_install(matches!(changed, Ok(true)));
+            consensus.end_suspension(matches!(changed, Ok(true)));
             self.replica.advance();
             if !changed? {
                 return Err(CopyError::Outdated);

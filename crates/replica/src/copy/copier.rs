@@ -50,7 +50,9 @@ pub(crate) enum CopyError {
 /// Limits how many replicas of a shard copy at a time, and how fast.
 pub(crate) struct Throttle {
     turns: Rc<Semaphore>,
-    bytes_per_second: u64,
+    /// Whether a replica keeps its turn until it has caught up.
+    pub(super) keeps_turns: bool,
+    bytes_per_second: Cell<u64>,
     /// The time at which all bytes so far are paid for.
     paid_at: Cell<rt::Instant>,
     copied_bytes: Cell<u64>,
@@ -60,9 +62,23 @@ impl Throttle {
     pub(crate) fn new(config: &Config) -> Throttle {
         Throttle {
             turns: Semaphore::new(config.copies_max),
-            bytes_per_second: config.copy_bytes_per_second,
+            keeps_turns: false,
+            bytes_per_second: Cell::new(config.copy_bytes_per_second),
             paid_at: Cell::new(rt::Instant::ZERO),
             copied_bytes: Cell::new(0),
+        }
+    }
+
+    /// Returns a throttle under which copies end one after the other, because only a complete move
+    /// relieves a broker.
+    pub(crate) fn of_moves(config: &Config) -> Throttle {
+        Throttle { keeps_turns: true, ..Throttle::new(config) }
+    }
+
+    /// Changes the rate, from the next piece on.
+    pub(crate) fn set_rate(&self, bytes_per_second: u64) {
+        if bytes_per_second > 2 * self.bytes_per_second.replace(bytes_per_second.max(1)) {
+            self.paid_at.set(rt::now());
         }
     }
 
@@ -80,7 +96,7 @@ impl Throttle {
     /// Waits for the time that `bytes` may take, counted from `begun`.
     async fn pay(&self, begun: rt::Instant, bytes: u64) {
         self.copied_bytes.update(|copied| copied + bytes);
-        let cost = Duration::from_nanos(bytes * 1_000_000_000 / self.bytes_per_second);
+        let cost = Duration::from_nanos(bytes * 1_000_000_000 / self.bytes_per_second.get());
         self.paid_at.update(|paid_at| paid_at.max(begun) + cost);
         rt::sleep(self.paid_at.get() - rt::now()).await;
     }

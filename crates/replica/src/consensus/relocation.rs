@@ -1,0 +1,85 @@
+//! Carries the consensus core to another shard of the broker. A leader keeps its term, so other
+//! replicas notice only that its rows come from another shard.
+
+use std::rc::Rc;
+
+use ailurus_model::{Index, Offset, ReplicaId};
+use ailurus_raft::Raft;
+use ailurus_storage::Log;
+
+use super::{Consensus, Mode};
+use crate::config::now_ms;
+use crate::format::rows::Row;
+use crate::links::Links;
+use crate::membership::Membership;
+use crate::network::Endpoint;
+
+/// The state of a replica on its way between two shards.
+pub struct ReplicaInTransit {
+    raft: Raft,
+    founders: Membership,
+    routes: Vec<(ReplicaId, Endpoint)>,
+    /// The number of truncations that the core has requested.
+    truncations: u32,
+    term_start: Index,
+    starts: Vec<(Index, Offset)>,
+    /// The rows that have arrived since the core took its last event.
+    pub(crate) rows: Vec<(Endpoint, Row)>,
+}
+
+impl Consensus {
+    /// Returns whether the core is running, and has no save or read barrier in progress. Only this
+    /// shard could complete them.
+    pub(crate) fn may_leave(&self) -> bool {
+        self.mode.get() == Mode::Running && !self.is_saving() && self.reads.borrow().is_empty()
+    }
+
+    /// Takes no more events, and keeps the rows that arrive. If they were dropped, the leader would
+    /// notice this only in its next round.
+    pub(crate) fn begin_leaving(&self) {
+        self.suspend();
+        self.deferred.replace(Some(Vec::new()));
+    }
+
+    /// Undoes [`Consensus::begin_leaving`], unless the core was stopped.
+    pub(crate) fn stay(&self) {
+        self.end_suspension(false);
+        self.take_rows(self.deferred.take().unwrap_or_default());
+    }
+
+    pub(crate) fn take_rows(&self, rows: Vec<(Endpoint, Row)>) {
+        rows.into_iter().for_each(|(from, row)| _ = self.on_row(now_ms(), from, row));
+    }
+
+    /// Returns the state for [`Consensus::arrive`]. The core must take no events any more.
+    pub(crate) fn in_transit(&self) -> ReplicaInTransit {
+        assert!(self.is_suspended(), "two copies of a core never run");
+        ReplicaInTransit {
+            raft: self.core().clone(),
+            founders: self.founders.clone(),
+            routes: self.routes.borrow().iter().map(|route| (route.replica, route.link.to)).collect(),
+            truncations: self.log.frontiers().truncations.wrapping_sub(self.truncations_before),
+            term_start: self.term_start(),
+            starts: self.starts.borrow().clone(),
+            rows: self.deferred.take().unwrap_or_default(),
+        }
+    }
+
+    /// Continues a core of another shard.
+    pub(crate) fn arrive(log: Rc<Log>, transit: ReplicaInTransit, links: Rc<Links>) -> Consensus {
+        assert_eq!(
+            transit.raft.log().last().index,
+            log.frontiers().appended,
+            "the core and the log have the same entries"
+        );
+        let mut consensus = Consensus::new(log, transit.founders, links);
+        consensus.truncations_before = consensus.truncations_before.wrapping_sub(transit.truncations);
+        consensus.raft.replace(transit.raft);
+        consensus.term_start.set(transit.term_start);
+        consensus.starts.replace(transit.starts);
+        for (replica, endpoint) in transit.routes {
+            consensus.routes.borrow_mut().set(replica, endpoint, &consensus.links);
+        }
+        consensus
+    }
+}

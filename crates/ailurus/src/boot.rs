@@ -185,7 +185,7 @@ impl Broker {
             admin: self.admin.as_ref().map(|admin| admin.local_addr().to_string()),
             cluster: cluster.cluster_id().to_owned(),
             node: cluster.node().0,
-            shards: rt::shard_count(),
+            shards: rt::active_shards(),
             backend: rt::backend().to_string(),
             files: self.files,
             memory: plan.memory.clone(),

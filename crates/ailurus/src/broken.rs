@@ -67,7 +67,8 @@ impl From<StorageError> for Broken {
                 .hint("use the version of Ailurus that wrote it, or choose another directory with --data-dir"),
             StorageError::Corrupt { path, .. } if path.ends_with("ailurus.version") => {
                 Broken::new(rt::Fatal::DataDirCorrupt, &error).hint(format!(
-                    "nothing was changed; if this version of Ailurus wrote the directory, `echo 3 > {}` repairs it",
+                    "nothing was changed; if this version of Ailurus wrote the directory, `echo {} > {}` repairs it",
+                    ailurus_storage::DATA_DIR_VERSION,
                     path.display()
                 ))
             }

@@ -3,7 +3,7 @@
 use clap::{Parser, Subcommand};
 
 use crate::flags::Global;
-use crate::{cluster, config, consume, doctor, group, pages, partition, produce, start, topic};
+use crate::{balance, cluster, config, consume, doctor, group, pages, partition, produce, start, topic};
 
 /// An event-streaming broker that Kafka clients can use, and a command line for any Kafka broker.
 #[derive(Debug, Parser)]
@@ -34,7 +34,7 @@ pub(crate) enum Command {
     /// Create, list, describe, change and delete topics.
     #[command(subcommand, visible_alias = "topics", arg_required_else_help = true)]
     Topic(topic::Topic),
-    /// List and describe partitions, move their leadership, and recover them.
+    /// List, describe, move and recover partitions.
     #[command(subcommand, visible_alias = "partitions", arg_required_else_help = true)]
     Partition(partition::Partition),
     /// List, describe and delete consumer groups, and reset their offsets.
@@ -44,9 +44,12 @@ pub(crate) enum Command {
     Produce(produce::Produce),
     /// Read records from topics, alone or as a member of a consumer group.
     Consume(consume::Consume),
-    /// Check the health of a cluster; show its brokers, partitions and disks.
+    /// Check the health of a cluster, show its moves, and drain or remove its brokers.
     #[command(subcommand, arg_required_else_help = true)]
     Cluster(cluster::Cluster),
+    /// Explain why a partition moves or stays.
+    #[command(subcommand, arg_required_else_help = true)]
+    Explain(balance::Explain),
     /// Show and change the settings of topics, brokers and groups.
     #[command(subcommand, visible_alias = "configs", arg_required_else_help = true)]
     Config(config::Config),

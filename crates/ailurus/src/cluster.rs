@@ -8,10 +8,11 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use crate::fault::Fault;
-use crate::health;
+use crate::maintenance::{Decommission, OneBroker, Shards};
 use crate::report::Section;
 use crate::session::Session;
 use crate::units::{show_age, show_bytes, show_ids};
+use crate::{balance, health};
 
 /// Commands for clusters.
 #[derive(Debug, Subcommand)]
@@ -23,6 +24,21 @@ pub(crate) enum Cluster {
     /// Show the cluster and its brokers.
     #[command(visible_alias = "describe", after_help = "Examples:\n  ailurus cluster info")]
     Info,
+    /// Show the load of the brokers, and the partitions that move or are unable to.
+    #[command(after_help = "Examples:\n  ailurus cluster moves")]
+    Moves,
+    /// Begin the moves that the planner proposes now.
+    Balance(balance::Balance),
+    /// Move all leaderships away from a broker, for maintenance.
+    #[command(after_help = "Examples:\n  ailurus cluster drain 2\n  ailurus cluster resume 2")]
+    Drain(OneBroker),
+    /// Move all replicas away from a broker, and remove it from the cluster.
+    Decommission(Decommission),
+    /// Return a broker to normal service after `drain`, or stop its decommission.
+    #[command(visible_alias = "undrain", after_help = "Examples:\n  ailurus cluster resume 2")]
+    Resume(OneBroker),
+    /// Show the shards of the brokers, or change their number without a restart.
+    Shards(Shards),
     /// Show all brokers, topics and partitions.
     Metadata(ShowMetadata),
     /// Show how much disk space the brokers use.
@@ -59,6 +75,12 @@ impl Cluster {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
         let (json, sections) = match self {
             Cluster::Health => return health::run(session).await,
+            Cluster::Moves => balance::report(&session.client.describe_balance(None, false).await?),
+            Cluster::Balance(balance) => return balance.run(session).await,
+            Cluster::Drain(broker) => return broker.drain(session).await,
+            Cluster::Decommission(broker) => return broker.run(session).await,
+            Cluster::Resume(broker) => return broker.resume(session).await,
+            Cluster::Shards(shards) => return shards.run(session).await,
             Cluster::Info => info(session).await?,
             Cluster::Metadata(show) => {
                 let mut metadata = session.client.metadata(None, false).await?;

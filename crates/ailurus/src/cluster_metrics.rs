@@ -44,7 +44,11 @@ const COUNTERS: [Counter; 10] = [
 ];
 
 pub(crate) fn gather_all(outside: Outside, cluster: Sharded<Cluster>) -> Gather<Vec<Family>> {
-    let judge = async |local: Rc<Cluster>| survey::health(&local).await.map(|health| health_families(&health));
+    let judge = async |local: Rc<Cluster>| {
+        let moves = if local.controller_id() == Some(local.node()) { local.state().plan().moves.len() } else { 0 };
+        let balance = balance_families(moves, ailurus_rt::active_shards(), local.relocations());
+        survey::health(&local).await.map(|health| [health_families(&health), balance].concat())
+    };
     let count = async |local: Rc<Cluster>| COUNTERS.map(|(_, _, read)| read(&local));
     let (gauges, counters) =
         (ask_first(outside.clone(), cluster, judge), gather(outside, cluster, count, counter_families));
@@ -56,6 +60,16 @@ pub(crate) fn counter_families(shards: Vec<[u64; COUNTERS.len()]>) -> Vec<Family
         Family::counter(name, help).count(&[], shards.iter().map(|counts| counts[place]).sum())
     };
     COUNTERS.into_iter().enumerate().map(family).collect()
+}
+
+pub(crate) fn balance_families(moves: usize, active_shards: u16, relocations: u64) -> Vec<Family> {
+    let moving = "Partitions that move between brokers. Only the controller counts them.";
+    vec![
+        Family::gauge("kafka_server_replicamanager_reassigningpartitions", moving).level(&[], moves as f64),
+        Family::gauge("ailurus_active_shards", "Shards that take partitions and connections.")
+            .level(&[], active_shards.into()),
+        Family::counter("ailurus_relocations_total", "Replicas that have changed their shard.").count(&[], relocations),
+    ]
 }
 
 /// As in Kafka, only its leader counts a partition, so that the values of all brokers can be added.

@@ -84,7 +84,7 @@ async fn choose_ports(plan: &Plan, count: u16) -> Result<Vec<Ports>, Broken> {
         port.ok_or_else(|| Broken::settings(format!("admin.listener: `{text}` has no port")))
     };
     let admin = config.admin_listener.as_deref().map(port_of).transpose()?;
-    let stride = if config.shard_direct { config.shards as u16 } else { 1 };
+    let stride = if config.shard_direct { config.shards.max(config.shards_max.unwrap_or(0)) as u16 } else { 1 };
     let (mut all, mut reserved) = (Vec::new(), Vec::new());
     let mut reserve = async |first: u16, step: u16, flag: &str| {
         let port = if first == 0 { Some(0) } else { first.checked_add(step) };

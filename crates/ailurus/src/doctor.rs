@@ -263,7 +263,7 @@ fn memory(available: Option<u64>, meminfo: &str, cpus: u64) -> Finding {
     let free = meminfo.lines().find_map(|line| line.strip_prefix("MemAvailable:"));
     let free = free.and_then(|rest| rest.split_whitespace().next()?.parse::<u64>().ok()).map(|kib| kib << 10);
     let mut settings = BrokerSettings::default();
-    let plan = match memory::divide(&mut settings, available, cpus) {
+    let plan = match memory::divide(&mut settings, available, cpus, cpus) {
         Ok(plan) => plan,
         Err(error) => return finding(NAME, Verdict::Bad, error.to_string()),
     };

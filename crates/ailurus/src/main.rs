@@ -22,6 +22,7 @@
 
 mod access;
 mod addresses;
+mod balance;
 mod banner;
 mod boot;
 mod broken;
@@ -40,6 +41,7 @@ mod gather;
 mod group;
 mod health;
 mod lag;
+mod maintenance;
 mod memory;
 mod message;
 mod metrics;
@@ -85,6 +87,7 @@ fn main() -> ExitCode {
         Command::Produce(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Consume(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Cluster(verb) => session::run(global, async move |session| verb.run(&session).await),
+        Command::Explain(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Config(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Completions(shell) => session::finish(shell.run(Cli::command())),
         Command::Man(pages) => session::finish(pages.run(Cli::command())),

@@ -577,6 +577,7 @@ mod tests {
             partitions: Vec::new(),
         };
         families.extend(cluster_metrics::health_families(&health));
+        families.extend(cluster_metrics::balance_families(0, 1, 0));
         families.extend(cluster_metrics::counter_families(Vec::new()));
         families.sort_by_key(|family| family.name);
         families

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use ailurus_client::{Client, ClientError, PartitionMetadata, no_partition};
 use ailurus_rt as rt;
+use ailurus_wire::ErrorCode;
+use ailurus_wire::alter_balance::AlterBalanceRequest;
 use ailurus_wire::describe_health::ReplicaHealth;
 use ailurus_wire::recover_partition::RecoverPartitionResponse;
 use clap::{Args, Subcommand};
@@ -32,8 +34,12 @@ pub(crate) enum Partition {
     List(List),
     /// Show the condition and the offsets of each replica.
     Describe(Describe),
-    /// Make another replica the leader, and keep it as the preferred leader.
+    /// Make another replica the leader, and pin the partition.
     TransferLeadership(Transfer),
+    /// Move partitions to other brokers, and pin them there.
+    Move(Move),
+    /// Let the cluster move pinned partitions by itself again.
+    Release(Release),
     /// Let partitions that have lost most of their replicas for good continue with one.
     Recover(Recover),
 }
@@ -82,12 +88,38 @@ pub(crate) struct Recover {
     consent: Consent,
 }
 
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  ailurus partition move orders:3 --to 4,2,3\n  ailurus partition move orders:3 --cancel"
+)]
+pub(crate) struct Move {
+    /// A topic, or some of its partitions like orders:0,2.
+    #[arg(value_name = "TOPIC[:N,...]", value_parser = parse_topic_partitions)]
+    choice: Choice,
+    /// All brokers that hold a replica afterwards, beginning with the preferred leader.
+    #[arg(long, value_name = "ID,...", value_delimiter = ',', required_unless_present = "cancel")]
+    to: Option<Vec<i32>>,
+    /// Return to the brokers that the partitions had before their present moves.
+    #[arg(long, conflicts_with = "to")]
+    cancel: bool,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  ailurus partition release orders")]
+pub(crate) struct Release {
+    /// A topic, or some of its partitions like orders:0,2.
+    #[arg(value_name = "TOPIC[:N,...]", value_parser = parse_topic_partitions)]
+    choice: Choice,
+}
+
 impl Partition {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
         match self {
             Partition::List(list) => list.run(session).await,
             Partition::Describe(describe) => describe.run(session).await,
             Partition::TransferLeadership(transfer) => transfer.run(session).await,
+            Partition::Move(wish) => wish.run(session).await,
+            Partition::Release(release) => release.run(session).await,
             Partition::Recover(recover) => recover.run(session).await,
         }
     }
@@ -207,15 +239,46 @@ impl Transfer {
             return Err(Fault::refused(format!("broker {to} has no in-sync replica of {topic}:{}", p.partition))
                 .hint(format!("`ailurus partition list {topic}` shows the replicas")));
         }
+        // During a move, the list has the old and the new replicas, and all of them would stay.
+        let moving = client.moving_partitions(&self.choice.0).await?;
+        if let Some((topic, p)) = partitions.iter().find(|(_, p)| moving.contains(&p.partition)) {
+            return Err(Fault::refused(format!("{topic}:{} is moving", p.partition)).hint("try again after its move"));
+        }
         for (topic, p) in &partitions {
             let mut replicas = p.replicas.clone();
             replicas.sort_by_key(|replica| *replica != to);
-            client.reassign(topic, p.partition, &replicas).await?;
+            client.reassign(topic, p.partition, Some(&replicas)).await?;
         }
         for partition in &partitions {
             until_leader(client, partition, |leader| leader == to).await?;
         }
         show_list(session, &chosen(client, Some(&self.choice), true).await?)
+    }
+}
+
+impl Move {
+    async fn run(self, session: &Session) -> Result<(), Fault> {
+        for (topic, p) in chosen(&session.client, Some(&self.choice), true).await? {
+            match session.client.reassign(&topic, p.partition, self.to.as_deref()).await {
+                Err(error) if error.code() == Some(ErrorCode::NoReassignmentInProgress) && self.choice.1.is_none() => {}
+                outcome => outcome?,
+            }
+        }
+        if !session.output.is_json() {
+            tell(&"the list has the old and the new replicas until `ailurus cluster moves` no longer shows the move");
+        }
+        show_list(session, &chosen(&session.client, Some(&self.choice), true).await?)
+    }
+}
+
+impl Release {
+    async fn run(self, session: &Session) -> Result<(), Fault> {
+        let partitions = chosen(&session.client, Some(&self.choice), true).await?;
+        let (topic, partition_indexes) = (self.choice.0.into(), partitions.iter().map(|(_, p)| p.partition).collect());
+        let request = AlterBalanceRequest { action: "release".into(), topic, partition_indexes, ..Default::default() };
+        session.client.alter_balance(&request).await?;
+        let line = Section::line(format!("released {}", counted(partitions.len() as i64, "partition")));
+        session.output.show(&json!({ "topic": &*request.topic, "released": request.partition_indexes }), &[line])
     }
 }
 

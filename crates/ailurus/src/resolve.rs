@@ -72,9 +72,9 @@ pub(crate) fn tell_replaced(position: Position, bounds: &Bounds, used: &Offsets)
     }
 }
 
-/// Parses `orders` (all partitions) or `orders:0,2`.
+/// Parses `orders` (all partitions), `orders:0,2` or `orders/0,2`.
 pub(crate) fn parse_topic_partitions(text: &str) -> Result<(String, Option<Vec<i32>>), String> {
-    let Some((topic, partitions)) = text.split_once(':') else { return Ok((text.to_owned(), None)) };
+    let Some((topic, partitions)) = text.split_once([':', '/']) else { return Ok((text.to_owned(), None)) };
     let number = |part: &str| part.trim().parse::<i32>().ok().filter(|number| *number >= 0);
     let partitions: Option<Vec<i32>> = partitions.split(',').map(number).collect();
     let bad = || format!("`{text}` is not a topic with partitions: write orders or orders:0,2");

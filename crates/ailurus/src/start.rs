@@ -60,6 +60,7 @@ const CLUSTER: &str = "Cluster";
     69  port in use\n  \
     70  disk full\n  \
     71  refused by the operating system\n  \
+    72  decommissioned\n  \
     143 ended at once by a second signal")]
 pub(crate) struct Start {
     /// Configuration file: TOML, or a server.properties of Apache Kafka if its name ends in
@@ -99,6 +100,9 @@ pub(crate) struct Start {
     /// Number of shards, one per core; 0 for all CPUs that this process may use.
     #[arg(long, value_name = "N")]
     shards: Option<String>,
+    /// Number of shards to which the broker can grow while it runs (shards.max).
+    #[arg(long, value_name = "N")]
+    shards_max: Option<String>,
     /// Memory that the whole process may use (memory.bytes), like 512MiB [default: depends on the
     /// machine or container].
     #[arg(short, long, value_name = "SIZE")]
@@ -185,7 +189,7 @@ impl Start {
     fn plan(&self) -> Result<Plan, Broken> {
         let mut settings = self.settings(std::env::vars_os())?;
         let available = memory::available().map(|bytes| bytes / u64::from(self.children().unwrap_or(1)));
-        let memory = memory::divide(&mut settings, available, cpus_usable()).map_err(|error| {
+        let memory = memory::divide(&mut settings, available, cpus_usable(), cpus_present()).map_err(|error| {
             Broken::settings(error).hint("increase --memory, reduce --shards, or reduce the configured parts")
         })?;
         warn_of_memory(&memory, available);
@@ -241,6 +245,7 @@ impl Start {
             ("--advertise-cluster-addr", "cluster.advertised.listener", self.advertise_cluster_addr.clone()),
             ("--seeds", "cluster.seeds", self.seeds.clone()),
             ("--shards", "shards", self.shards.clone()),
+            ("--shards-max", "shards.max", self.shards_max.clone()),
             ("--memory", "memory.bytes", self.memory.clone()),
         ];
         flags.into_iter().filter_map(|(flag, name, value)| Some((flag, name, value?))).collect()
@@ -288,7 +293,7 @@ fn wrong(error: StartupError) -> Broken {
 /// Returns the configuration of the reactor.
 fn reactor(config: &BrokerConfig, memory: &MemoryPlan) -> rt::Config {
     rt::Config {
-        shards: config.shards as usize,
+        shards: memory.shards() as usize,
         backend: match config.io_backend {
             IoBackend::Auto => rt::Backend::Auto,
             IoBackend::Uring => rt::Backend::Uring,
@@ -371,6 +376,11 @@ fn notify(service: rt::Service) {
 /// the quota of its cgroup.
 pub(crate) fn cpus_usable() -> u64 {
     std::thread::available_parallelism().map_or(1, |cpus| cpus.get() as u64)
+}
+
+/// Returns the number of CPUs on which this process may run, whatever its quota is.
+pub(crate) fn cpus_present() -> u64 {
+    rustix::thread::sched_getaffinity(None).map_or(1, |cpus| cpus.count().into())
 }
 
 /// Warns if the limit leaves no memory for the kernel. The kernel would then kill the broker and

@@ -594,7 +594,8 @@ fn fill(client: &mut Client, name: &str) {
 
 #[test]
 fn clients_that_never_read_do_not_block_others() {
-    let broker = Broker::start(&fresh("hostile-slow-readers"), &[]);
+    // A relocation would spread the responses over two shards, which have enough memory for them.
+    let broker = Broker::start(&fresh("hostile-slow-readers"), &["--set", "balance.enable=false"]);
     let mut client = Client::connect(broker.address());
     fill(&mut client, "much");
     let neighbours = Neighbours::start(broker.address(), 2);

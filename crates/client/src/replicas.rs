@@ -1,19 +1,24 @@
-//! Requests about replicas: their order, their health, and the recovery of a lost majority. Only
-//! Ailurus brokers support the last two, and they do not advertise them.
+//! Requests about replicas: their placement, their health, their balance, and the recovery of a
+//! lost majority. Only Ailurus brokers support the last three, and they do not advertise them.
 
+use ailurus_wire::alter_balance::AlterBalanceRequest;
 use ailurus_wire::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
+use ailurus_wire::describe_balance::{DescribeBalanceRequest, DescribeBalanceResponse};
 use ailurus_wire::describe_health::{DescribeHealthRequest, DescribeHealthResponse};
+use ailurus_wire::list_partition_reassignments::ListPartitionReassignmentsRequest;
 use ailurus_wire::recover_partition::{RecoverPartitionRequest, RecoverPartitionResponse};
 
 use crate::error::check;
 use crate::{Client, ClientError, Target};
 
 impl Client {
-    /// Sets the replicas of a partition. The first one is the preferred leader.
-    pub async fn reassign(&self, topic: &str, partition: i32, replicas: &[i32]) -> Result<(), ClientError> {
-        let partitions = vec![ReassignablePartition { partition_index: partition, replicas: Some(replicas.to_vec()) }];
+    /// Sets the replicas of a partition. The first one is the preferred leader. `None` cancels
+    /// the move that is under way.
+    pub async fn reassign(&self, topic: &str, partition: i32, replicas: Option<&[i32]>) -> Result<(), ClientError> {
+        let partitions =
+            vec![ReassignablePartition { partition_index: partition, replicas: replicas.map(<[i32]>::to_vec) }];
         let request = AlterPartitionReassignmentsRequest {
             timeout_ms: self.config().timeout_ms(),
             topics: vec![ReassignableTopic { name: topic.into(), partitions }],
@@ -29,6 +34,18 @@ impl Client {
         self.retry(&what(), attempt).await
     }
 
+    /// Returns the partitions of a topic whose replicas are moving.
+    pub async fn moving_partitions(&self, topic: &str) -> Result<Vec<i32>, ClientError> {
+        let what = || format!("topic {topic}");
+        let attempt = async || {
+            let response = self.call(Target::Controller, &ListPartitionReassignmentsRequest::default()).await?;
+            check(what, response.error_code, response.error_message.as_deref())?;
+            let of_topic = response.topics.iter().filter(|listed| &*listed.name == topic);
+            Ok(of_topic.flat_map(|listed| &listed.partitions).map(|partition| partition.partition_index).collect())
+        };
+        self.retry(&what(), attempt).await
+    }
+
     /// Returns the cluster as one broker sees it, with the replicas of `topic`. Returns `None` if
     /// the broker closes the connection, as brokers do that do not know the request.
     pub async fn describe_health(&self, topic: Option<&str>) -> Result<Option<DescribeHealthResponse>, ClientError> {
@@ -40,6 +57,31 @@ impl Client {
             Err(error) => Err(error),
         };
         self.retry(&what(), attempt).await
+    }
+
+    /// Returns the load of the brokers, with the partitions of `topic` or else those that move or
+    /// should move. With `is_forced`, the planner ignores `balance.enable`.
+    pub async fn describe_balance(
+        &self,
+        topic: Option<&str>,
+        is_forced: bool,
+    ) -> Result<DescribeBalanceResponse, ClientError> {
+        let request = DescribeBalanceRequest { topic: topic.map(Into::into), is_forced };
+        let what = || topic.map_or_else(|| "the balance of the cluster".to_owned(), |topic| format!("topic {topic}"));
+        let attempt = async || {
+            let response = self.call_unadvertised(Target::Controller, 0, &request).await?;
+            check(what, response.error_code, None).map(|()| response)
+        };
+        self.retry(&what(), attempt).await
+    }
+
+    /// Sends a command to the planner.
+    pub async fn alter_balance(&self, request: &AlterBalanceRequest) -> Result<(), ClientError> {
+        let attempt = async || {
+            let response = self.call_unadvertised(Target::Controller, 0, request).await?;
+            check(|| request.action.to_string(), response.error_code, response.error_message.as_deref())
+        };
+        self.retry(&request.action, attempt).await
     }
 
     /// Returns the plan by which a partition would continue after the loss of its majority. If this

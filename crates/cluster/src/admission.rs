@@ -35,7 +35,8 @@ pub(crate) fn id_for(state: &ClusterState, candidate: &Candidate) -> NodeId {
     let by_directory = state.brokers().find(|broker| broker.directory == Some(candidate.directory));
     let by_address = || state.brokers().find(|broker| broker.address.as_ref() == Some(&candidate.address));
     let known = by_directory.or_else(by_address).map(|broker| broker.broker);
-    let free = || (1..).map(NodeId).find(|id| state.broker(*id).is_none()).expect("not all ids are in use");
+    let is_unused = |id: &NodeId| state.broker(*id).is_none() && state.plan().removed.values().all(|old| old != id);
+    let free = || (1..).map(NodeId).find(is_unused).expect("not all ids are in use");
     candidate.wanted.or(known).unwrap_or_else(free)
 }
 
@@ -69,6 +70,9 @@ pub(crate) fn register(
     broker: BrokerRegistration,
     ids: &mut ReplicaIds,
 ) -> Result<Vec<Change>, String> {
+    if broker.directory.is_some_and(|directory| state.plan().removed.contains_key(&directory)) {
+        return Err(decommissioned(broker.broker));
+    }
     let before = state.broker(broker.broker);
     if before.is_some_and(|before| before.directory.is_some() && before.directory != broker.directory) {
         return Err(replaced_directory(broker.broker));
@@ -79,6 +83,11 @@ pub(crate) fn register(
     let new = || if state.nodes().len() == 0 { CONTROLLER_REPLICA } else { ids.take() };
     let replica = state.controller_replica(broker.broker).unwrap_or_else(new);
     Ok(vec![registered(broker, replica)])
+}
+
+/// Returns the message for a broker that has left the cluster.
+pub(crate) fn decommissioned(broker: NodeId) -> String {
+    format!("broker {broker} was decommissioned: to add this machine again, start it with an empty data directory")
 }
 
 /// Returns the message for a broker that starts with a data directory that was replaced.
@@ -94,12 +103,13 @@ pub(crate) fn replaced_directory(broker: NodeId) -> String {
 pub(crate) fn grow_internal_topics(state: &ClusterState, ids: &mut ReplicaIds) -> Vec<Change> {
     let (spread, mut changes) = (Spread::new(state, &[]), Vec::new());
     for topic in state.topics().filter(|topic| topic.is_internal()) {
-        // Version 1 of the controller's log did not store the factor. Three is Kafka's default.
-        let factor = usize::from(topic.replication_factor.unwrap_or(3)).min(state.nodes().len());
-        for (turn, (partition, placed)) in topic.iter().enumerate().filter(|(_, (_, at))| at.replicas.len() < factor) {
+        let factor = usize::from(topic.factor()).min(state.staying().count());
+        let is_free = |id| !state.plan().moves.contains_key(&id) && !state.plan().pinned.contains(&id);
+        for (turn, (id, placed)) in
+            topic.iter().enumerate().filter(|(_, (id, at))| at.replicas.len() < factor && is_free(*id))
+        {
             let brokers = spread.choose(turn, factor, &placed.brokers().collect::<Vec<_>>());
-            let brokers: Vec<i32> = brokers.iter().map(|broker| broker.0).collect();
-            changes.extend(plan::place_replicas(state, partition, &brokers, ids).expect("the brokers exist"));
+            changes.push(plan::place_replicas(id, placed, &brokers, ids));
         }
     }
     changes

@@ -18,7 +18,9 @@ use ailurus_model::{PartitionId, ReplicaId, TopicId, TopicIdPartition};
 pub use types::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
 
 /// Version of the encoding.
-const FORMAT_VERSION: u8 = 2;
+const FORMAT_VERSION: u8 = 3;
+/// The encoding of an empty plan. Version 2 lacks the plan, which is the end of a snapshot.
+const EMPTY_PLAN: [u8; 7] = [0; 7];
 
 impl Delta {
     /// Encodes the delta for storage.
@@ -37,6 +39,7 @@ impl Delta {
         let (version, body) = bytes.split_first().ok_or(DecodeError::Malformed)?;
         let delta = match *version {
             1 => v1::decode(body),
+            2 => postcard::from_bytes(body).or_else(|_| postcard::from_bytes(&[body, &EMPTY_PLAN].concat())),
             FORMAT_VERSION => postcard::from_bytes(body),
             version => return Err(DecodeError::Version(version)),
         };
@@ -113,6 +116,7 @@ mod tests {
             broker_configs: vec![(None, "c".into(), "d".into()), (Some(1), "e".into(), "f".into())],
             last_replica_id: 16,
             next_producer_id: 1000,
+            plan: Default::default(),
         };
         Delta { changes: vec![Change::Snapshot(Box::new(snapshot))] }
     }
@@ -126,8 +130,8 @@ mod tests {
         let broker = [6, 1, 5, 1, 1, 2, 1, b'h', 0x84, 0x47, 1, 1, b'r', 1, 1, b'c', 7, 4];
         let topic = [&[9, 1, b't', 1, 3, 1, 1, b'a', 1, b'b'][..], &[1, 1, 2, 16, 2, 0, 0]].concat();
         let bytes = [&[2, 1, 7, 3, 1][..], &broker, &[1], &topic, &CONFIGS, &[16, 0xd0, 0x0f]].concat();
-        assert_eq!(delta.encode(), bytes);
-        assert_eq!(Delta::decode(&bytes), Ok(delta));
+        assert_eq!(delta.encode(), [&[3], &bytes[1..], &EMPTY_PLAN].concat());
+        assert_eq!(Delta::decode(&bytes), Ok(delta), "version 2 is read");
     }
 
     /// Version 1 stored these bytes.

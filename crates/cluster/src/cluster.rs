@@ -12,20 +12,22 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, Semaphore};
-use ailurus_model::{NodeId, ShardId, Term, TopicId, TopicIdPartition};
+use ailurus_model::{NodeId, ShardId, Term, TopicId, TopicIdPartition, Voter};
 use ailurus_partition::Partition;
 use ailurus_replica::{Host, Replica, Role};
-use ailurus_rpc::Rpc;
+use ailurus_rpc::{Peer, Rpc};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerConfig, BrokerSettings, TopicConfig};
 use ailurus_storage::{DataDir, Storage};
 
+use crate::balancing::shard_state::Balancing;
 use crate::change::{CONTROLLER, Delta};
 use crate::command::{Command, ConfigChange, ConfigRefusal, MorePartitions, Reply, alter_configs};
 use crate::controller::{Controller, QuorumView, Unavailable};
 use crate::identity::Identity;
 use crate::limits::ClientLimits;
 use crate::options::ClusterOptions;
+use crate::orders::Order;
 use crate::peers::gateway::Gateway;
 use crate::peers::messages::{ITEMS_MAX, ReplicaPosition, Request, call};
 use crate::plan::{self, Defaults, NewTopic, TopicRefusal};
@@ -41,6 +43,9 @@ const POSITIONS_TIME_MAX: Duration = Duration::from_secs(2);
 /// Time limit of [`Cluster::catch_up`]. It is short, because clients wait meanwhile.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(500);
 
+/// Maximum number of orders in one command, so that its delta stays small.
+const ORDERS_MAX: usize = 1000;
+
 /// One shard's part of the cluster service.
 pub struct Cluster {
     identity: Identity,
@@ -51,6 +56,7 @@ pub struct Cluster {
     view: Rc<View>,
     storage: Rc<Storage>,
     reconciler: Rc<Reconciler>,
+    balancing: Balancing,
     /// Held by the append that waits for memory, so that appends keep their order.
     append_turn: Rc<Semaphore>,
     /// Held while the controller is asked for its latest state.
@@ -86,6 +92,7 @@ impl Cluster {
             views,
             view: views.local(),
             storage,
+            balancing: Balancing::new(),
             append_turn: Semaphore::new(1),
             catch_up_turn: Semaphore::new(1),
             caught_up_at: Cell::new(rt::Instant::ZERO),
@@ -164,6 +171,22 @@ impl Cluster {
         self.view.shard_of(partition)
     }
 
+    /// Returns the partition that is between two shards. Requests for it must not be sent to its
+    /// owner before [`Cluster::until_relocated`].
+    pub fn paused_partition(&self) -> Option<TopicIdPartition> {
+        self.balancing.paused.get()
+    }
+
+    /// Waits until no partition that `is_wanted` is between two shards.
+    pub async fn until_relocated(&self, is_wanted: impl Fn(TopicIdPartition) -> bool) {
+        self.balancing.paused.until(|paused| !paused.is_some_and(&is_wanted)).await;
+    }
+
+    /// Returns the number of replicas that have changed their shard since the start.
+    pub fn relocations(&self) -> u64 {
+        self.balancing.relocations.get()
+    }
+
     /// Returns the leader of `partition` and its epoch, or `None` while the partition has no
     /// leader.
     pub fn leader(&self, partition: TopicIdPartition) -> Option<(NodeId, Term)> {
@@ -191,11 +214,7 @@ impl Cluster {
     pub async fn positions(&self, partitions: Vec<TopicIdPartition>) -> Vec<ReplicaPosition> {
         let ask_all = async move |cluster: Rc<Cluster>| {
             let mut positions = Cluster::own_positions(cluster.sharded(), partitions.clone()).await;
-            let is_asked = |broker: &NodeId| *broker != cluster.node() && !cluster.view.unreachable().contains(broker);
-            let brokers: Vec<NodeId> =
-                cluster.state().known_brokers().map(|known| known.broker).filter(is_asked).collect();
-            let gateway = cluster.gateway().expect("this is shard 0");
-            for peer in brokers.iter().map(|broker| gateway.addresses.peer(*broker)).collect::<Vec<_>>() {
+            for peer in cluster.reachable_peers().into_values() {
                 for part in partitions.chunks(ITEMS_MAX) {
                     let Ok(told) = call(&peer, &Request::Positions(part.to_vec()), POSITIONS_TIME_MAX).await else {
                         break;
@@ -206,6 +225,17 @@ impl Cluster {
             positions
         };
         self.sharded().on_async(ShardId(0), Lane::Cluster, ask_all).await
+    }
+
+    /// Returns the other brokers, except the unreachable ones. Must be called on shard 0.
+    pub(crate) fn reachable_peers(&self) -> BTreeMap<NodeId, Rc<Peer>> {
+        let (gateway, unreachable, state) =
+            (self.gateway().expect("this is shard 0"), self.view.unreachable(), self.state());
+        let others = state.known_brokers().map(|known| known.broker).filter(|broker| *broker != self.node());
+        others
+            .filter(|broker| !unreachable.contains(broker))
+            .map(|broker| (broker, gateway.addresses.peer(broker)))
+            .collect()
     }
 
     /// Returns the positions of this broker's open replicas of `partitions`.
@@ -219,7 +249,7 @@ impl Cluster {
                 partition => Some(local.partition(partition)?.replica().clone()),
             };
             let open = partitions.iter().filter_map(replica).filter(|replica| replica.role() != Role::Offline);
-            open.map(|replica| position(&replica)).collect::<Vec<_>>()
+            open.map(|replica| position(&local.state(), &replica)).collect::<Vec<_>>()
         };
         cluster.map(Lane::Cluster, of_shard).await.concat()
     }
@@ -269,6 +299,21 @@ impl Cluster {
     pub async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
         let decide = async move |cluster: Rc<Cluster>| cluster.gateway().ok_or(Unavailable)?.submit(command).await;
         self.sharded().on_async(ShardId(0), Lane::Cluster, decide).await
+    }
+
+    /// Sends `orders` to the controller, and returns the result of each.
+    ///
+    /// # Errors
+    /// [`Unavailable`]. Some of the orders may have been carried out.
+    pub async fn order(&self, orders: Vec<Order>) -> Result<Vec<Result<(), TopicRefusal>>, Unavailable> {
+        let mut results = Vec::new();
+        for part in orders.chunks(ORDERS_MAX) {
+            let Reply::Orders(decided) = self.submit(Command::Orders(part.to_vec(), rt::unix_ms())).await? else {
+                return Err(Unavailable);
+            };
+            results.extend(decided);
+        }
+        Ok(results)
     }
 
     /// Waits until this shard has applied all changes that were committed before this call, through
@@ -379,6 +424,16 @@ impl Cluster {
     pub(crate) fn apply(&self, delta: &Delta, placed: &[(TopicIdPartition, ShardId)]) {
         self.reconciler.reconcile(self.view.apply(delta, placed));
         self.reconciler.reconfigure(delta);
+        self.balancing.share_pace(&self.view, &self.host);
+    }
+
+    pub(crate) fn balancing(&self) -> &Balancing {
+        &self.balancing
+    }
+
+    /// Returns the free disk space in bytes below which this broker refuses records.
+    pub(crate) fn disk_reserve(&self) -> u64 {
+        self.options.storage.min_free_bytes
     }
 
     /// Returns the views of all shards.
@@ -440,8 +495,10 @@ impl Cluster {
     }
 }
 
-fn position(replica: &Replica) -> ReplicaPosition {
+fn position(state: &ClusterState, replica: &Replica) -> ReplicaPosition {
     let log = replica.log();
+    let is_replaced =
+        |voter: &&Voter| state.partition(log.id().topic).and_then(|it| it.replica_on(voter.node)) > Some(voter.replica);
     ReplicaPosition {
         partition: log.id().topic,
         broker: replica.node(),
@@ -452,5 +509,9 @@ fn position(replica: &Replica) -> ReplicaPosition {
         is_voter: replica.members().voters.iter().any(|voter| voter.replica == log.id().replica),
         voters: replica.members().voters.len(),
         bytes: log.size_bytes(),
+        replica: log.id().replica,
+        last_index: log.frontiers().appended,
+        lost_voters: replica.members().voters.iter().filter(is_replaced).count(),
+        refoundings: ailurus_replica::refoundings(log),
     }
 }

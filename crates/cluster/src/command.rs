@@ -1,15 +1,16 @@
 //! Commands to the controller, and its replies.
 
 use ailurus_model::{Index, NodeId, ReplicaId, TopicId, TopicIdPartition};
-use ailurus_settings::{AlterError, Alteration, BrokerSettings, Brokers, Texts};
+use ailurus_settings::{AlterError, Alteration, BrokerSettings, Brokers, Texts, TopicConfig};
 use serde::{Deserialize, Serialize};
 
 use crate::admission;
 use crate::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::change::Change;
+use crate::orders::{self, Order};
 use crate::plan::{self, Defaults, NewTopic, TopicRefusal};
 use crate::replica_ids::ReplicaIds;
-use crate::state::{ClusterState, Topic};
+use crate::state::{ClusterState, FACTOR_SETTING, Topic};
 
 /// Maximum number of producer ids that another broker may reserve at a time, so they never run out.
 const PRODUCER_IDS_MAX: i64 = 1 << 16;
@@ -26,10 +27,9 @@ pub enum Command {
     DeleteTopics(Vec<TopicRef>),
     /// Add partitions to topics. Each topic succeeds or fails on its own.
     CreatePartitions(Vec<MorePartitions>),
-    /// Place the replicas of partitions on other brokers. Each partition succeeds or fails on its
-    /// own. The order of the replicas may change freely, and replicas may be added. A replica that
-    /// is left out is deleted at once, so a majority of the present ones must stay.
-    PlaceReplicas(Vec<ReplicaPlacement>),
+    /// Change the plan, at a time in milliseconds since 1970. Each order succeeds or fails on its
+    /// own.
+    Orders(Vec<Order>, i64),
     /// Alter settings. Each resource succeeds or fails on its own, with all of its settings.
     AlterConfigs(Vec<ConfigChange>),
     /// Reserve this number of producer ids.
@@ -86,15 +86,6 @@ pub struct MorePartitions {
     pub assignments: Option<Vec<Vec<i32>>>,
 }
 
-/// A request to place the replicas of one partition.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct ReplicaPlacement {
-    /// The partition.
-    pub partition: TopicIdPartition,
-    /// The brokers that hold a replica from now on. The first one is the preferred leader.
-    pub brokers: Vec<i32>,
-}
-
 /// A request to alter the settings of one resource.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ConfigChange {
@@ -143,6 +134,8 @@ pub enum Reply {
     },
     /// Reply to `Admit` and `RegisterBroker`: the broker must not start, for this reason.
     Refused(String),
+    /// Reply to `Orders`.
+    Orders(Vec<Result<(), TopicRefusal>>),
 }
 
 /// The reason why settings were not altered.
@@ -154,6 +147,8 @@ pub enum ConfigRefusal {
     Refused(AlterError),
     /// The controller could not write to its log. The client may retry.
     Unavailable,
+    /// `replication.factor` cannot have this value, for the given reason.
+    Factor(String),
 }
 
 /// Decides `command` against `head` and applies the resulting changes to it. The changes are
@@ -210,9 +205,10 @@ impl Decision<'_> {
                 self.attempt(|head, ids| plan::create_partitions(head, &more.name, more.count, sets, ids, defaults))?;
                 Ok(self.head.topic(&more.name).expect("it was just extended").id)
             }),
-            Command::PlaceReplicas(partitions) => each_topic(partitions, |ReplicaPlacement { partition, brokers }| {
-                self.attempt(|head, ids| plan::place_replicas(head, partition, &brokers, ids)).map(|()| partition.topic)
-            }),
+            Command::Orders(all, now_ms) => {
+                let decide = |order| self.attempt(|head, ids| orders::decide(head, order, now_ms, ids, defaults));
+                Reply::Orders(all.into_iter().map(decide).collect())
+            }
             Command::AlterConfigs(resources) => {
                 let alter = |change| self.attempt(|head, _| alter_configs(head, settings, change));
                 Reply::Configs(resources.into_iter().map(alter).collect())
@@ -295,7 +291,8 @@ pub fn alter_configs(
             };
             let altered = altered.map_err(ConfigRefusal::Refused)?;
             let change = |(name, value)| Change::TopicConfigSet { topic: topic.id.0, name, value };
-            Ok(differences(&topic.configs, altered.texts()).map(change).collect())
+            let released = release_for_factor(state, topic, &altered.config(settings))?;
+            Ok(differences(&topic.configs, altered.texts()).map(change).chain(released).collect())
         }
         ConfigResource::Broker(node) => {
             let now = state.broker_configs(node);
@@ -309,6 +306,25 @@ pub fn alter_configs(
             Ok(differences(&now, &altered).map(change).collect())
         }
     }
+}
+
+/// Checks a new `replication.factor`, and releases the pinned partitions that it changes.
+fn release_for_factor(
+    state: &ClusterState,
+    topic: &Topic,
+    altered: &TopicConfig,
+) -> Result<Vec<Change>, ConfigRefusal> {
+    let new = altered.replication_factor.filter(|factor| Some(*factor) != topic.factor_setting().map(i32::from));
+    let Some(factor) = new.map(|factor| factor as usize) else { return Ok(Vec::new()) };
+    let (least, most) = (altered.min_insync_replicas as usize, state.staying().count());
+    if !(least..=most).contains(&factor) {
+        let text = format!(
+            "{FACTOR_SETTING} must be between min.insync.replicas ({least}) and the number of brokers ({most})"
+        );
+        return Err(ConfigRefusal::Factor(text));
+    }
+    let differing = topic.iter().filter(|(partition, placed)| state.target(*partition, placed).len() != factor);
+    Ok(differing.filter_map(|(partition, _)| orders::release(state, partition)).collect())
 }
 
 /// Returns the settings to set (`Some`) and to remove (`None`) to get from `now` to `then`.
@@ -362,7 +378,7 @@ mod tests {
         let create = Command::CreateTopics(vec![topic("a"), topic("a"), topic("b")]);
         let ok = |id| Ok(TopicId(id));
         let expected = Reply::Topics(vec![ok(1), Err(TopicRefusal::Exists), ok(3)]);
-        assert_eq!(decided(&mut head, create), (expected, 4));
+        assert_eq!(decided(&mut head, create), (expected, 6));
         let delete = Command::DeleteTopics(vec![TopicRef::Name("a".into()), TopicRef::Id(TopicId(9))]);
         let expected = Reply::Topics(vec![ok(1), Err(TopicRefusal::UnknownTopicId)]);
         assert_eq!(decided(&mut head, delete), (expected, 1));

@@ -10,6 +10,7 @@ use ailurus_model::{NodeId, TopicId};
 use ailurus_settings::{BrokerConfig, BrokerSettings, Layer, TopicConfig};
 
 use crate::change::{Change, Delta};
+use crate::moves::PlanChange;
 use crate::state::{ClusterState, Topic};
 
 /// The settings of one broker and of all topics, as far as one shard knows them.
@@ -63,7 +64,14 @@ impl Configs {
             }
         }
         if delta.changes.iter().any(|change| {
-            matches!(change, Change::BrokerConfigSet { .. } | Change::BrokerRegistered(_) | Change::Snapshot(_))
+            matches!(
+                change,
+                Change::BrokerConfigSet { .. }
+                    | Change::BrokerRegistered(_)
+                    | Change::BrokerRemoved(_)
+                    | Change::Plan(PlanChange::Mode(..))
+                    | Change::Snapshot(_)
+            )
         }) {
             self.refresh(state);
         }
@@ -72,7 +80,7 @@ impl Configs {
     /// Recomputes the broker's settings from those of the start and those altered at run time.
     fn refresh(&mut self, state: &ClusterState) {
         let mut layers = (*self.start).clone();
-        if state.nodes().len() >= 3 {
+        if state.staying().count() >= 3 {
             // This layer is the lowest, so it applies only if the operator has chosen no value.
             layers.set(Layer::Profile, "default.replication.factor", "3").expect("three is a legal value");
         }

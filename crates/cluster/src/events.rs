@@ -11,6 +11,7 @@ use ailurus_settings::{BrokerSettings, ConfigEntry, TopicOverrides, describe_bro
 
 use crate::brokers::KnownBroker;
 use crate::change::{Change, Delta};
+use crate::moves::{BrokerMode, PlanChange};
 use crate::state::ClusterState;
 
 /// A log line about one change.
@@ -23,6 +24,9 @@ pub(crate) enum Event {
     BrokerSetting { broker: String, setting: String, old: String, new: String },
     BrokerJoined { broker: NodeId },
     DirectoryReplaced { broker: NodeId },
+    BrokerRemoved { broker: NodeId },
+    BrokerMode { broker: NodeId, mode: Option<BrokerMode> },
+    Moves { reason: String, partitions: usize },
     PartitionsRefounded { partitions: usize, emptied: usize },
 }
 
@@ -30,6 +34,12 @@ impl Event {
     pub(crate) fn log(&self) {
         match self {
             Event::BrokerJoined { broker } => tracing::info!(%broker, "broker has joined the cluster"),
+            Event::BrokerRemoved { broker } => tracing::info!(%broker, "broker has left the cluster"),
+            Event::BrokerMode { broker, mode: Some(mode) } => {
+                tracing::info!(%broker, %mode, "broker leaves normal service")
+            }
+            Event::BrokerMode { broker, mode: None } => tracing::info!(%broker, "broker returns to normal service"),
+            Event::Moves { reason, partitions } => tracing::info!(partitions, reason, "partitions move"),
             Event::DirectoryReplaced { broker } => {
                 tracing::warn!(%broker, "broker has lost its data directory; its replicas are replaced by new ones");
             }
@@ -72,7 +82,7 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             *added.entry(*topic).or_default() += 1;
         }
     }
-    let mut events = of_brokers(state, delta);
+    let mut events = [of_brokers(state, delta), of_plan(state, delta)].concat();
     for change in &delta.changes {
         match change {
             Change::TopicCreated { id, name, configs, .. } => {
@@ -118,6 +128,8 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             | Change::PartitionRefounded { .. }
             | Change::ReplicasChanged { .. }
             | Change::ProducerIdsReserved { .. }
+            | Change::Plan(_)
+            | Change::BrokerRemoved(_)
             | Change::Snapshot(_) => {}
         }
     }
@@ -139,6 +151,24 @@ fn of_brokers(state: &ClusterState, delta: &Delta) -> Vec<Event> {
     }
     let refounded = (partitions > 0).then_some(Event::PartitionsRefounded { partitions, emptied });
     delta.known_brokers().filter_map(event).chain(refounded).collect()
+}
+
+/// Returns the events in `delta` about the plan. Moves with the same reason share one event.
+fn of_plan(state: &ClusterState, delta: &Delta) -> Vec<Event> {
+    let (mut events, mut moves) = (Vec::new(), BTreeMap::<String, usize>::new());
+    for change in &delta.changes {
+        match change {
+            Change::BrokerRemoved(broker) => events.push(Event::BrokerRemoved { broker: *broker }),
+            &Change::Plan(PlanChange::Mode(broker, mode)) => events.push(Event::BrokerMode { broker, mode }),
+            Change::Plan(PlanChange::MoveBegun(_, begun)) => *moves.entry(begun.reason.to_string()).or_default() += 1,
+            Change::Plan(PlanChange::MoveEnded(partition, past)) if !state.plan().moves.contains_key(partition) => {
+                *moves.entry(past.reason.to_string()).or_default() += 1;
+            }
+            _ => {}
+        }
+    }
+    events.extend(moves.into_iter().map(|(reason, partitions)| Event::Moves { reason, partitions }));
+    events
 }
 
 fn settings(configs: &[(String, String)]) -> String {

@@ -360,6 +360,10 @@ mod tests {
     #[test]
     fn only_a_lost_majority_is_recovered() {
         let position = |&(broker, term, end, is_voter): &(i32, i32, i64, bool)| ReplicaPosition {
+            replica: Default::default(),
+            last_index: Default::default(),
+            lost_voters: 0,
+            refoundings: 0,
             partition: AT,
             broker: NodeId(broker),
             last_term: Term(term),

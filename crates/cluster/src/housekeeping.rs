@@ -8,39 +8,35 @@ use std::time::Duration;
 use ailurus_rt as rt;
 use ailurus_storage::{OfflineLog, Storage};
 
+use crate::balancing::{balancer, cores, members};
 use crate::change::CONTROLLER;
 use crate::cluster::Cluster;
 use crate::peers::{gossip, invitations};
 use crate::state::ClusterState;
 use crate::{damage, leading};
 
-/// Starts the tasks of this shard.
-pub(crate) fn start(cluster: &Rc<Cluster>) -> [rt::Task<()>; 9] {
-    [
+/// Starts the tasks of this shard. Shard 0 also has those of the broker as a whole.
+pub(crate) fn start(cluster: &Rc<Cluster>) -> Vec<rt::Task<()>> {
+    let mut tasks = vec![
         rt::spawn(rt::TaskClass::Admin, forget_producers(cluster.clone())),
         rt::spawn(rt::TaskClass::Admin, report_offline(cluster.clone())),
         rt::spawn(rt::TaskClass::Admin, damage::report(cluster.clone())),
         rt::spawn(rt::TaskClass::Cluster, cluster.reconciler().clone().report_leaders()),
-        rt::spawn(rt::TaskClass::Cluster, collect_status(cluster.clone())),
-        rt::spawn(rt::TaskClass::Cluster, invite_missing(cluster.clone())),
+        rt::spawn(rt::TaskClass::Cluster, members::run(cluster.clone())),
         rt::spawn(rt::TaskClass::Cluster, leading::run(cluster.clone())),
         rt::spawn(rt::TaskClass::Admin, leading::renew_offline(cluster.clone())),
         rt::spawn(rt::TaskClass::Recovery, repair_damage(cluster.clone())),
-    ]
-}
-
-/// Collects the status of the other brokers, if this is shard 0.
-async fn collect_status(cluster: Rc<Cluster>) {
+    ];
     if let Some(gateway) = cluster.gateway() {
-        gossip::collect(cluster.views(), &gateway.addresses).await;
+        tasks.extend([
+            rt::spawn(rt::TaskClass::Cluster, gossip::collect(cluster.views(), gateway.addresses.clone())),
+            rt::spawn(rt::TaskClass::Cluster, invitations::invite_missing(gateway.clone(), cluster.views().local())),
+            rt::spawn(rt::TaskClass::Cluster, invitations::check_membership(gateway.clone(), cluster.views().local())),
+            rt::spawn(rt::TaskClass::Cluster, balancer::run(cluster.clone())),
+            rt::spawn(rt::TaskClass::Cluster, cores::run(cluster.clone())),
+        ]);
     }
-}
-
-/// Visits the addresses of unreachable brokers, if this is shard 0.
-async fn invite_missing(cluster: Rc<Cluster>) {
-    if let Some(gateway) = cluster.gateway() {
-        invitations::invite_missing(gateway, cluster.view()).await;
-    }
+    tasks
 }
 
 async fn repair_damage(cluster: Rc<Cluster>) {

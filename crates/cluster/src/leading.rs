@@ -1,8 +1,8 @@
-//! The duties of the replicas that lead on one shard: they bring their members to the desired
-//! state, and hand the leadership to the replica that should have it.
+//! The duties of the replicas that lead on one shard: they notice that their members must change,
+//! and hand the leadership to the replica that should have it.
 //!
-//! Leaders are spread without any planning. Of the in-sync replicas whose brokers serve, the first
-//! one in the partition's list should lead, and `spread` has made these lists even.
+//! Of the in-sync replicas whose brokers serve and are not drained, the first one in the
+//! partition's list should lead. The planner keeps these lists even.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::controller::Controller;
 use crate::state::ClusterState;
 use crate::status::Presence;
 use crate::view::View;
-use crate::voters;
+use crate::{orders, voters};
 
 /// The interval at which the leaders of a shard are checked.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -58,7 +58,7 @@ pub(crate) async fn run(cluster: Rc<Cluster>) {
         }
         let partitions = partitions_to_check(&cluster, std::mem::replace(&mut checked_at, rt::now()));
         for partition in partitions.iter().filter(|partition| partition.is_leader()) {
-            is_done &= lead_partition(cluster.view(), partition);
+            is_done &= lead_partition(&cluster, partition);
             rt::yield_if_needed().await;
         }
         cluster.reconciler().report(&partitions);
@@ -96,33 +96,61 @@ fn is_current(state: &ClusterState, members: &Membership) -> bool {
     members.iter().all(|member| member.replica <= state.last_replica())
 }
 
-/// Takes the next step for a partition. Returns false if another step may follow at once.
-fn lead_partition(view: &View, partition: &Partition) -> bool {
-    let (state, replica) = (view.state(), partition.replica());
-    let members = replica.members();
-    let Some(placed) = state.partition(partition.id()).filter(|_| is_current(&state, &members)) else { return true };
-    let desired =
-        Membership { voters: placed.replicas.iter().map(|replica| replica.voter()).collect(), learners: Vec::new() };
-    if !replica.reconcile_members(&desired) && replica.members() != members {
-        return false;
-    }
-    hand_over(view, replica, &desired.voters);
-    true
+/// Returns the members that the log of a partition should have, unless the view is outdated.
+pub(crate) fn desired_members(view: &View, partition: &Partition) -> Option<Membership> {
+    let state = view.state();
+    let placed = state.partition(partition.id()).filter(|_| is_current(&state, &partition.replica().members()))?;
+    let voters = state.target(partition.id(), placed).iter().map(|replica| replica.voter()).collect();
+    Some(Membership { voters, learners: Vec::new() })
 }
 
-/// Like [`lead_partition`], for the controller's log.
+/// Returns whether a partition leads, and must change its members or end a move.
+pub(crate) fn needs_steps(view: &View, partition: &Partition) -> bool {
+    let differs = || desired_members(view, partition).is_some_and(|desired| !partition.replica().has_members(&desired));
+    partition.is_leader() && (view.state().plan().moves.contains_key(&partition.id()) || differs())
+}
+
+/// Performs the duties of one leader. Returns false if it should be checked again soon.
+fn lead_partition(cluster: &Cluster, partition: &Partition) -> bool {
+    let (view, replica) = (cluster.view(), partition.replica());
+    let Some(Membership { voters: mut preferred, .. }) = desired_members(view, partition) else { return true };
+    let is_new = needs_steps(view, partition) && cluster.balancing().pending.borrow_mut().insert(partition.id());
+    if is_new {
+        cluster.balancing().more_pending.notify_all();
+    }
+    // The old order applies until all new replicas vote, so that the leader changes only once.
+    if let Some(placed) = view.state().partition(partition.id())
+        && !preferred.iter().all(|voter| replica.members().voters.contains(voter))
+    {
+        preferred = placed.replicas.iter().map(|replica| replica.voter()).collect();
+    }
+    hand_over(view, replica, &preferred);
+    !is_new
+}
+
+/// Changes the members of the controller's log. Returns false if another step may follow at once.
 fn lead_controller(view: &View, controller: &Controller) -> bool {
     let (state, replica) = (view.state(), controller.replica());
     let members = replica.members();
     if !controller.accepts() || !is_current(&state, &members) {
         return true;
     }
-    let all: Vec<Voter> = state.controller_replicas().collect();
+    let (mut vacated, mut all): (Vec<Voter>, Vec<Voter>) =
+        state.controller_replicas().partition(|member| orders::is_vacated(&state, member.node));
+    // If the voters become fewer, the controller remains one of them.
+    all.sort_by_key(|member| member.node != view.node());
     let is_gone = |member: &Voter| view.has_been(member.node, Presence::Unreachable, VOTER_ABSENCE_MAX);
     let gone: Vec<Voter> = all.iter().copied().filter(is_gone).collect();
-    replica.reconcile_members(&voters::desired(&all, &members.voters, &replica.in_sync(), &gone));
-    if view.own_presence() == Presence::Stopping {
-        hand_over(view, replica, &members.voters);
+    if vacated.iter().any(|member| members.voters.contains(member)) && gone.len() < all.len() {
+        // Fewer voters are better than waiting for a successor that may never answer.
+        vacated.extend(all.extract_if(.., |member| gone.contains(member) && !members.voters.contains(member)));
+    }
+    let mut desired = voters::desired(&all, &members.voters, &replica.in_sync(), &gone);
+    desired.learners.extend(vacated);
+    let is_leaving = view.own_presence() == Presence::Stopping || state.plan().modes.contains_key(&view.node());
+    match successor(view, replica, &desired.voters).filter(|_| is_leaving) {
+        Some(successor) => begin_transfer(replica, successor),
+        None => _ = replica.reconcile_members(&desired),
     }
     replica.members() == members
 }
@@ -140,15 +168,23 @@ fn hand_over_to_relay(view: &View, replica: &Rc<Replica>) -> bool {
 /// Begins to transfer the leadership, if another one of the `preferred` replicas should lead.
 fn hand_over(view: &View, replica: &Rc<Replica>, preferred: &[Voter]) {
     if let Some(successor) = successor(view, replica, preferred) {
-        let replica = replica.clone();
-        rt::spawn(TaskClass::Cluster, async move { replica.transfer(successor).await }).detach();
+        begin_transfer(replica, successor);
     }
 }
 
+/// Hands the leadership to `successor` in the background.
+pub(crate) fn begin_transfer(replica: &Rc<Replica>, successor: ReplicaId) {
+    let replica = replica.clone();
+    rt::spawn(TaskClass::Cluster, async move { replica.transfer(successor).await }).detach();
+}
+
 /// Returns the first of the `preferred` replicas that is able to lead, unless this is `leader`.
+/// Drained brokers come last.
 pub(crate) fn successor(view: &View, leader: &Replica, preferred: &[Voter]) -> Option<ReplicaId> {
     let stays = matches!(view.own_presence(), Presence::Starting | Presence::Serving);
-    let probation = if stays { PROBATION } else { Duration::ZERO };
+    let is_drained = |broker| view.state().plan().modes.contains_key(&broker);
+    let is_preferred = preferred.iter().any(|member| member.node == view.node()) && !is_drained(view.node());
+    let probation = if stays && is_preferred { PROBATION } else { Duration::ZERO };
     let is_able = |member: &&Voter| match member.node == view.node() {
         true => stays,
         false => {
@@ -156,7 +192,11 @@ pub(crate) fn successor(view: &View, leader: &Replica, preferred: &[Voter]) -> O
             serves && leader.members().voters.contains(member) && leader.in_sync().contains(member)
         }
     };
-    preferred.iter().find(is_able).filter(|member| member.node != view.node()).map(|member| member.replica)
+    let first = preferred.iter().filter(|member| !is_drained(member.node)).find(is_able);
+    first
+        .or_else(|| preferred.iter().find(is_able))
+        .filter(|member| member.node != view.node())
+        .map(|member| member.replica)
 }
 
 /// Asks the controller to replace this shard's offline replicas, where a majority of the

@@ -17,17 +17,18 @@
 //!
 //! Reading order:
 //!
-//! 1. The state and its changes: [`state`], [`brokers`], [`change`].
+//! 1. The state and its changes: [`state`], [`brokers`], [`moves`], [`change`].
 //! 2. Pure decisions: [`plan`] with `spread`, `admission`, [`command`], `replica_ids`, `voters`,
-//!    [`placement`], [`health`].
+//!    [`placement`], [`health`], [`orders`], [`planner`] with [`load`].
 //! 3. The log: [`controller`], `events` (log lines about changes).
 //! 4. One shard: `view` (its read copy of the metadata, with [`status`] and `configs`),
 //!    `reconciler` (brings the shard to the desired state), [`cluster`] (its part of the service),
 //!    `leading` (the duties of its leaders).
 //! 5. One broker: `options`, [`identity`], `peers` and `transport` (the other brokers), [`node`]
-//!    (start and stop), `housekeeping`, [`damage`], [`survey`] (for operators).
+//!    (start and stop), `housekeeping`, [`balancing`], [`damage`], [`survey`] (for operators).
 
 mod admission;
+pub mod balancing;
 pub mod brokers;
 pub mod change;
 pub mod cluster;
@@ -41,12 +42,16 @@ mod housekeeping;
 pub mod identity;
 mod leading;
 mod limits;
+pub mod load;
 mod log_config;
+pub mod moves;
 pub mod node;
 mod options;
+pub mod orders;
 mod peers;
 pub mod placement;
 pub mod plan;
+pub mod planner;
 mod reconciler;
 mod replica_ids;
 mod spread;

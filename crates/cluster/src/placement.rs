@@ -1,9 +1,8 @@
 //! Placement: the assignment of this broker's partitions to its shards. A pure data structure.
 //!
-//! A new partition goes to the shard with the fewest partitions of the same topic. Ties are broken
-//! by the fewest partitions in total, then by the lowest shard id. A placed partition never moves,
-//! so an additional shard receives only new partitions. After a start with another number of
-//! shards, the placement is computed anew, because all logs are moved anyway.
+//! A new partition goes to the open shard with the fewest partitions of the same topic. Ties are
+//! broken by the fewest partitions in total, then by the lowest shard id. After a start with
+//! another number of shards, the placement is computed anew, because all logs are moved anyway.
 
 use ailurus_base::HashMap;
 use ailurus_model::{ShardId, TopicId, TopicIdPartition};
@@ -13,6 +12,8 @@ use ailurus_model::{ShardId, TopicId, TopicIdPartition};
 pub struct Placement {
     shards: HashMap<TopicIdPartition, ShardId>,
     total: Vec<usize>,
+    /// The shards that take new partitions.
+    open: Vec<usize>,
     by_topic: HashMap<TopicId, Vec<usize>>,
 }
 
@@ -20,7 +21,12 @@ impl Placement {
     /// Creates an empty placement for `shards` shards.
     pub fn new(shards: u16) -> Self {
         assert!(shards > 0, "a broker has at least one shard");
-        Placement { total: vec![0; usize::from(shards)], ..Self::default() }
+        Placement { open: (0..shards.into()).collect(), total: vec![0; usize::from(shards)], ..Self::default() }
+    }
+
+    /// Sets the shards that take new partitions. There must be at least one.
+    pub fn set_open(&mut self, shards: Vec<usize>) {
+        self.open = shards;
     }
 
     /// Returns the shard of `partition`, if it is placed.
@@ -53,7 +59,7 @@ impl Placement {
             return shard;
         }
         let of_topic = self.of_topic(partition.topic).clone();
-        let best = (0..self.total.len()).min_by_key(|&shard| (of_topic[shard], self.total[shard]));
+        let best = self.open.iter().copied().min_by_key(|&shard| (of_topic[shard], self.total[shard]));
         let shard = ShardId(best.expect("a broker has at least one shard") as u16);
         self.put(partition, shard);
         shard

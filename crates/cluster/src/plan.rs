@@ -3,14 +3,15 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_model::{NodeId, TopicId, TopicIdPartition};
+use ailurus_model::{NodeId, PartitionId, TopicId, TopicIdPartition};
 use ailurus_settings::{BrokerConfig, BrokerSettings, Invalid, TopicOverrides};
 use serde::{Deserialize, Serialize};
 
 use crate::change::{Change, StoredReplica};
+use crate::moves::PlanChange;
 use crate::replica_ids::ReplicaIds;
-use crate::spread::Spread;
-use crate::state::{ClusterState, Topic, is_internal};
+use crate::spread::{self, Spread};
+use crate::state::{ClusterState, FACTOR_SETTING, PartitionState, Topic, is_internal};
 
 /// Kafka's limit of partitions that one request may create. Kafka refuses more with
 /// POLICY_VIOLATION.
@@ -69,7 +70,7 @@ impl<'a> Defaults<'a> {
     /// Refuses `added` more replicas of the topic `name` on `broker` if they exceed the limit.
     /// The broker's own topics have a reserve in addition to `max.partitions`, so that consumer
     /// groups work no matter how many partitions users have created.
-    fn check_partition_count(
+    pub(crate) fn check_partition_count(
         &self,
         state: &ClusterState,
         name: &str,
@@ -139,6 +140,8 @@ pub enum TopicRefusal {
     UnknownTopicId,
     /// NOT_CONTROLLER, or the controller could not write to its log. The client may retry.
     Unavailable,
+    /// NO_REASSIGNMENT_IN_PROGRESS
+    NotMoving,
 }
 
 /// Checks a topic's name against Kafka's rules.
@@ -160,31 +163,23 @@ pub fn check_name(name: &str) -> Result<(), String> {
     }
 }
 
-/// Returns the changes that place the replicas of a partition on `brokers`. A broker that has a
-/// replica keeps it.
-///
-/// # Errors
-/// [`TopicRefusal`].
-pub fn place_replicas(
-    state: &ClusterState,
-    partition: TopicIdPartition,
-    brokers: &[i32],
+/// Returns the change that places the replicas of a partition on `brokers`. A broker that has a
+/// replica keeps it. A replica that is left out is deleted at once.
+pub(crate) fn place_replicas(
+    at: TopicIdPartition,
+    placed: &PartitionState,
+    brokers: &[NodeId],
     ids: &mut ReplicaIds,
-) -> Result<Vec<Change>, TopicRefusal> {
-    let placed = state.partition(partition).ok_or(TopicRefusal::UnknownTopicId)?;
-    check_replicas(state, brokers).map_err(TopicRefusal::InvalidAssignment)?;
-    if placed.brokers().map(|broker| broker.0).eq(brokers.iter().copied()) {
-        return Ok(Vec::new());
-    }
-    let replica = |broker: &i32| {
-        let id = placed.replica_on(NodeId(*broker)).unwrap_or_else(|| ids.take());
-        StoredReplica { broker: *broker, id: id.0 }
+) -> Change {
+    let replica = |broker: &NodeId| {
+        let id = placed.replica_on(*broker).unwrap_or_else(|| ids.take());
+        StoredReplica { broker: broker.0, id: id.0 }
     };
-    Ok(vec![replicas_changed(partition, brokers.iter().map(replica).collect())])
-}
-
-fn replicas_changed(at: TopicIdPartition, replicas: Vec<StoredReplica>) -> Change {
-    Change::ReplicasChanged { topic: at.topic.0, partition: at.partition.0, replicas }
+    Change::ReplicasChanged {
+        topic: at.topic.0,
+        partition: at.partition.0,
+        replicas: brokers.iter().map(replica).collect(),
+    }
 }
 
 /// Returns the changes that create `topic` with the id `id`.
@@ -208,9 +203,10 @@ pub fn create_topic(
     }
     let (replicas, factor) = if topic.assignments.is_empty() {
         let partitions = topic.partitions.unwrap_or(defaults.broker.num_partitions);
-        let factor = topic.replication_factor.map_or(defaults.broker.default_replication_factor, i32::from);
-        let possible = if topic.allows_fewer_replicas { factor.min(state.nodes().len() as i32) } else { factor };
-        (choose_replicas(state, partitions, possible, defaults)?, factor as usize)
+        let setting = topic.configs.get(FACTOR_SETTING).and_then(|text| text.parse().ok());
+        let factor = setting.or(topic.replication_factor).map_or(defaults.broker.default_replication_factor, i32::from);
+        let possible = if topic.allows_fewer_replicas { factor.min(state.staying().count() as i32) } else { factor };
+        (choose_replicas(state, None, partitions, possible, defaults)?, factor as usize)
     } else {
         let sets = assigned_replicas(state, topic)?;
         let factor = sets[0].len();
@@ -223,6 +219,10 @@ pub fn create_topic(
     let replication_factor = u16::try_from(factor).ok();
     let mut changes = vec![Change::TopicCreated { id: id.0, name: topic.name.clone(), replication_factor, configs }];
     changes.extend(partitions_created(id, 0, replicas, ids));
+    changes.extend(pins(id, 0..topic.assignments.len()));
+    if topic.assignments.is_empty() && topic.replication_factor.is_none() {
+        changes.push(Change::Plan(PlanChange::DefaultFactor(id)));
+    }
     Ok(changes)
 }
 
@@ -266,13 +266,21 @@ pub fn create_partitions(
         }
         Some(sets) => checked_sets(state, sets.iter())?,
         None => {
-            let of_first = || topic.partitions.first().map_or(1, |partition| partition.replicas.len());
-            let factor = topic.replication_factor.map_or_else(of_first, usize::from);
-            choose_replicas(state, added as i32, factor as i32, defaults)?
+            let of_first = topic.iter().next().map_or(1, |(first, placed)| state.target(first, placed).len());
+            let factor =
+                topic.factor_setting().map_or(of_first.max(topic.replication_factor.unwrap_or(0).into()), usize::from);
+            choose_replicas(state, Some(topic), added as i32, factor as i32, defaults)?
         }
     };
     defaults.check_partition_counts(state, name, &replicas)?;
-    Ok(partitions_created(topic.id, existing, replicas, ids))
+    let pinned = pins(topic.id, existing..existing + assignments.map_or(0, <[_]>::len));
+    Ok(partitions_created(topic.id, existing, replicas, ids).into_iter().chain(pinned).collect())
+}
+
+/// Returns the changes that pin partitions whose replicas were assigned by hand.
+fn pins(topic: TopicId, partitions: std::ops::Range<usize>) -> impl Iterator<Item = Change> {
+    let id = move |number| TopicIdPartition { topic, partition: PartitionId(number as i32) };
+    partitions.map(move |number| Change::Plan(PlanChange::Pinned(id(number), true)))
 }
 
 /// Returns the changes that delete a topic.
@@ -299,6 +307,7 @@ fn partitions_created(topic: TopicId, first: usize, sets: Vec<Vec<i32>>, ids: &m
 /// Distributes replicas over the brokers. The turns continue from topic to topic.
 fn choose_replicas(
     state: &ClusterState,
+    topic: Option<&Topic>,
     partitions: i32,
     factor: i32,
     defaults: &Defaults<'_>,
@@ -311,15 +320,19 @@ fn choose_replicas(
         let text = format!("the replication factor must be above 0, not {factor}");
         return Err(TopicRefusal::InvalidReplicationFactor(text));
     }
-    let (nodes, factor) = (state.nodes(), factor as usize);
-    if factor > nodes.len() {
-        let text = format!("replication factor {factor} is more than the number of brokers, which is {}", nodes.len());
+    let (brokers, factor) = (state.staying().count(), factor as usize);
+    if factor > brokers {
+        let text = format!("replication factor {factor} is more than the number of brokers, which is {brokers}");
         return Err(TopicRefusal::InvalidReplicationFactor(text));
     }
     bound_partitions(partitions as usize)?;
     let spread = Spread::new(state, defaults.unreachable);
-    let brokers = |turn| spread.choose(turn, factor, &[]).iter().map(|broker| broker.0).collect();
-    Ok((state.partitions_count()..).take(partitions as usize).map(brokers).collect())
+    let turns = (state.partitions_count()..).take(partitions as usize);
+    let mut sets: Vec<_> = turns.map(|turn| spread.choose(turn, factor, &[])).collect();
+    if brokers > 1 && defaults.unreachable.is_empty() {
+        spread::even_out(state, topic, &mut sets);
+    }
+    Ok(sets.iter().map(|set| set.iter().map(|broker| broker.0).collect()).collect())
 }
 
 /// Checks `count` against Kafka's limit of partitions that one request may create.
@@ -359,24 +372,27 @@ fn checked_sets<'a>(
     sets: impl Iterator<Item = &'a Vec<i32>>,
 ) -> Result<Vec<Vec<i32>>, TopicRefusal> {
     sets.map(|set| {
-        check_replicas(state, set).map_err(TopicRefusal::InvalidAssignment)?;
+        check_replicas(state, set, &[]).map_err(TopicRefusal::InvalidAssignment)?;
         Ok(set.clone())
     })
     .collect()
 }
 
 /// Checks the replicas of one partition: at least one, no broker twice, and only brokers that
-/// exist.
+/// exist. A broker that is being decommissioned must be among the `present` ones.
 ///
 /// # Errors
 /// A message for users that says what is wrong.
-pub fn check_replicas(state: &ClusterState, replicas: &[i32]) -> Result<(), String> {
+pub(crate) fn check_replicas(state: &ClusterState, replicas: &[i32], present: &[NodeId]) -> Result<(), String> {
     if replicas.is_empty() {
         return Err("a partition needs at least one replica".into());
     }
     for (place, replica) in replicas.iter().enumerate() {
         if replicas[..place].contains(replica) {
             return Err(format!("broker {replica} is listed twice"));
+        }
+        if state.plan().is_leaving(NodeId(*replica)) && !present.contains(&NodeId(*replica)) {
+            return Err(format!("broker {replica} is being decommissioned"));
         }
         if state.broker(NodeId(*replica)).is_none() {
             return Err(format!("there is no broker {replica}"));
@@ -462,7 +478,8 @@ mod tests {
         let at = state.topic("a").expect("created").partition(PartitionId(0));
         let first = replica(&state, 1);
         let mut place = |brokers: &[i32]| {
-            let changes = place_replicas(&state, at, brokers, &mut ids(&state)).expect("legal");
+            let brokers: Vec<NodeId> = brokers.iter().copied().map(NodeId).collect();
+            let changes = vec![place_replicas(at, state.partition(at).expect("created"), &brokers, &mut ids(&state))];
             state.apply(&Delta { changes });
             (replica(&state, 1), replica(&state, 2))
         };
@@ -470,8 +487,6 @@ mod tests {
         assert!(kept == first && second > first);
         assert_eq!(place(&[2]), (None, second));
         assert!(place(&[1, 2]).0 > second);
-        assert!(matches!(place_replicas(&state, at, &[3], &mut ids(&state)), Err(TopicRefusal::InvalidAssignment(_))));
-        assert_eq!(place_replicas(&state, at, &[1, 2], &mut ids(&state)), Ok(vec![]), "nothing changes");
     }
 
     #[test]

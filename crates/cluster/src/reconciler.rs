@@ -15,7 +15,7 @@ use std::time::Duration;
 use ailurus_base::HashMap;
 use ailurus_base::sync::{Notify, Semaphore};
 use ailurus_model::{NodeId, OwnerEpoch, ReplicaId, ShardId, TopicId, TopicIdPartition, Voter};
-use ailurus_partition::{Partition, ProducerBudget};
+use ailurus_partition::{Partition, PartitionInTransit, ProducerBudget};
 use ailurus_replica::{Host, Role};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerConfig, TopicConfig};
@@ -149,6 +149,39 @@ impl Reconciler {
             (!self.local.borrow().values().any(opening)).then_some(())
         };
         _ = rt::timeout(limit, self.view.changed().until(opened)).await;
+    }
+
+    /// Returns whether an attempt to open a replica is in progress.
+    pub(crate) fn is_opening(&self) -> bool {
+        self.opening.free() < OPENING_MAX
+    }
+
+    /// Forgets a replica that has left for another shard.
+    pub(crate) fn forget_relocated(&self, partition: TopicIdPartition) {
+        let local = self.local.borrow_mut().remove(&partition);
+        assert!(matches!(local, Some(Local::Open(_))), "only an open replica is relocated");
+    }
+
+    /// Takes in a replica that has left another shard.
+    pub(crate) fn take_over(self: &Rc<Self>, log: Rc<Log>, transit: PartitionInTransit) {
+        // No delta is applied during a relocation, so only a stop makes the replica undesired.
+        if let Some(desired) = self.desired_replica(log.id().topic, log.id().replica) {
+            self.opened(&desired, Partition::take_over(log, &self.host, transit, desired.config.clone()));
+        }
+    }
+
+    /// Returns whether this shard has a replica of `partition`, or still removes one.
+    pub(crate) fn is_occupied(&self, partition: TopicIdPartition) -> bool {
+        self.local.borrow().contains_key(&partition)
+    }
+
+    /// Reports a relocated replica again, because its first report from here may have overtaken the
+    /// last one of its former shard.
+    pub(crate) fn report_again(&self, partition: TopicIdPartition) {
+        if let Some(Local::Open(open)) = self.local.borrow_mut().get_mut(&partition) {
+            open.reported = None;
+        }
+        self.report(self.partition(partition).as_slice());
     }
 
     /// Starts the next step for each of `partitions`.

@@ -4,21 +4,24 @@
 //! take turns over the other brokers, so that its leaderships are spread evenly when it fails. The
 //! replicas of a partition are in as many racks as possible.
 
-use ailurus_model::NodeId;
+use ailurus_model::{NodeId, PartitionId, TopicId, TopicIdPartition};
 
-use crate::state::ClusterState;
+use crate::moves::BrokerMode;
+use crate::planner::{self, BrokerFacts, Facts, Fitness, PartitionFacts, Policy, TopicFacts};
+use crate::state::{ClusterState, Topic};
 
 /// The brokers among which replicas are spread.
 pub(crate) struct Spread<'a> {
     /// Brokers that can be reached, with their racks.
     reachable: Vec<(NodeId, Option<&'a str>)>,
-    /// The other brokers. They get a replica only if there are too few reachable ones.
+    /// Unreachable and drained brokers. They get a replica only if there are too few others.
     unreachable: Vec<NodeId>,
 }
 
 impl<'a> Spread<'a> {
     pub(crate) fn new(state: &'a ClusterState, unreachable: &[NodeId]) -> Self {
-        let (unreachable, reachable): (Vec<_>, Vec<_>) = state.nodes().partition(|node| unreachable.contains(node));
+        let (unreachable, reachable): (Vec<_>, Vec<_>) =
+            state.staying().partition(|node| unreachable.contains(node) || state.plan().modes.contains_key(node));
         let with_rack = |node| (node, state.broker(node).and_then(|broker| broker.rack.as_deref()));
         Spread { reachable: reachable.into_iter().map(with_rack).collect(), unreachable }
     }
@@ -42,6 +45,47 @@ impl<'a> Spread<'a> {
         }
         chosen.sort_by_key(|chosen| order.iter().position(|(node, _)| node == chosen));
         chosen
+    }
+}
+
+/// Lets the planner correct the brokers of new partitions of `topic`, so that it need not move
+/// partitions afterwards. [`Spread::choose`] ignores the sizes of the brokers and their existing
+/// partitions.
+pub(crate) fn even_out(state: &ClusterState, topic: Option<&Topic>, new: &mut [Vec<NodeId>]) {
+    let shards = &state.plan().shards;
+    let are_counted = state.nodes().all(|broker| shards.contains_key(&broker));
+    let old = || topic.into_iter().flat_map(Topic::iter);
+    // The planner counts the topic's existing partitions itself. Its totals exclude the partitions
+    // of `__consumer_offsets`.
+    let uncounted = || old().chain(state.topic(crate::OFFSETS_TOPIC).into_iter().flat_map(Topic::iter));
+    let broker = |id: NodeId| BrokerFacts {
+        id,
+        rack: state.broker(id).and_then(|broker| broker.rack.clone()),
+        fitness: match state.plan().modes.get(&id) {
+            Some(BrokerMode::Decommissioning) => Fitness::Leaving,
+            Some(BrokerMode::Drained) => Fitness::Away,
+            None => Fitness::Fit,
+        },
+        shards: if are_counted { shards[&id] } else { 1 },
+        other_replicas: (state.replicas_count(id) - uncounted().filter_map(|(_, it)| it.replica_on(id)).count()) as u64,
+        other_leaders: (state.leaders_count(id) - uncounted().filter(|(_, it)| it.replicas[0].broker == id).count())
+            as u64,
+        ..BrokerFacts::default()
+    };
+    let fixed = old().map(|(id, placed)| {
+        let target = state.target(id, placed).iter().map(|replica| replica.broker).collect();
+        PartitionFacts { is_pinned: true, ..PartitionFacts::new(id, 0, target) }
+    });
+    let id = |number| TopicIdPartition { topic: TopicId::NONE, partition: PartitionId(number) };
+    let free = (0..).zip(&*new).map(|(number, brokers)| PartitionFacts::new(id(number), 0, brokers.clone()));
+    let facts = Facts {
+        brokers: state.nodes().map(broker).collect(),
+        topics: vec![TopicFacts::default()],
+        partitions: fixed.chain(free).collect(),
+        policy: Policy { disk_percent_max: 100, ..Policy::default() },
+    };
+    for step in planner::propose(&facts).steps.into_iter().filter(|step| step.partition.topic == TopicId::NONE) {
+        new[step.partition.partition.0 as usize] = step.target;
     }
 }
 

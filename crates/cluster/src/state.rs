@@ -8,6 +8,7 @@
 //! - The partitions of a topic are numbered from 0 without gaps.
 //! - Replica ids, topic ids and producer ids are never reused.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -17,6 +18,10 @@ use ailurus_settings::TopicOverrides;
 
 use crate::brokers::{BrokerRegistration, KnownBroker};
 use crate::change::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
+use crate::moves::Plan;
+
+/// The name of the setting that changes the replication factor of a topic.
+pub(crate) const FACTOR_SETTING: &str = "replication.factor";
 
 /// A topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +43,7 @@ pub struct Topic {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionState {
     /// The partition's replicas, each on another broker. The first one is the preferred leader.
+    /// During a move, these are the old replicas followed by the new ones.
     pub replicas: Vec<Replica>,
     /// Revision of the state that created the partition or changed it last.
     pub revision: Revision,
@@ -96,6 +102,9 @@ pub struct ClusterState {
     partitions_count: usize,
     /// Number of replicas of partitions on each broker that has any.
     replica_counts: BTreeMap<NodeId, usize>,
+    /// Number of preferred leaders on each broker that has any.
+    leader_counts: BTreeMap<NodeId, usize>,
+    plan: Plan,
     broker_configs: BTreeMap<(Option<NodeId>, String), String>,
     /// The highest replica id that was ever given.
     last_replica: ReplicaId,
@@ -106,6 +115,17 @@ impl Topic {
     /// Returns true for the broker's own topics.
     pub fn is_internal(&self) -> bool {
         is_internal(&self.name)
+    }
+
+    /// Returns the number of replicas that each partition should have at least.
+    pub(crate) fn factor(&self) -> u16 {
+        // Version 1 of the controller's log did not store the factor. These are Kafka's defaults.
+        self.factor_setting().or(self.replication_factor).unwrap_or(if self.is_internal() { 3 } else { 1 })
+    }
+
+    /// Returns the setting `replication.factor`, if the topic has it.
+    pub(crate) fn factor_setting(&self) -> Option<u16> {
+        self.configs.get(FACTOR_SETTING)?.parse().ok()
     }
 
     /// Parses the topic's own settings. Settings that this version does not support are ignored.
@@ -170,6 +190,25 @@ impl ClusterState {
     /// Returns the ids of the cluster's brokers, in ascending order.
     pub fn nodes(&self) -> impl ExactSizeIterator<Item = NodeId> + '_ {
         self.brokers.keys().copied()
+    }
+
+    /// Returns the ids of the brokers that are not being decommissioned.
+    pub(crate) fn staying(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.nodes().filter(|broker| !self.plan.is_leaving(*broker))
+    }
+
+    /// Returns the moves that are under way, and the wishes of operators.
+    pub fn plan(&self) -> &Plan {
+        &self.plan
+    }
+
+    /// Returns the replicas that a partition has once its move, if any, has ended.
+    pub fn target<'a>(&self, partition: TopicIdPartition, placed: &'a PartitionState) -> Cow<'a, [Replica]> {
+        let on = |&broker: &NodeId| Replica { broker, id: placed.replica_on(broker).expect("the move has placed it") };
+        match self.plan.moves.get(&partition) {
+            Some(under_way) => under_way.target.iter().map(on).collect(),
+            None => Cow::Borrowed(&placed.replicas),
+        }
     }
 
     /// Returns a broker as it registered last.
@@ -253,6 +292,11 @@ impl ClusterState {
         self.replica_counts.get(&broker).copied().unwrap_or(0)
     }
 
+    /// Returns the number of partitions whose preferred leader is on one broker.
+    pub(crate) fn leaders_count(&self, broker: NodeId) -> usize {
+        self.leader_counts.get(&broker).copied().unwrap_or(0)
+    }
+
     /// Like [`ClusterState::replicas_count`], without the broker's own topics.
     pub(crate) fn users_replicas_count(&self, broker: NodeId) -> usize {
         let internal = INTERNAL_TOPICS.iter().filter_map(|name| self.topic(name)).flat_map(|topic| &topic.partitions);
@@ -300,6 +344,7 @@ impl ClusterState {
                 .collect(),
             last_replica_id: self.last_replica.0,
             next_producer_id: self.next_producer_id,
+            plan: self.plan.clone(),
         }
     }
 
@@ -313,6 +358,7 @@ impl ClusterState {
                 .collect(),
             last_replica: ReplicaId(snapshot.last_replica_id),
             next_producer_id: snapshot.next_producer_id,
+            plan: snapshot.plan.clone(),
             ..ClusterState::default()
         };
         for topic in &snapshot.topics {
@@ -379,6 +425,7 @@ impl ClusterState {
                 let name = self.names.remove(&TopicId(*id)).expect("only a topic that exists is deleted");
                 let topic = self.topics.remove(&name).expect("every id has its topic");
                 self.partitions_count -= topic.partitions.len();
+                topic.iter().for_each(|(partition, _)| self.plan.forget_partition(partition));
                 topic.partitions.iter().for_each(|partition| self.count_replicas(&partition.replicas, &[]));
                 if let Some(folded) = folded(&name) {
                     self.folded.remove(&folded);
@@ -391,8 +438,17 @@ impl ClusterState {
                 set(&mut self.broker_configs, (broker.map(NodeId), name.clone()), value.clone());
             }
             Change::ProducerIdsReserved { upto } => self.next_producer_id = self.next_producer_id.max(*upto),
+            Change::Plan(change) => self.plan.apply(change),
+            Change::BrokerRemoved(broker) => self.remove_broker(*broker),
             Change::Snapshot(_) => unreachable!("a snapshot stands alone in its delta, and is no decision"),
         }
+    }
+
+    fn remove_broker(&mut self, broker: NodeId) {
+        assert_eq!(self.replicas_count(broker), 0, "broker {broker} leaves without replicas");
+        let (registration, _) = self.brokers.remove(&broker).expect("only a broker that exists is removed");
+        self.broker_configs.retain(|(of, _), _| *of != Some(broker));
+        self.plan.remove_broker(broker, registration.directory);
     }
 
     /// Checks that a partition whose replicas were `old` gets no replica id that was used before.
@@ -408,6 +464,9 @@ impl ClusterState {
         added.iter().for_each(|replica| *self.replica_counts.entry(NodeId(replica.broker)).or_default() += 1);
         removed.iter().for_each(|replica| *self.replica_counts.entry(replica.broker).or_default() -= 1);
         self.replica_counts.retain(|_, count| *count > 0);
+        added.iter().take(1).for_each(|first| *self.leader_counts.entry(NodeId(first.broker)).or_default() += 1);
+        removed.iter().take(1).for_each(|first| *self.leader_counts.entry(first.broker).or_default() -= 1);
+        self.leader_counts.retain(|_, count| *count > 0);
     }
 
     fn create_topic(&mut self, id: TopicId, name: &str, replication_factor: Option<u16>, configs: &[(String, String)]) {

@@ -195,6 +195,7 @@ impl Statuses {
 
     /// Follows a change of `state` that created, changed or deleted the partitions `touched`.
     pub(crate) fn state_changed(&mut self, state: &ClusterState, touched: &[TopicIdPartition], now: Instant) {
+        self.brokers.retain(|broker, _| state.broker(*broker).is_some());
         for partition in touched {
             self.partitions.entry(*partition).and_modify(|status| status.update(state, now, |_| ()));
             self.remove_if_deleted(state, *partition);

@@ -8,6 +8,7 @@ use ailurus_rt as rt;
 use crate::cluster::Cluster;
 use crate::controller::Unavailable;
 use crate::health::{Condition, Health, PartitionHealth};
+use crate::moves::Move;
 use crate::state::Topic;
 use crate::status::{PartitionStatus, Presence};
 
@@ -43,10 +44,17 @@ pub fn partition(cluster: &Cluster, id: TopicIdPartition) -> Option<PartitionHea
     let (state, status) = (cluster.state(), cluster.status(id));
     let (topic, status) = (state.topic_by_id(id.topic)?, status.as_deref());
     let replica = |broker| (broker, condition(broker, presence(cluster, broker).0, status));
+    // A replica that a move adds or removes is not missing while the partition has a leader.
+    let under_way = state.plan().moves.get(&id).filter(|_| cluster.leader(id).is_some());
+    let counts = |(broker, condition): &(NodeId, Condition)| {
+        let is_replaced =
+            |it: &Move| it.added().all(|added| replica(added).1 <= Condition::InSync) && !it.target.contains(broker);
+        *condition <= Condition::InSync || under_way.is_none_or(|it| it.origin.contains(broker) && !is_replaced(it))
+    };
     Some(PartitionHealth {
         id,
         topic: topic.name.clone(),
-        replicas: state.partition(id)?.brokers().map(replica).collect(),
+        replicas: state.partition(id)?.brokers().map(replica).filter(counts).collect(),
         in_sync_min: cluster.topic_config(topic).min_insync_replicas as usize,
         age: status.map(|status| status.since().elapsed()),
     })

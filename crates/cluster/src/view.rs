@@ -97,6 +97,17 @@ impl View {
         self.placement.borrow_mut().place_all(placed_by(delta).into_iter().filter_map(rank).collect())
     }
 
+    /// Sets the shards among which [`View::place`] chooses.
+    pub(crate) fn set_open_shards(&self, shards: Vec<usize>) {
+        self.placement.borrow_mut().set_open(shards);
+    }
+
+    /// Records that the replica of `partition` on this broker has another shard.
+    pub(crate) fn note_relocation(&self, partition: TopicIdPartition, shard: ShardId) {
+        self.placement.borrow_mut().put(partition, shard);
+        self.changed.notify_all();
+    }
+
     /// Returns the id of this broker.
     pub(crate) fn node(&self) -> NodeId {
         self.node

@@ -19,13 +19,12 @@ use std::time::Duration;
 
 use ailurus_cluster::brokers::BrokerRegistration;
 use ailurus_cluster::change::{CONTROLLER, CONTROLLER_REPLICA, Snapshot, StoredReplica, TopicSnapshot};
-use ailurus_cluster::command::{
-    Command, ConfigChange, ConfigResource, HowToAlter, MorePartitions, ReplicaPlacement, Reply, TopicRef,
-};
+use ailurus_cluster::command::{Command, ConfigChange, ConfigResource, HowToAlter, MorePartitions, Reply, TopicRef};
+use ailurus_cluster::orders::Order;
 use ailurus_cluster::plan::NewTopic;
 use ailurus_cluster::state::ClusterState;
 use ailurus_cluster::{Cluster, ClusterOptions, node};
-use ailurus_model::{DirectoryId, NodeId, PartitionId, ShardId, TopicId, TopicIdPartition};
+use ailurus_model::{DirectoryId, NodeId, PartitionId, Revision, ShardId, TopicId, TopicIdPartition};
 use ailurus_rt::sim::{Dice, Outcome, Sim, SimConfig, seeds};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{Alteration, BrokerSettings, Operation};
@@ -193,7 +192,14 @@ fn command(op: Op, client: usize, state: &ClusterState) -> Command {
         Op::Place { name, partition, brokers } => {
             let topic = state.topic(&name).map_or(TopicId::NONE, |topic| topic.id);
             let partition = TopicIdPartition { topic, partition: PartitionId(partition as i32) };
-            Command::PlaceReplicas(vec![ReplicaPlacement { partition, brokers }])
+            // No leader can complete a move to a broker that does not run, so the command ends it,
+            // too. It cannot know its own revision exactly, because the other clients send commands
+            // as well.
+            let ends = (1..=100).map(|later| Order::End(partition, Revision(state.revision().0 + later)));
+            Command::Orders(
+                [Order::Place(partition, brokers.into_iter().map(NodeId).collect())].into_iter().chain(ends).collect(),
+                0,
+            )
         }
         Op::AlterTopic { name, retention } => alter(ConfigResource::Topic(name), RETENTION, retention),
         Op::AlterBroker { retention } => alter(ConfigResource::Broker(broker(client)), BROKER_RETENTION, retention),

@@ -21,13 +21,13 @@ use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::net::IpAddr;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, oneshot};
-use ailurus_rt::{self as rt, Closer, Conn, ConnRx, ConnTx, Foreign, Lane, Task};
+use ailurus_rt::{self as rt, Closer, Conn, ConnRx, ConnTx, Foreign, Lane, LocalBoxFuture, Task};
 
 use crate::dispatch;
 use crate::intake::{self, End};
@@ -47,6 +47,12 @@ const UNSENT_MAX: usize = 1 << 20;
 /// this often. Otherwise the connection is closed, because the broker cannot distinguish this
 /// client from one that has closed both directions.
 const LAST_ANSWERS: Duration = Duration::from_secs(10);
+
+/// A connection that should move to another shard waits this long for its outstanding responses.
+const MOVE_WAIT_MAX: Duration = Duration::from_secs(1);
+/// The delay before another attempt after that wait has timed out. Each attempt may delay a
+/// request.
+const MOVE_RETRY: Duration = Duration::from_secs(30);
 
 /// The outstanding responses of a connection, in the order of their requests.
 #[derive(Default)]
@@ -113,14 +119,19 @@ impl Replies {
 
 /// Serves a connection until it ends.
 pub(crate) async fn serve(shard: Rc<KafkaShard>, conn: Conn) {
-    let peer = conn.peer();
     let Some(place) = admit(&shard, &conn).await else { return };
+    serve_admitted(shard, conn, place).await;
+}
+
+/// Serves a connection until it ends or moves to another shard.
+async fn serve_admitted(shard: Rc<KafkaShard>, conn: Conn, place: Foreign<AddressPlace>) {
+    let peer = conn.peer();
     let (rx, tx) = conn.split();
     let liveness = Rc::new(Liveness::new(rx.closer()));
-    let Some(_registered) = shard.connections().register(&liveness, place) else { return };
+    let Some(_registered) = shard.connections().register(&liveness) else { return };
     let replies = Rc::new(Replies::default());
     let mut writer = rt::spawn(rt::TaskClass::Kafka, write(replies.clone(), tx, liveness.clone()));
-    let end = liveness.unless_gone(read(&shard, rx, &replies, &liveness, peer.ip())).await;
+    let end = liveness.unless_gone(pin!(read(&shard, rx, &replies, &liveness, peer.ip()))).await;
     if let Some(Err(End::Refused(reason))) = end {
         shard.refusals().note(peer.ip(), None, reason);
     }
@@ -129,12 +140,25 @@ pub(crate) async fn serve(shard: Rc<KafkaShard>, conn: Conn) {
         refused.set(refused.get() + 1);
     }
     replies.end();
-    if !matches!(end, None | Some(Err(End::Gone))) {
-        liveness.unless_gone(last_answers(&mut writer, liveness.closer())).await;
+    if let Some(Ok(Some(rx))) = end {
+        if let Some(Some(tx)) = liveness.unless_gone(Pin::new(&mut writer)).await {
+            return move_away(&shard, Conn::join(rx, tx), place);
+        }
+    } else if !matches!(end, None | Some(Err(End::Gone))) {
+        liveness.unless_gone(pin!(last_answers(&mut writer, liveness.closer()))).await;
     }
     liveness.shut_down();
     writer.cancel().await;
     replies.cancel().await;
+}
+
+/// Continues a connection on the active shard with the fewest connections.
+fn move_away(shard: &KafkaShard, conn: Conn, place: Foreign<AddressPlace>) {
+    let shards = shard.sharded();
+    conn.move_to(rt::net::better_shard().unwrap_or(rt::this_shard()), Lane::Kafka, move |conn| -> LocalBoxFuture<()> {
+        conn.admit(usize::MAX);
+        Box::pin(serve_admitted(shards.local(), conn, place))
+    });
 }
 
 /// Checks `max.connections.per.ip` and `max.connections` for a new connection. Returns `None` if
@@ -171,7 +195,7 @@ async fn take_place(shard: &KafkaShard, address: IpAddr) -> Option<Foreign<Addre
 /// Keeps sending the responses to earlier requests after the client has closed its sending
 /// direction, because it may still read. This ends when no bytes were sent for [`LAST_ANSWERS`]: a
 /// request may wait for weeks, and must not keep the connection of a client that is gone.
-async fn last_answers(writer: &mut Task<()>, closer: &Closer) {
+async fn last_answers(writer: &mut Task<Option<ConnTx>>, closer: &Closer) {
     loop {
         let sent = closer.sent();
         if rt::timeout(LAST_ANSWERS, &mut *writer).await.is_ok() || closer.sent() == sent {
@@ -180,14 +204,16 @@ async fn last_answers(writer: &mut Task<()>, closer: &Closer) {
     }
 }
 
-/// Reads requests until the client closes its sending direction.
+/// Reads requests until the client closes its sending direction. Returns `rx` earlier if the number
+/// of active shards has changed, and the connection should move.
 async fn read(
     shard: &Rc<KafkaShard>,
     mut rx: ConnRx,
     replies: &Rc<Replies>,
     liveness: &Rc<Liveness>,
     client_host: IpAddr,
-) -> Result<(), End> {
+) -> Result<Option<ConnRx>, End> {
+    let (mut active_shards, mut retry_at) = (rt::active_shards(), rt::Instant::ZERO);
     while let Some((frame, permit)) = intake::next_frame(shard, &mut rx, liveness).await? {
         let request = Request::new(shard.clone(), frame, permit, client_host);
         let (request, Order { turn_end, earlier }) =
@@ -198,8 +224,18 @@ async fn read(
         replies.changed.notify_all();
         let _dropped_is_the_message = turn_end.await;
         replies.changed.until(|| replies.has_space().then_some(())).await;
+        if rt::active_shards() != active_shards && rx.ahead() == 0 && rt::now() >= retry_at {
+            let is_answered = replies.changed.until(|| replies.queue.borrow().is_empty().then_some(()));
+            if shard.nodes().is_direct() || rt::net::better_shard().is_none() {
+                active_shards = rt::active_shards();
+            } else if rt::timeout(MOVE_WAIT_MAX, is_answered).await.is_ok() {
+                return Ok(Some(rx));
+            } else {
+                retry_at = rt::now() + MOVE_RETRY;
+            }
+        }
     }
-    Ok(())
+    Ok(None)
 }
 
 async fn answer(replies: Rc<Replies>, request: Request) -> Answer {
@@ -208,8 +244,10 @@ async fn answer(replies: Rc<Replies>, request: Request) -> Answer {
     answer
 }
 
-async fn write(replies: Rc<Replies>, mut tx: ConnTx, liveness: Rc<Liveness>) {
-    while let Some(answer) = replies.first().await {
+/// Sends responses, and returns `tx` after the last one.
+async fn write(replies: Rc<Replies>, mut tx: ConnTx, liveness: Rc<Liveness>) -> Option<ConnTx> {
+    loop {
+        let Some(answer) = replies.first().await else { return Some(tx) };
         let bytes = answer.len();
         let (parts, held) = match answer {
             Answer::Send(parts, held) => (parts, held),
@@ -224,6 +262,6 @@ async fn write(replies: Rc<Replies>, mut tx: ConnTx, liveness: Rc<Liveness>) {
             break;
         }
     }
-    // The client no longer reads, or there are no further responses to send.
     liveness.shut_down();
+    None
 }

@@ -3,10 +3,9 @@
 use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
 
-use ailurus_rt::{self as rt, Abort, Foreign};
+use ailurus_rt::{self as rt, Abort};
 
 use crate::liveness::Liveness;
-use crate::quota::AddressPlace;
 
 /// The connections that a shard serves.
 #[derive(Default)]
@@ -24,7 +23,6 @@ pub(crate) struct Connections {
 /// A connection that the shard serves. Dropping this value removes it from the shard's count.
 pub(crate) struct Registered {
     connections: Rc<Connections>,
-    _place: Foreign<AddressPlace>,
 }
 
 impl Drop for Registered {
@@ -58,17 +56,13 @@ impl Connections {
     }
 
     /// Adds an admitted connection. Returns `None` if the server is closing all connections.
-    pub(crate) fn register(
-        self: &Rc<Self>,
-        liveness: &Rc<Liveness>,
-        place: Foreign<AddressPlace>,
-    ) -> Option<Registered> {
+    pub(crate) fn register(self: &Rc<Self>, liveness: &Rc<Liveness>) -> Option<Registered> {
         if self.closing.get() {
             return None;
         }
         self.count.set(self.count.get() + 1);
         self.open.borrow_mut().push(Rc::downgrade(liveness));
-        Some(Registered { connections: self.clone(), _place: place })
+        Some(Registered { connections: self.clone() })
     }
 
     /// Returns the open connections.

@@ -5,8 +5,8 @@ use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 
 use crate::api::api_versions::not_served;
 use crate::api::{
-    api_versions, configs, damage, delete_records, fetch, find_coordinator, groups, health, list_offsets, log_dirs,
-    metadata, offsets, produce, producers, quorum, reassignments, topics, transactions, unconfigured,
+    api_versions, balance, configs, damage, delete_records, fetch, find_coordinator, groups, health, list_offsets,
+    log_dirs, metadata, offsets, produce, producers, quorum, reassignments, topics, transactions, unconfigured,
 };
 use crate::refusals::why_not_served;
 use crate::request::{Answer, Request};
@@ -40,6 +40,9 @@ fn reads_latest_state(api: ApiKey) -> bool {
             | ApiKey::ListConfigResources
             | ApiKey::ElectLeaders
             | ApiKey::AlterPartitionReassignments
+            | ApiKey::ListPartitionReassignments
+            | ApiKey::DescribeBalance
+            | ApiKey::AlterBalance
             | ApiKey::OffsetDelete
     )
 }
@@ -110,6 +113,8 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::DescribeProducers => handle!(producers::describe_producers),
         ApiKey::DescribeHealth => handle!(health::describe_health),
         ApiKey::RecoverPartition => handle!(health::recover_partition),
+        ApiKey::DescribeBalance => Box::pin(async { handle!(balance::describe_balance) }).await,
+        ApiKey::AlterBalance => Box::pin(async { handle!(balance::alter_balance) }).await,
         ApiKey::SkipDamage => handle!(damage::skip_damage),
         ApiKey::ElectLeaders => handle!(reassignments::elect_leaders),
         ApiKey::AlterPartitionReassignments => handle!(reassignments::alter_partition_reassignments),

@@ -121,6 +121,7 @@ pub(crate) fn of_topic(refusal: &TopicRefusal) -> (ErrorCode, Option<String>) {
         PolicyViolation(why) => (ErrorCode::PolicyViolation, text(why)),
         UnknownTopic => (ErrorCode::UnknownTopicOrPartition, None),
         UnknownTopicId => (ErrorCode::UnknownTopicId, None),
+        NotMoving => (ErrorCode::NoReassignmentInProgress, None),
         Unavailable => (ErrorCode::RequestTimedOut, Some("the controller could not write the change".into())),
     }
 }
@@ -129,6 +130,7 @@ pub(crate) fn of_topic(refusal: &TopicRefusal) -> (ErrorCode, Option<String>) {
 pub(crate) fn of_config(refusal: ConfigRefusal) -> Explained {
     match refusal {
         ConfigRefusal::UnknownTopic => (ErrorCode::UnknownTopicOrPartition, "the topic was deleted".into()),
+        ConfigRefusal::Factor(text) => (ErrorCode::InvalidConfig, text),
         ConfigRefusal::Refused(error) => of_alteration(&error),
         ConfigRefusal::Unavailable => (ErrorCode::RequestTimedOut, "the controller could not write the change".into()),
     }

@@ -7,7 +7,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
@@ -131,8 +131,10 @@ impl Liveness {
     }
 
     /// Runs `work`. Returns `None` if the connection is shut down before `work` ends.
-    pub(crate) async fn unless_gone<F: Future>(&self, work: F) -> Option<F::Output> {
-        let (mut work, mut gone) = (pin!(work), pin!(self.gone.requested()));
+    ///
+    /// The caller pins `work`, because a future that is passed by value takes its memory twice.
+    pub(crate) async fn unless_gone<F: Future>(&self, mut work: Pin<&mut F>) -> Option<F::Output> {
+        let mut gone = pin!(self.gone.requested());
         poll_fn(|context| match work.as_mut().poll(context) {
             Poll::Ready(done) => Poll::Ready(Some(done)),
             Poll::Pending => gone.as_mut().poll(context).map(|()| None),

@@ -29,7 +29,7 @@ pub(crate) type Wanted<W> = Result<(TopicIdPartition, W), ErrorCode>;
 /// that `ask` does before it returns its future is therefore done together and can share a flush.
 /// The futures run one after the other. If an owner has not answered by `deadline`, the answer for
 /// its partitions is REQUEST_TIMED_OUT. All calls are made when the returned future is first
-/// polled.
+/// polled, unless a partition is being relocated.
 pub(crate) async fn ask_leaders<W, R, F>(
     cluster: &Cluster,
     wanted: Vec<Wanted<W>>,
@@ -41,6 +41,7 @@ where
     R: Send + 'static,
     F: Future<Output = Result<R, ErrorCode>> + 'static,
 {
+    cluster.until_relocated(|paused| wanted.iter().flatten().any(|(target, _)| *target == paused)).await;
     let mut answers = Vec::with_capacity(wanted.len());
     let owned = wanted.into_iter().enumerate().filter_map(|(place, wanted)| {
         let owned = wanted.and_then(|(target, what)| {

@@ -15,6 +15,8 @@ use ailurus_base::sync::oneshot;
 use ailurus_cluster::Cluster;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::controller::Unavailable;
+use ailurus_cluster::orders;
+use ailurus_cluster::plan::TopicRefusal;
 use ailurus_coordinator::Groups;
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::{Message, Reader, RequestHeader, Response, WireError, encode_response};
@@ -185,6 +187,12 @@ impl Request {
     /// Sends a command to the controller, unless this broker is cut off.
     pub(crate) async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
         if self.close_if_cut_off() { Err(Unavailable) } else { self.cluster().submit(command).await }
+    }
+
+    /// Like [`Request::submit`], for orders that change the plan. Returns the result of each.
+    pub(crate) async fn order(&self, orders: Vec<orders::Order>) -> Vec<Result<(), TopicRefusal>> {
+        let unavailable = vec![Err(TopicRefusal::Unavailable); orders.len()];
+        if self.close_if_cut_off() { unavailable } else { self.cluster().order(orders).await.unwrap_or(unavailable) }
     }
 
     /// Allows the connection to read its next request. Call this when the request only waits, and

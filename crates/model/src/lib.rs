@@ -64,8 +64,8 @@ number!(
     Revision(u64)
 );
 number!(
-    /// The number of times that a shard of this broker has taken over a partition. The increased
-    /// number is durable before the new owner's first append.
+    /// The number of times that a shard of this broker has taken over a partition. If a crash
+    /// leaves a log in two journals, recovery uses the one with the higher number.
     OwnerEpoch(u32)
 );
 

@@ -206,6 +206,13 @@ impl Raft {
         leadership.progress(member).map(|peer| (peer.flushed, peer.heard_at))
     }
 
+    /// Returns the latest round that this leader has begun, and the latest one that another member
+    /// has answered.
+    pub fn rounds(&self, member: ReplicaId) -> Option<(u64, u64)> {
+        let Role::Leader(leadership) = &self.role else { return None };
+        leadership.progress(member).map(|peer| (leadership.round, peer.round))
+    }
+
     /// Returns the last index that consumers may read, if this replica leads.
     pub fn visible(&self) -> Index {
         self.visible

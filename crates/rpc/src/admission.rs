@@ -149,14 +149,14 @@ mod tests {
 
     #[test]
     fn brokers_that_may_talk_are_accepted() {
-        assert_eq!(judged(|_, _| {}), Ok(1));
-        assert_eq!(judged(|hello, _| hello.versions = 0..=7), Ok(1));
+        assert_eq!(judged(|_, _| {}), Ok(2));
+        assert_eq!(judged(|hello, _| hello.versions = 0..=7), Ok(2));
         // A broker that joins has no id and no cluster yet, and knows only an address.
         let joins = |hello: &mut Hello| {
             hello.from = Identity { cluster: None, node: None, registration: registration(9, 0) };
             (hello.wanted.node, hello.wanted.registration) = (None, None);
         };
-        assert_eq!(judged(|hello, _| joins(hello)), Ok(1));
+        assert_eq!(judged(|hello, _| joins(hello)), Ok(2));
         // Two brokers that create a new cluster.
         assert_eq!(
             judged(|hello, own| (
@@ -164,13 +164,13 @@ mod tests {
                 *own = Identity { registration: registration(8, 0), ..hello.from.clone() }
             )
                 .0),
-            Ok(1)
+            Ok(2)
         );
         // Broker 1 was restarted with an empty directory, which it wants to register.
-        assert_eq!(judged(|hello, _| hello.from.registration = registration(9, 0)), Ok(1));
+        assert_eq!(judged(|hello, _| hello.from.registration = registration(9, 0)), Ok(2));
         // Each end has a newer directory than the other one knows.
-        assert_eq!(judged(|hello, _| hello.from.registration = registration(9, 99)), Ok(1));
-        assert_eq!(judged(|_, own| own.registration = registration(9, 99)), Ok(1));
+        assert_eq!(judged(|hello, _| hello.from.registration = registration(9, 99)), Ok(2));
+        assert_eq!(judged(|_, own| own.registration = registration(9, 99)), Ok(2));
     }
 
     #[test]
@@ -179,7 +179,7 @@ mod tests {
             let reason = judged(change).expect_err(part);
             assert!(reason.contains(part), "{reason}");
         };
-        refused(|hello, _| hello.versions = 2..=3, "versions 2 to 3 of the protocol, and broker 2 version 1: update");
+        refused(|hello, _| hello.versions = 3..=4, "versions 3 to 4 of the protocol, and broker 2 version 2: update");
         refused(|hello, _| hello.versions = 0..=0, "update the older one");
         refused(|hello, own| hello.from = own.clone(), "leads back to the broker that connects");
         refused(|_, own| own.cluster = Some("blue".into()), "belongs to cluster red, and broker 2 to cluster blue");

@@ -11,7 +11,7 @@ use ailurus_model::{DirectoryId, NodeId, Revision, ShardId};
 use bytes::{Buf, BufMut, Bytes, TryGetError};
 
 /// The versions of the protocol that this program speaks.
-pub const VERSIONS: RangeInclusive<u16> = 1..=1;
+pub const VERSIONS: RangeInclusive<u16> = 2..=2;
 
 /// The first bytes of each direction. They distinguish the protocol from others. A Kafka broker
 /// would read them as the length of a request, which is larger than any broker accepts.

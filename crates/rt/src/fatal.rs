@@ -32,6 +32,9 @@ pub enum Fatal {
     /// The operating system refuses an I/O driver, a thread or a file descriptor.
     #[error("the operating system refuses something that the broker needs")]
     System = 71,
+    /// The broker has left its cluster for good.
+    #[error("the broker was decommissioned")]
+    Decommissioned = 72,
     /// A second signal requested an immediate end. The number is the exit code that shells use for
     /// SIGTERM.
     #[error("ended by a second signal")]

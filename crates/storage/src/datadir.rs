@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! ailurus.lock                                 held while a process uses the directory
-//! ailurus.version                              "3"
+//! ailurus.version                              "4"
 //! journal/layout                               number of shards, salt; written before the first journal file
 //! journal/<shard>/<number>.journal             see docs/formats/journal.md
 //! journal.retired/                             journals of another number of shards; no longer needed
@@ -11,9 +11,9 @@
 //! topics/<topic id>/<partition>-<replica id>/    segments of one log; see docs/formats/segment.md
 //!     checkpoint                               exists only while no shard owns the log
 //! ```
-//! Invariant: each log is either in exactly one journal, or complete in its directory with a
-//! `checkpoint` file. The journals are retired all at once, by one rename, after each of their logs
-//! is complete in its directory.
+//! Invariant: each log is either in a journal, or complete in its directory with a `checkpoint`
+//! file. It is in two journals only during its relocation. The journals are retired all at once, by
+//! one rename, after each of their logs is complete in its directory.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -33,7 +33,7 @@ use crate::set_aside::{self, LOCK_FILE};
 
 /// The version of the directory's formats. It rises with each format that earlier versions of the
 /// broker cannot read.
-const VERSION: u32 = 3;
+pub const VERSION: u32 = 4;
 
 /// The lock on the data directory. The first shard holds it as long as the process runs.
 pub struct DataDir {

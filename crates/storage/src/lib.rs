@@ -59,7 +59,7 @@ mod tail;
 
 pub use background::Background;
 pub use config::{LogConfig, StorageConfig, WriteCaching};
-pub use datadir::DataDir;
+pub use datadir::{DataDir, VERSION as DATA_DIR_VERSION};
 pub use entry::{Entry, HardState, LogId, Ticket};
 pub use epochs::{EpochRow, EpochTable};
 pub use error::{ReadError, StorageError};

@@ -19,7 +19,7 @@ use ailurus_storage::{DataDir, Entry, HardState, Log, LogConfig, LogId, LogStart
 use bytes::Bytes;
 
 /// The current version.
-const VERSION: u32 = 3;
+const VERSION: u32 = 4;
 
 fn config() -> StorageConfig {
     StorageConfig { drain_idle: std::time::Duration::from_secs(3600), ..StorageConfig::tiny("/data") }

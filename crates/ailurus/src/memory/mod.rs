@@ -21,6 +21,13 @@ const KERNEL_MIN: u64 = 16 << 20;
 /// The kernel's maximum share in bytes, however large the machine is. Its needs depend on the
 /// number of connections, not on the size of the memory.
 const KERNEL_MAX: u64 = 1 << 30;
+/// By default, a broker can follow a CPU quota that grows by this factor.
+const GROWTH_MAX: u64 = 4;
+/// By default, there are spare shards only as far as each shard still has this much memory.
+const SPARE_SHARD_BYTES: u64 = 256 << 20;
+/// By default, the journals share `storage.max.bytes` divided by this number. Each journal gets at
+/// least 4 MiB.
+const JOURNALS_PART: u64 = 8;
 /// The limit in bytes if the available memory cannot be determined.
 const UNKNOWN_LIMIT: u64 = 1 << 30;
 
@@ -52,12 +59,17 @@ pub(crate) fn divide(
     settings: &mut BrokerSettings,
     available: Option<u64>,
     cpus: u64,
+    cpus_without_quota: u64,
 ) -> Result<MemoryPlan, Box<TooLittle>> {
     let config = settings.config();
     let limit = config.memory_bytes.map_or_else(|| default_limit(available), |bytes| bytes as u64);
-    let shards = match config.shards {
-        0 => MemoryPlan::shards_that_fit(limit, cpus, |shards| chosen(settings, shards)),
-        shards => shards as u64,
+    let fitting = |most| MemoryPlan::shards_that_fit(limit, most, |shards| chosen(settings, shards));
+    let shards = match (config.shards, config.shards_max) {
+        // Spare shards take memory from the active ones, so there are some only if memory is ample.
+        (0, None) => {
+            fitting(cpus).max(fitting(cpus_without_quota.min(GROWTH_MAX * cpus).min(limit / SPARE_SHARD_BYTES)))
+        }
+        (shards, most) => shards.max(most.unwrap_or(0)) as u64,
     };
     let plan = MemoryPlan::new(limit, shards, &chosen(settings, shards))?;
     let mut derive = |name: &str, value: u64| {
@@ -68,13 +80,19 @@ pub(crate) fn divide(
         }
     };
     derive("memory.bytes", limit);
-    derive("shards", shards);
+    derive("shards", shards.min(cpus));
+    derive("shards.max", shards);
     derive("queued.max.request.bytes", plan.requests_in_progress());
     derive("storage.tail.max.bytes", plan.per_shard(Part::Tails));
     derive("storage.cache.bytes", plan.per_shard(Part::Cache));
     derive("storage.write.caching.max.bytes", plan.commit_bytes_max());
     derive("log.cleaner.dedupe.buffer.size", plan.size(Part::Compaction));
     derive("max.partitions", plan.partitions_max(config.offsets_topic_num_partitions as u64));
+    if let Some(disk) = config.storage_max_bytes {
+        let journal = (disk as u64 / JOURNALS_PART / shards).clamp(4 << 20, config.journal_max_bytes as u64);
+        derive("journal.max.bytes", journal);
+        derive("journal.file.bytes", (journal / 4).next_multiple_of(1 << 20).min(config.journal_file_bytes as u64));
+    }
     Ok(plan)
 }
 
@@ -176,7 +194,7 @@ mod tests {
             settings.set_pair(&format!("memory.bytes={limit}")).unwrap();
             settings.set_pair(&format!("shards={shards}")).unwrap();
             // This panics if a part does not fit its setting.
-            if divide(&mut settings, None, 1).is_ok() {
+            if divide(&mut settings, None, 1, 1).is_ok() {
                 settings.check().unwrap();
                 divided += 1;
             }

@@ -4,6 +4,7 @@ use ailurus_model::{DirectoryId, NodeId, ReplicaId};
 use serde::{Deserialize, Serialize};
 
 use crate::brokers::{Address, BrokerRegistration, Endpoint, KnownBroker};
+use crate::moves::{Plan, PlanChange};
 
 /// All changes of one command. Readers see the state before or after a delta, never in between.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -90,6 +91,10 @@ pub enum Change {
         /// The replica with which the partition continues.
         founder: StoredReplica,
     },
+    /// The plan has changed.
+    Plan(PlanChange),
+    /// A decommissioned broker has left the cluster. It had no replicas of partitions.
+    BrokerRemoved(NodeId),
 }
 
 /// A broker as it registered last.
@@ -155,6 +160,8 @@ pub struct Snapshot {
     pub last_replica_id: u64,
     /// The lowest producer id that is still free.
     pub next_producer_id: i64,
+    /// The moves, and the wishes of operators.
+    pub plan: Plan,
 }
 
 /// A topic in a [`Snapshot`].

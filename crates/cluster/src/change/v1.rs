@@ -96,6 +96,7 @@ impl From<SnapshotV1> for Snapshot {
             broker_configs: snapshot.broker_configs,
             last_replica_id: snapshot.next_replica_id.saturating_sub(1),
             next_producer_id: snapshot.next_producer_id,
+            plan: Default::default(),
         }
     }
 }

@@ -22,21 +22,25 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_model::{ShardId, TopicIdPartition};
+use ailurus_model::{NodeId, ShardId, TopicIdPartition};
+use ailurus_rpc::Content;
 use ailurus_rt::{self as rt, Lane, Sharded};
 
 pub use error::{RescuePlan, StartError};
 
-use crate::change::Delta;
+use crate::balancing::{balancer, cores, measuring};
+use crate::change::{Change, Delta};
 use crate::cluster::{Cluster, Parts};
 use crate::events::{Event, events};
 use crate::options::ClusterOptions;
-use crate::peers::gateway::{PositionSource, Services, Stage};
+use crate::peers::gateway::{ReplicaService, Services, Stage};
 pub use crate::peers::joining::Refused;
+use crate::peers::messages::{Request, encode};
+use crate::state::ClusterState;
 use crate::status::Presence;
 use crate::transport::Transport;
 use crate::view::View;
-use crate::{housekeeping, leading};
+use crate::{admission, housekeeping, leading};
 use entry::{Entered, Entry};
 
 /// Limit for the time that a start waits for partitions. A partition that cannot be opened is
@@ -46,6 +50,8 @@ const OPENED_MAX: Duration = Duration::from_secs(10);
 const STATUS_TIME_MAX: Duration = Duration::from_millis(300);
 /// Limit for the time that a stop spends on handing leaderships over.
 const HAND_OVER_MAX: Duration = Duration::from_secs(10);
+/// Limit for the time that a stop waits for a relocation.
+const RELOCATION_MAX: Duration = Duration::from_secs(20);
 /// The interval at which a stop checks whether leaderships are left.
 const HAND_OVER_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -75,10 +81,14 @@ pub async fn start(options: ClusterOptions) -> Result<Sharded<Cluster>, StartErr
 async fn run(options: ClusterOptions, transport: Transport, entered: Entered) -> Sharded<Cluster> {
     let Entered { stores, identity, hosts, controller } = entered;
     let state = controller.pause();
+    if state.broker(identity.node).is_none() {
+        exit_as_decommissioned(identity.node);
+    }
     let removal = async { stores.data_dir.remove_logs(stores.leftovers(&state, &identity).await?).await };
     if let Err(error) = removal.await {
         tracing::error!(%error, "files of removed replicas could not be deleted");
     }
+    activate_shards(&options, &state, identity.node).await;
     let (placed, snapshot) = (stores.place_all(&state, identity.node), Arc::new(state.as_delta()));
     state.known_brokers().for_each(|known| transport.gateway.addresses.learn(known));
     drop(state);
@@ -93,8 +103,9 @@ async fn run(options: ClusterOptions, transport: Transport, entered: Entered) ->
     local.attach(transport, stores.data_dir);
     cluster.map(Lane::Cluster, move |local| take_up(local, cluster, &snapshot, &placed)).await;
 
-    let positions: PositionSource = Rc::new(move |partitions| Box::pin(Cluster::own_positions(cluster, partitions)));
-    let running = Some((views.local(), positions));
+    local.view().set_open_shards((0..rt::active_shards().into()).collect());
+    let service: ReplicaService = Rc::new(move |request| Box::pin(serve(cluster.local(), request)));
+    let running = Some((views.local(), service));
     gateway.enter(Stage::Member(Rc::new(Services { identity, controller: controller.clone(), running })));
     local.share_controller_status(&controller);
     controller.start(move |delta| publish(cluster.local(), delta));
@@ -103,6 +114,26 @@ async fn run(options: ClusterOptions, transport: Transport, entered: Entered) ->
     let _some_are_down = rt::timeout(STATUS_TIME_MAX, local.changed().until(|| knows_all().then_some(()))).await;
     local.set_presence(Presence::Serving).await;
     cluster
+}
+
+async fn activate_shards(options: &ClusterOptions, state: &ClusterState, node: NodeId) {
+    let mut settings = (*options.settings).clone();
+    // Invalid settings are logged when the state is applied.
+    let _refused = settings.set_dynamic(&state.broker_configs(None), &state.broker_configs(Some(node)));
+    rt::set_active_shards(cores::desired_count(&settings).await);
+}
+
+/// Answers a request of another broker about the replicas of this one.
+async fn serve(cluster: Rc<Cluster>, request: Request) -> Option<Content> {
+    match request {
+        Request::Positions(partitions) => Some(encode(&Cluster::own_positions(cluster.sharded(), partitions).await)),
+        Request::Load { age_max, skip } => Some(encode(&measuring::answer(&cluster, age_max, skip).await)),
+        Request::Pace(bytes_per_second) => {
+            balancer::set_pace(&cluster, bytes_per_second).await;
+            Some(encode(&bytes_per_second))
+        }
+        _ => None,
+    }
 }
 
 /// Applies the current state to one shard, and begins to open the replicas that the shard owns.
@@ -121,14 +152,30 @@ async fn finish_opening(local: Rc<Cluster>) {
 /// broker.
 async fn publish(cluster: Rc<Cluster>, delta: Arc<Delta>) {
     exit_if_superseded(&cluster, &delta);
-    if let Some(gateway) = cluster.gateway() {
-        delta.known_brokers().for_each(|known| gateway.addresses.learn(known));
+    let _placing = cluster.balancing().placing.acquire(1).await;
+    let gateway = cluster.gateway().expect("this is shard 0");
+    delta.known_brokers().for_each(|known| gateway.addresses.learn(known));
+    for broker in cluster.state().nodes().filter(|broker| is_removed_by(&delta, *broker)) {
+        if broker == cluster.node() {
+            exit_as_decommissioned(broker);
+        }
+        gateway.addresses.forget(broker);
     }
     let placed = Arc::new(cluster.view().place(&delta));
     let events = events(&cluster.state(), &cluster.layers(), cluster.node(), &delta);
     let take_in = move |local: &Rc<Cluster>| local.apply(&delta, &placed);
     cluster.sharded().map(Lane::Cluster, take_in).await;
     events.iter().for_each(Event::log);
+}
+
+fn exit_as_decommissioned(own: NodeId) -> ! {
+    tracing::info!("{}", admission::decommissioned(own));
+    rt::fatal(rt::Fatal::Decommissioned)
+}
+
+fn is_removed_by(delta: &Delta, broker: NodeId) -> bool {
+    delta.changes.contains(&Change::BrokerRemoved(broker))
+        || delta.snapshot().is_some_and(|snapshot| snapshot.brokers.iter().all(|it| it.broker != broker.0))
 }
 
 /// Exits if another process has registered this broker's id at another address.
@@ -182,6 +229,12 @@ pub fn hasten(cluster: Sharded<Cluster>) {
 /// storage, which flushes its journals and marks them as cleanly closed.
 pub async fn stop(cluster: Sharded<Cluster>) {
     let views = cluster.local().views();
+    // A relocation waits for flushes, which may never complete on a full disk.
+    let Ok(_no_relocations) = rt::timeout(RELOCATION_MAX, cluster.local().balancing().relocating.acquire(1)).await
+    else {
+        tracing::error!("the broker cannot stop cleanly, because the disk does not complete its writes");
+        rt::fatal(rt::Fatal::DiskFailed)
+    };
     cluster.map_async(Lane::Cluster, |local: Rc<Cluster>| async move { local.close_partitions().await }).await;
     cluster.local().close_transport().await;
     let shut = |local: Rc<Cluster>| async move { local.storage().shutdown().await };

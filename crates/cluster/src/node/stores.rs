@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use ailurus_model::{NodeId, Offset, OwnerEpoch, ReplicaId, ShardId, TopicIdPartition};
 use ailurus_rt::{self as rt, Lane, Sharded};
-use ailurus_storage::{DataDir, LogConfig, LogId, Storage, StorageConfig, StorageError};
+use ailurus_storage::{DataDir, LogConfig, LogId, ScannedJournal, Storage, StorageConfig, StorageError};
 
 use crate::change::CONTROLLER;
 use crate::identity::Identity;
@@ -21,6 +21,9 @@ pub(super) struct FoundLog {
     pub(super) shard: ShardId,
     pub(super) end: Offset,
 }
+
+/// The journal of one shard, once it was read.
+type Scan = RefCell<Option<ScannedJournal>>;
 
 /// The storage of one shard, once it is open.
 pub(super) type Slot = RefCell<Option<Rc<Storage>>>;
@@ -38,9 +41,10 @@ impl Stores {
     /// Opens the storage of all shards. After an error, no storage runs.
     pub(super) async fn open(config: &StorageConfig) -> Result<Stores, StorageError> {
         let data_dir = Rc::new(DataDir::open(config, rt::shard_count()).await?);
-        let (shards, config) = (Sharded::start(|_| Slot::default()).await, config.clone());
-        let found = shards.map_async(Lane::Cluster, move |slot| open_shard(slot, config.clone())).await;
-        match found.into_iter().collect::<Result<Vec<_>, _>>() {
+        let (shards, scans) = (Sharded::start(|_| Slot::default()).await, Sharded::start(|_| Scan::default()).await);
+        let found = open_shards(shards, scans, config.clone()).await;
+        scans.stop().await;
+        match found {
             Ok(found) => Ok(Stores { data_dir, shards, logs: found.into_iter().flatten().collect() }),
             Err(error) => {
                 // Dropping a storage ends its tasks without marking its journal as cleanly closed.
@@ -89,6 +93,7 @@ impl Stores {
     /// where [`Placement`] puts it.
     pub(super) fn place_all(&self, state: &ClusterState, node: NodeId) -> Arc<Vec<(TopicIdPartition, ShardId)>> {
         let mut placement = Placement::new(rt::shard_count());
+        placement.set_open((0..rt::active_shards().into()).collect());
         for log in &self.logs {
             if state.partition(log.partition).and_then(|placed| placed.replica_on(node)) == Some(log.replica) {
                 placement.put(log.partition, log.shard);
@@ -102,9 +107,33 @@ impl Stores {
     }
 }
 
-async fn open_shard(slot: Rc<Slot>, config: StorageConfig) -> Result<Vec<FoundLog>, StorageError> {
-    let shard = rt::this_shard();
-    let (storage, logs) = Storage::open(config, shard).await?;
+/// Reads the journals of all shards, and opens each log on the shard that owned it last.
+async fn open_shards(
+    shards: Sharded<Slot>,
+    scans: Sharded<Scan>,
+    config: StorageConfig,
+) -> Result<Vec<Vec<FoundLog>>, StorageError> {
+    let epochs = scans.map_async(Lane::Cluster, move |scan| scan_shard(scan, config.clone())).await;
+    let mut epochs = epochs.into_iter().collect::<Result<Vec<_>, _>>()?.concat();
+    epochs.sort_unstable();
+    let outdated: Vec<_> =
+        epochs.windows(2).filter(|pair| pair[0].0 == pair[1].0 && pair[0] < pair[1]).map(|pair| pair[0]).collect();
+    let open = move |slot| open_shard(slot, scans.local().take().expect("the journal was read"), outdated.clone());
+    shards.map_async(Lane::Cluster, open).await.into_iter().collect()
+}
+
+async fn scan_shard(scan: Rc<Scan>, config: StorageConfig) -> Result<Vec<(ReplicaId, OwnerEpoch)>, StorageError> {
+    let scanned = Storage::scan(config, rt::this_shard()).await?;
+    Ok(scan.borrow_mut().insert(scanned).owner_epochs())
+}
+
+async fn open_shard(
+    slot: Rc<Slot>,
+    scanned: ScannedJournal,
+    outdated: Vec<(ReplicaId, OwnerEpoch)>,
+) -> Result<Vec<FoundLog>, StorageError> {
+    let storage = scanned.open(&outdated).await?;
+    let (shard, logs) = (rt::this_shard(), storage.logs());
     slot.replace(Some(storage));
     let found = logs.iter().map(|log| FoundLog {
         partition: log.id().topic,

@@ -56,6 +56,14 @@ impl Addresses {
         self.guessed.borrow_mut().insert(broker.broker, broker.address);
     }
 
+    /// Forgets a broker that has left the cluster.
+    pub(crate) fn forget(&self, broker: NodeId) {
+        self.known.borrow_mut().remove(&broker);
+        for shard in 0..rt::shard_count() {
+            drop(self.rpcs.on(ShardId(shard), Lane::Cluster, move |rpc| rpc.remove_broker(broker)));
+        }
+    }
+
     /// Returns the addresses that were guessed.
     pub(crate) fn guessed(&self) -> Vec<Address> {
         self.guessed.borrow().values().cloned().collect()

@@ -8,14 +8,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::Notify;
-use ailurus_model::{NodeId, Revision, TopicIdPartition};
+use ailurus_model::{NodeId, Revision};
 use ailurus_rpc::{self as rpc, CallError, Channel, Content, Peer, Received, Rpc};
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
 use ailurus_settings::BrokerSettings;
 
 use super::addresses::{Addresses, anonymous, to_rpc};
 use super::gossip;
-use super::messages::{Member, Outcome, Profile, ReplicaPosition, Request, Standing, call, encode};
+use super::messages::{Member, Outcome, Profile, Request, Standing, call, encode};
 use crate::admission;
 use crate::brokers::{Address, Candidate};
 use crate::command::{Command, Reply};
@@ -33,8 +33,8 @@ pub(crate) const CONNECT_PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The pause before a command that was not delivered is sent again.
 const RETRY_AFTER: Duration = Duration::from_millis(25);
 
-/// A function that returns the positions of this broker's replicas of some partitions.
-pub(crate) type PositionSource = Rc<dyn Fn(Vec<TopicIdPartition>) -> LocalBoxFuture<Vec<ReplicaPosition>>>;
+/// A function that answers the requests about the replicas of this broker.
+pub(crate) type ReplicaService = Rc<dyn Fn(Request) -> LocalBoxFuture<Option<Content>>>;
 
 /// The gateway of a broker, on shard 0.
 pub(crate) struct Gateway {
@@ -65,8 +65,8 @@ pub(crate) enum Stage {
 pub(crate) struct Services {
     pub(crate) identity: Identity,
     pub(crate) controller: Rc<Controller>,
-    /// The view of shard 0 and the positions of replicas, once the broker knows the current state.
-    pub(crate) running: Option<(Rc<View>, PositionSource)>,
+    /// The view of shard 0 and the service for replicas, once the broker knows the current state.
+    pub(crate) running: Option<(Rc<View>, ReplicaService)>,
 }
 
 impl Gateway {
@@ -150,9 +150,9 @@ impl Gateway {
                 encode(&gossip::answer(&view, self.process, known).await)
             }
             Request::StatusOf(broker, known) => encode(&gossip::relay(&self.addresses, broker, known).await?),
-            Request::Positions(partitions) => {
-                let (_, positions) = self.services()?.running.clone()?;
-                encode(&positions(partitions).await)
+            request @ (Request::Positions(_) | Request::Load { .. } | Request::Pace(_)) => {
+                let (_, service) = self.services()?.running.clone()?;
+                service(request).await?
             }
         })
     }
@@ -167,6 +167,7 @@ impl Gateway {
                 founders: services.identity.founders.clone(),
                 known: self.addresses.all(),
                 controller: services.controller.leader(),
+                removed: services.controller.state().plan().removed.keys().copied().collect(),
             }),
         };
         Some(Profile { process: self.process, standing })

@@ -44,15 +44,17 @@ pub(crate) async fn relay(addresses: &Addresses, broker: NodeId, known: Option<S
 }
 
 /// Collects the status of all other brokers for all shards. Runs until the future is dropped.
-pub(crate) async fn collect(views: Sharded<View>, addresses: &Rc<Addresses>) {
+pub(crate) async fn collect(views: Sharded<View>, addresses: Rc<Addresses>) {
     let (view, mut tasks) = (views.local(), BTreeMap::new());
     loop {
-        let is_new = |broker: &NodeId| *broker != view.node() && !tasks.contains_key(broker);
-        let new = || {
-            view.state().brokers().filter(|broker| broker.address.is_some()).map(|broker| broker.broker).find(is_new)
-        };
-        let broker = view.changed().until(new).await;
-        tasks.insert(broker, rt::spawn(TaskClass::Cluster, poll(views, broker, addresses.clone())));
+        let changed = view.changed().notified();
+        tasks.retain(|broker, _| view.state().broker(*broker).is_some());
+        for other in view.state().brokers().filter(|it| it.address.is_some() && it.broker != view.node()) {
+            tasks
+                .entry(other.broker)
+                .or_insert_with(|| rt::spawn(TaskClass::Cluster, poll(views, other.broker, addresses.clone())));
+        }
+        changed.await;
     }
 }
 

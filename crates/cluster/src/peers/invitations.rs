@@ -13,7 +13,6 @@ use ailurus_rt::{self as rt, TaskClass};
 
 use super::gateway::{CONNECT_PAUSE_MAX, Gateway, PROBE_TIME_MAX};
 use super::messages::{Profile, Request, Standing, call};
-use crate::admission;
 use crate::brokers::Address;
 use crate::identity::Identity;
 use crate::view::View;
@@ -23,7 +22,7 @@ use crate::view::View;
 pub const INVITATION_TIME_MAX: Duration = Duration::from_millis(1500);
 
 /// Visits all unreachable brokers again and again. Runs until the future is dropped.
-pub(crate) async fn invite_missing(gateway: &Rc<Gateway>, view: &View) {
+pub(crate) async fn invite_missing(gateway: Rc<Gateway>, view: Rc<View>) {
     let mut visits: BTreeMap<(NodeId, Address), rt::Task<()>> = BTreeMap::new();
     loop {
         let changed = view.changed().notified();
@@ -35,6 +34,23 @@ pub(crate) async fn invite_missing(gateway: &Rc<Gateway>, view: &View) {
             entry.or_insert_with(|| rt::spawn(TaskClass::Cluster, invite(gateway.clone(), broker, address)));
         }
         changed.await;
+    }
+}
+
+/// Probes the other brokers while no controller is known, and exits if they report that this broker
+/// was decommissioned or replaced. Runs until the future is dropped.
+pub(crate) async fn check_membership(gateway: Rc<Gateway>, view: Rc<View>) {
+    loop {
+        view.changed().until(|| (view.controller().is_none() && view.has_peers()).then_some(())).await;
+        rt::sleep_coarse(PROBE_TIME_MAX).await;
+        for other in gateway.addresses.all().iter().filter(|it| it.broker != view.node() && view.controller().is_none())
+        {
+            if let Ok(profile) = call(&gateway.addresses.peer(other.broker), &Request::Probe, PROBE_TIME_MAX).await
+                && let Some(services) = gateway.services()
+            {
+                exit_if_replaced(&services.identity, &profile);
+            }
+        }
     }
 }
 
@@ -51,11 +67,13 @@ async fn invite(gateway: Rc<Gateway>, broker: NodeId, address: Address) {
     }
 }
 
-/// Exits if this broker was replaced. Otherwise it would acknowledge writes to unreplicated
-/// partitions that the cluster no longer reads.
+/// Exits if this broker was replaced or decommissioned. Otherwise it would serve an old state, and
+/// acknowledge writes to unreplicated partitions that the cluster no longer reads.
 fn exit_if_replaced(own: &Identity, profile: &Profile) {
-    if matches!(&profile.standing, Standing::Member(member) if member.has_replaced(own)) {
-        tracing::error!("{}", admission::replaced_directory(own.node));
-        rt::fatal(rt::Fatal::Config);
+    if let Standing::Member(member) = &profile.standing
+        && let Some(reason) = member.objection(own)
+    {
+        tracing::error!("{reason}");
+        rt::fatal(if member.removed.contains(&own.directory) { rt::Fatal::Decommissioned } else { rt::Fatal::Config });
     }
 }

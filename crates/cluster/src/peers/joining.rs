@@ -15,7 +15,6 @@ use ailurus_rt::{self as rt, TaskClass};
 use super::founding::{self, Verdict};
 use super::gateway::{Gateway, PROBE_TIME_MAX, Services, Stage, send_command};
 use super::messages::{Member, Outcome, Profile, Request, Standing, call};
-use crate::admission;
 use crate::brokers::{Address, Candidate, Founder};
 use crate::command::{Command, Reply};
 use crate::identity::{Identity, new_cluster_id};
@@ -226,8 +225,8 @@ fn fellows<'a>(gateway: &Gateway, own: &Identity, contacts: &'a Contacts) -> Res
         )));
     }
     for (_, _, member) in &fellows {
-        if member.has_replaced(own) {
-            return Err(Refused(admission::replaced_directory(own.node)));
+        if let Some(reason) = member.objection(own) {
+            return Err(Refused(reason));
         }
         for known in &member.known {
             if known.broker != own.node

@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
-use ailurus_model::{NodeId, Offset, Revision, Term, TopicIdPartition};
+use ailurus_model::{DirectoryId, Index, NodeId, Offset, ReplicaId, Revision, Term, TopicIdPartition};
 use ailurus_rpc::{CallError, Channel, Content, Peer};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::admission;
 use crate::brokers::{Address, Candidate, Founder, KnownBroker};
 use crate::command::{Command, Reply};
 use crate::identity::Identity;
@@ -38,6 +39,10 @@ pub(crate) enum Request {
     /// Like [`Request::Probe`]. The sender expects the unreachable `broker` at this address. A
     /// receiver with an empty data directory can join the cluster through `seeds`.
     Invite { broker: NodeId, seeds: Vec<Address> },
+    /// Asks for a `LoadReport` that is at most `age_max` old, without its first `skip` replicas.
+    Load { age_max: Duration, skip: usize },
+    /// Sets the bytes per second at which moves copy to the broker. The response repeats them.
+    Pace(u64),
 }
 
 impl Request {
@@ -47,7 +52,11 @@ impl Request {
         match self {
             Request::Probe | Request::Invite { .. } => true,
             Request::Command { command, .. } => command.is_of_start() || is_member && command.is_forwarded(),
-            Request::Status(_) | Request::Positions(_) | Request::StatusOf(..) => is_member,
+            Request::Status(_)
+            | Request::Positions(_)
+            | Request::StatusOf(..)
+            | Request::Load { .. }
+            | Request::Pace(_) => is_member,
         }
     }
 }
@@ -79,13 +88,17 @@ pub(crate) struct Member {
     /// All brokers that this broker knows, including itself.
     pub(crate) known: Vec<KnownBroker>,
     pub(crate) controller: Option<NodeId>,
+    /// The data directories of decommissioned brokers.
+    pub(crate) removed: Vec<DirectoryId>,
 }
 
 impl Member {
-    /// Returns whether this member knows a newer data directory of the broker `own`.
-    pub(crate) fn has_replaced(&self, own: &Identity) -> bool {
+    /// Returns the reason why the broker `own` must not run, if this member knows one.
+    pub(crate) fn objection(&self, own: &Identity) -> Option<String> {
         let is_newer = |known: &KnownBroker| known.broker == own.node && known.replica > own.controller_replica;
-        self.cluster_id == own.cluster_id && self.known.iter().any(is_newer)
+        let is_replaced = self.cluster_id == own.cluster_id && self.known.iter().any(is_newer);
+        let removed = self.removed.contains(&own.directory).then(|| admission::decommissioned(own.node));
+        removed.or_else(|| is_replaced.then(|| admission::replaced_directory(own.node)))
     }
 }
 
@@ -136,6 +149,14 @@ pub struct ReplicaPosition {
     pub voters: usize,
     /// The size of the log in bytes.
     pub bytes: u64,
+    /// The replica id.
+    pub replica: ReplicaId,
+    /// The index of the last entry.
+    pub last_index: Index,
+    /// The number of `voters` whose brokers have a newer replica.
+    pub lost_voters: usize,
+    /// The number of the partition's refoundings, according to the replica's log.
+    pub refoundings: u16,
 }
 
 /// Encodes a request or a response.

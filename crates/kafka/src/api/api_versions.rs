@@ -28,7 +28,15 @@ pub(crate) use not_served;
 /// Ailurus's own client knows their keys, and it sends them without asking for the versions.
 fn served() -> Vec<ApiVersion> {
     let apis = ApiKey::ALL.iter().filter(|api| {
-        !matches!(api, not_served!() | ApiKey::SkipDamage | ApiKey::DescribeHealth | ApiKey::RecoverPartition)
+        !matches!(
+            api,
+            not_served!()
+                | ApiKey::SkipDamage
+                | ApiKey::DescribeHealth
+                | ApiKey::RecoverPartition
+                | ApiKey::DescribeBalance
+                | ApiKey::AlterBalance
+        )
     });
     let version = |api: &ApiKey| {
         let range = api.advertised();

@@ -4,6 +4,7 @@
 //! crates below, and builds the response. No handler knows connections or other handlers' requests.
 
 pub(crate) mod api_versions;
+pub(crate) mod balance;
 pub(crate) mod configs;
 pub(crate) mod damage;
 pub(crate) mod delete_records;

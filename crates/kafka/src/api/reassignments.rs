@@ -1,15 +1,17 @@
 //! Handles ElectLeaders, AlterPartitionReassignments and ListPartitionReassignments.
 //!
 //! Leaders return to their preferred replicas by themselves, so an election only waits for that. A
-//! reassignment may change the order of the replicas, and with it the preferred one. Replicas do
-//! not move between brokers yet.
+//! reassignment begins a move and pins the partition. The list also has the moves of the planner.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ailurus_cluster::Cluster;
-use ailurus_cluster::command::{Command, ReplicaPlacement};
-use ailurus_cluster::plan::check_replicas;
+use ailurus_cluster::balancing::outlook::{self, Loads};
+use ailurus_cluster::moves::{Move, Reason};
+use ailurus_cluster::orders::Order;
 use ailurus_cluster::status::Presence;
+use ailurus_model::{NodeId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_wire::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartition,
@@ -17,11 +19,11 @@ use ailurus_wire::alter_partition_reassignments::{
 };
 use ailurus_wire::elect_leaders::{ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult};
 use ailurus_wire::list_partition_reassignments::{
-    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
+    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, OngoingPartitionReassignment,
+    OngoingTopicReassignment,
 };
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::api::topics::submit;
 use crate::errors;
 use crate::partitions;
 use crate::request::Request;
@@ -32,6 +34,8 @@ use crate::succession::is_changing;
 const PREFERRED: i8 = 0;
 /// Elects any replica, even one that lacks records.
 const UNCLEAN: i8 = 1;
+/// The longest wait for the end of a cancelled move. In Kafka, it ends at once.
+const CANCEL_WAIT_MAX: Duration = Duration::from_secs(3);
 
 pub(crate) async fn elect_leaders(request: &mut Request, body: ElectLeadersRequest) -> ElectLeadersResponse {
     let cluster = request.cluster();
@@ -90,7 +94,8 @@ fn election(cluster: &Cluster, topic: &str, partition: i32, election_type: i8) -
     };
     let preferred = cluster.state().partition(target).and_then(|state| state.brokers().next());
     let can_lead = |broker| {
-        cluster.status(target).is_some_and(|status| status.in_sync().contains(&broker))
+        !cluster.state().plan().modes.contains_key(&broker)
+            && cluster.status(target).is_some_and(|status| status.in_sync().contains(&broker))
             && cluster.broker_status(broker).is_some_and(|status| status.presence == Presence::Serving)
     };
     match cluster.leader(target) {
@@ -119,18 +124,19 @@ pub(crate) async fn alter_partition_reassignments(
     body: AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
     let change_factor = body.allow_replication_factor_change;
-    let (mut responses, mut placements) = (Vec::new(), Vec::new());
+    let loads = outlook::loads(request.cluster()).await;
+    let (mut responses, mut orders) = (Vec::new(), Vec::new());
     for topic in body.topics {
         let partition = |partition: &ReassignablePartition| {
-            let checked = reassign(request.shard(), &topic.name, partition, change_factor);
-            reassigned(partition.partition_index, checked.map(|placement| placements.push(placement)).err())
+            let checked = reassign(request.shard(), &loads, &topic.name, partition, change_factor);
+            reassigned(partition.partition_index, checked.map(|order| orders.push(order)).err())
         };
         let partitions = topic.partitions.iter().map(partition).collect();
         responses.push(ReassignableTopicResponse { name: topic.name, partitions });
     }
-    if !placements.is_empty() {
-        let count = placements.len();
-        let results = submit(request, Command::PlaceReplicas(placements), count).await;
+    if !orders.is_empty() {
+        let results = request.order(orders.clone()).await;
+        until_cancelled(request.cluster(), &orders).await;
         let answers = responses.iter_mut().flat_map(|topic| &mut topic.partitions);
         for (answer, result) in answers.filter(|answer| !answer.error_code.is_error()).zip(results) {
             *answer = reassigned(answer.partition_index, result.err().as_ref().map(errors::of_topic));
@@ -144,58 +150,90 @@ pub(crate) async fn alter_partition_reassignments(
     }
 }
 
+async fn until_cancelled(cluster: &Cluster, orders: &[Order]) {
+    let is_pending =
+        |order: &Order| matches!(order, Order::Cancel(id) if cluster.state().plan().moves.contains_key(id));
+    let _ends_later =
+        rt::timeout(CANCEL_WAIT_MAX, cluster.changed().until(|| (!orders.iter().any(is_pending)).then_some(()))).await;
+}
+
 fn reassigned(partition_index: i32, refusal: Option<(ErrorCode, Option<String>)>) -> ReassignablePartitionResponse {
     let (error_code, text) = refusal.unwrap_or((ErrorCode::None, None));
     ReassignablePartitionResponse { partition_index, error_code, error_message: text.map(Into::into) }
 }
 
-/// Returns the placement for a reassignment that changes at most the order of the replicas.
+/// Returns the order for one partition of the request.
 fn reassign(
     shard: &KafkaShard,
+    loads: &Loads,
     topic: &str,
     partition: &ReassignablePartition,
     change_factor: bool,
-) -> Result<ReplicaPlacement, (ErrorCode, Option<String>)> {
+) -> Result<Order, (ErrorCode, Option<String>)> {
     let cluster = shard.cluster();
     let target = match partitions::find(cluster, topic, partition.partition_index) {
         Ok(target) => target,
         Err(error) => return Err((error, Some(error.message().into()))),
     };
-    let Some(replicas) = &partition.replicas else {
-        return Err((ErrorCode::NoReassignmentInProgress, None));
-    };
+    let Some(replicas) = &partition.replicas else { return Ok(Order::Cancel(target)) };
+    let invalid = |why| (ErrorCode::InvalidReplicaAssignment, Some(why));
+    let brokers: Vec<NodeId> = shard.brokers().behind(replicas).map_err(invalid)?.into_iter().map(NodeId).collect();
     let state = cluster.state();
-    let brokers = shard.brokers().behind(replicas).and_then(|ids| check_replicas(&state, &ids).map(|()| ids));
-    let brokers = match brokers {
-        Ok(brokers) => brokers,
-        Err(why) => return Err((ErrorCode::InvalidReplicaAssignment, Some(why))),
-    };
-    let Some(partition) = state.partition(target) else {
-        return Err((ErrorCode::UnknownTopicOrPartition, None));
-    };
-    let now: Vec<i32> = partition.brokers().map(|broker| broker.0).collect();
-    if !change_factor && brokers.len() != now.len() {
-        let text = format!("the replication factor is {} and may not change to {}", now.len(), brokers.len());
+    let placed = state.partition(target).ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
+    let factor = state.target(target, placed).len();
+    if !change_factor && brokers.len() != factor {
+        let text = format!("the replication factor is {factor} and may not change to {}", brokers.len());
         return Err((ErrorCode::InvalidReplicationFactor, Some(text)));
     }
-    if brokers.len() != now.len() || !brokers.iter().all(|broker| now.contains(broker)) {
-        let text = format!(
-            "the partition is on brokers {now:?}, and partitions cannot move to other brokers yet: only \
-             the order of the replicas can change"
-        );
-        return Err((ErrorCode::InvalidReplicaAssignment, Some(text)));
+    let shown = shard.brokers().replicas(target, placed).all;
+    if replicas.iter().zip(&brokers).any(|(node, broker)| placed.replica_on(*broker).is_some() && !shown.contains(node))
+    {
+        return Err(invalid(format!("the partition is on node {shown:?}, and each broker chooses the shard itself")));
     }
-    let shown = shard.brokers().replicas(target, partition).all;
-    if !replicas.iter().all(|node| shown.contains(node)) {
-        let text = format!("the partition is on node {shown:?} and cannot move to another shard of its broker");
-        return Err((ErrorCode::InvalidReplicaAssignment, Some(text)));
+    let mut added = brokers.iter().filter(|broker| placed.replica_on(**broker).is_none());
+    added.try_for_each(|broker| check_disk(loads, target, *broker)).map_err(invalid)?;
+    Ok(Order::Place(target, brokers))
+}
+
+/// Refuses a replica that would fill a disk, and so stop the producers of other partitions.
+fn check_disk(loads: &Loads, partition: TopicIdPartition, broker: NodeId) -> Result<(), String> {
+    let bytes = loads.values().filter_map(|load| load.replica(partition)).map(|it| it.bytes).max().unwrap_or(0);
+    match loads.get(&broker).and_then(|load| Some(load.broker.disk_bytes?.saturating_sub(load.broker.used_bytes))) {
+        Some(free) if free < bytes => {
+            Err(format!("the partition has {bytes} bytes, and broker {broker} has room for {free}"))
+        }
+        _ => Ok(()),
     }
-    Ok(ReplicaPlacement { partition: target, brokers })
 }
 
 pub(crate) async fn list_partition_reassignments(
-    _: &mut Request,
-    _: ListPartitionReassignmentsRequest,
+    request: &mut Request,
+    body: ListPartitionReassignmentsRequest,
 ) -> ListPartitionReassignmentsResponse {
-    ListPartitionReassignmentsResponse { error_message: None, ..Default::default() }
+    let (cluster, state) = (request.cluster(), request.cluster().state());
+    let named = body
+        .topics
+        .iter()
+        .flatten()
+        .flat_map(|topic| topic.partition_indexes.iter().map(|index| (&topic.name, *index)));
+    let named: BTreeSet<_> = named.filter_map(|(topic, index)| partitions::find(cluster, topic, index).ok()).collect();
+    let mut topics: BTreeMap<Str, Vec<_>> = BTreeMap::new();
+    for (id, under_way) in state.plan().moves.iter().filter(|(id, _)| body.topics.is_none() || named.contains(id)) {
+        if let Some(topic) = state.topic_by_id(id.topic).filter(|_| under_way.reason != Reason::Cancelled) {
+            topics.entry((&*topic.name).into()).or_default().push(ongoing(request, *id, under_way));
+        }
+    }
+    let topics = topics.into_iter().map(|(name, partitions)| OngoingTopicReassignment { name, partitions }).collect();
+    ListPartitionReassignmentsResponse { error_message: None, topics, ..Default::default() }
+}
+
+fn ongoing(request: &Request, id: TopicIdPartition, under_way: &Move) -> OngoingPartitionReassignment {
+    let node = |broker: NodeId| request.brokers().node_of(broker, id);
+    let removed = || under_way.origin.iter().copied().filter(|broker| !under_way.target.contains(broker));
+    OngoingPartitionReassignment {
+        partition_index: id.partition.0,
+        replicas: under_way.target.iter().copied().chain(removed()).map(node).collect(),
+        adding_replicas: under_way.added().map(node).collect(),
+        removing_replicas: removed().map(node).collect(),
+    }
 }

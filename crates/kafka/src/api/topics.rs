@@ -22,7 +22,7 @@ use crate::request::Request;
 use crate::shard::KafkaShard;
 
 /// Sends a command about `count` topics or partitions, and returns the result for each.
-pub(crate) async fn submit(request: &Request, command: Command, count: usize) -> Vec<Result<TopicId, TopicRefusal>> {
+async fn submit(request: &Request, command: Command, count: usize) -> Vec<Result<TopicId, TopicRefusal>> {
     match request.submit(command).await {
         Ok(Reply::Topics(results)) => results,
         _ => vec![Err(TopicRefusal::Unavailable); count],

@@ -88,15 +88,17 @@ async fn reassign(broker: Broker, topic: &str, ids: &[i32]) -> (ErrorCode, Strin
 }
 
 #[test]
-fn a_move_to_another_broker_is_refused_with_the_reason() {
+fn an_impossible_move_is_refused_with_the_reason() {
     beside_another(|broker| async move {
         broker.create("t", 1, &[]).await;
         let here = broker.cluster.local().state().partition(broker.target("t", 0)).unwrap().replicas[0].broker;
         assert_eq!(reassign(broker, "t", &[here.0]).await, (ErrorCode::None, String::new()));
-        let (error, reason) = reassign(broker, "t", &[3 - here.0]).await;
-        assert_eq!(error, ErrorCode::InvalidReplicaAssignment);
-        assert!(reason.contains("cannot move to other brokers yet"), "{reason}");
-        assert_eq!(reassign(broker, "t", &[1, 2]).await.0, ErrorCode::InvalidReplicaAssignment);
-        assert_eq!(reassign(broker, "t", &[3]).await.0, ErrorCode::InvalidReplicaAssignment);
+        for (ids, reason) in [
+            (&[3][..], "there is no broker 3"),
+            (&[1, 1], "broker 1 is listed twice"),
+            (&[], "a partition needs at least one replica"),
+        ] {
+            assert_eq!(reassign(broker, "t", ids).await, (ErrorCode::InvalidReplicaAssignment, reason.to_owned()));
+        }
     });
 }

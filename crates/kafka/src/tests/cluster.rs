@@ -303,7 +303,7 @@ fn another_order_of_the_replicas_moves_the_leader() {
         assert_eq!(elect(2).await, ErrorCode::ElectionNotNeeded);
         let partition = |ids: &[i32]| ReassignablePartition { partition_index: 0, replicas: Some(ids.to_vec()) };
         let topics =
-            vec![ReassignableTopic { name: "t".into(), partitions: vec![partition(&[3, 1]), partition(&[3, 1, 2])] }];
+            vec![ReassignableTopic { name: "t".into(), partitions: vec![partition(&[3, 9]), partition(&[3, 1, 2])] }];
         let told = call(2, 0, &AlterPartitionReassignmentsRequest { topics, ..Default::default() }).await;
         let errors: Vec<_> = told.responses[0].partitions.iter().map(|partition| partition.error_code).collect();
         assert_eq!(errors, [ErrorCode::InvalidReplicaAssignment, ErrorCode::None]);

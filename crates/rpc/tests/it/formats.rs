@@ -85,7 +85,7 @@ proptest! {
         };
         let mut bytes = hello.encode().to_vec();
         prop_assert_eq!(envelope(&bytes).map(Hello::decode), Ok(Ok(hello)));
-        let welcome = Welcome { version: 1, from, limits };
+        let welcome = Welcome { version: 2, from, limits };
         prop_assert_eq!(envelope(&welcome.encode()).map(Welcome::decode), Ok(Ok(Ok(welcome))));
         let bit = flipped.index(8 * bytes.len());
         bytes[bit / 8] ^= 1 << (bit % 8);
@@ -94,7 +94,7 @@ proptest! {
 
     #[test]
     fn nothing_panics_on_any_bytes(bytes in vec(any::<u8>(), 0..200)) {
-        let fields = Envelope { versions: (1, 1), body: bytes.clone().into() };
+        let fields = Envelope { versions: (2, 2), body: bytes.clone().into() };
         _ = Hello::decode(fields.clone());
         _ = Welcome::decode(fields);
         _ = envelope(&[&MAGIC[..], &bytes].concat());

@@ -73,7 +73,7 @@ async fn connect_as_broker(limits: Limits) -> (ConnRx, ConnTx) {
     let start = rx.read(16).await.expect("it responds").expect("it accepts");
     let body = u32::from_le_bytes(start[12..].try_into().expect("four bytes")) as usize;
     rx.read(body + 4).await.expect("it responds").expect("it accepts");
-    assert_eq!(start[8..10], [1, 0], "version 1 is accepted");
+    assert_eq!(start[8..10], [2, 0], "version 2 is accepted");
     (rx, tx)
 }
 
@@ -197,7 +197,7 @@ fn a_peer_that_stops_reading_costs_limited_memory_and_time() {
             let deaf = |conn: Conn| async {
                 let (mut rx, mut tx) = conn.split();
                 _ = rx.read(16).await;
-                let welcome = ailurus_rpc::hello::Welcome { version: 1, from: identity(2), limits: LIMITS };
+                let welcome = ailurus_rpc::hello::Welcome { version: 2, from: identity(2), limits: LIMITS };
                 tx.write(vec![welcome.encode()]).await.expect("it reads");
                 std::future::pending::<()>().await;
             };
@@ -233,7 +233,7 @@ fn a_response_beyond_the_limit_of_its_request_ends_the_connection() {
         let listener = rt::Listener::bind(SocketAddr::from(([0, 0, 0, 0], PORT))).await.expect("the port is free");
         let verbose = |conn: Conn| async {
             let (_rx, mut tx) = conn.split();
-            let welcome = ailurus_rpc::hello::Welcome { version: 1, from: identity(2), limits: LIMITS };
+            let welcome = ailurus_rpc::hello::Welcome { version: 2, from: identity(2), limits: LIMITS };
             tx.write(vec![welcome.encode()]).await.expect("it reads");
             rt::sleep(SECOND / 2).await;
             tx.write(vec![frame(&[(Kind::Response { id: 0, outcome: 0 }, 100)]).into()]).await.expect("it reads");

@@ -382,15 +382,6 @@ pub const BROKER_ACCEPTED: &[Setting] = &[
         ..LIVE_ROW
     },
     Setting {
-        name: "follower.replication.throttled.rate",
-        kind: Long,
-        unit: Bytes,
-        valid: AtLeast(0),
-        example: "10485760",
-        doc: THROTTLE,
-        ..LIVE_ROW
-    },
-    Setting {
         name: "replica.alter.log.dirs.io.max.bytes.per.second",
         kind: Long,
         unit: Bytes,

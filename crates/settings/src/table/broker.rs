@@ -39,8 +39,27 @@ settings! {
     "Bytes per second that this broker copies from the segments of other brokers, for replicas that are new or far behind. Each shard has an equal part."
     raft_catch_up_bytes_per_second: i64 = "raft.catch.up.bytes.per.second" { unit: Bytes, default: Some("209715200"), valid: AtLeast(1 << 20), example: "52428800" }
 
+    "Whether partitions move by themselves. If false, they move only for a command of an operator, such as `ailurus cluster balance` or `decommission`."
+    balance_enable: bool = "balance.enable" { scope: LIVE, default: Some("true"), example: "false" }
+    "Time after which the replicas of an unreachable broker are replaced by replicas on other brokers."
+    balance_dead_broker_ms: i64 = "balance.dead.broker.ms" { unit: Milliseconds, scope: LIVE, default: Some("900000"), valid: AtLeast(1000), example: "3600000" }
+    "Time after a move in which a partition does not move again because of a change in load."
+    balance_rest_ms: i64 = "balance.rest.ms" { unit: Milliseconds, scope: LIVE, default: Some("300000"), valid: AtLeast(0), example: "600000" }
+    "Share of a broker's disk, without `storage.min.free.bytes`, above which replicas move to emptier disks."
+    balance_disk_max_percent: i32 = "balance.disk.max.percent" { scope: LIVE, default: Some("80"), valid: Between(10, 100), example: "90" }
+    "Time within which a move should end. While clients keep the brokers busy, moves copy only as fast as this requires, and at least at a tenth of `raft.catch.up.bytes.per.second`."
+    balance_move_deadline_ms: i64 = "balance.move.deadline.ms" { unit: Milliseconds, scope: LIVE, default: Some("3600000"), valid: AtLeast(0), example: "600000" }
+    "Bytes per second, in and out, at which a shard counts as fully loaded even if it has CPU time left."
+    balance_shard_bytes_per_second: i64 = "balance.shard.bytes.per.second" { unit: Bytes, scope: LIVE, default: Some("536870912"), valid: AtLeast(1), example: "104857600" }
+    "Maximum bytes per second that moves copy to this broker. `kafka-reassign-partitions --throttle` sets it. It applies to all moves; values below 256 KiB count as 256 KiB."
+    follower_replication_throttled_rate: Option<i64> = "follower.replication.throttled.rate" { unit: Bytes, scope: LIVE, valid: AtLeast(0), example: "10485760" }
+
     "Number of shards, one per core. 0 uses all CPUs that this process may use. The number can be different at each start."
     shards: i32 = "shards" { default: Some("0"), valid: Between(0, 1024), example: "4" }
+    "Number of shards to which the broker can grow while it runs. Spare shards sleep, but each has a journal and a share of `memory.bytes`. If unset, the number of `shards`; if that follows a CPU quota, up to four times as many."
+    shards_max: Option<i32> = "shards.max" { valid: Between(1, 1024), example: "8" }
+    "Number of shards that have partitions and connections, at most `shards.max`. `ailurus cluster shards` sets it. 0 follows `shards`."
+    shards_active: i32 = "shards.active" { scope: LIVE, default: Some("0"), valid: Between(0, 1024), example: "4" }
     "Whether each shard is bound to a CPU. This applies only if there are as many shards as CPUs and no CPU quota, because other processes use the CPUs otherwise."
     shard_pin: bool = "shard.pin" { default: Some("true"), example: "false" }
     "Whether each shard has its own port and appears to clients as a separate broker, so that clients connect directly to the shard that owns a partition. Shard S listens on the port of `listeners` + S, is advertised with the port of `advertised.listeners` + S, and has the id `node.id` * 1000 + S. For settings and replicas, each of these ids stands for the whole broker."
@@ -58,7 +77,7 @@ settings! {
 
     "Free disk space below which produce requests of clients are refused. All other requests are served. The value is at most a quarter of `storage.max.bytes`."
     storage_min_free_bytes: i64 = "storage.min.free.bytes" { unit: Bytes, default: Some("268435456"), valid: AtLeast(0), example: "5368709120" }
-    "Maximum disk space for the data directory. If unset, the broker may use the whole disk."
+    "Maximum disk space for the data directory. If unset, the broker may use the whole disk. If set, the journals take about an eighth of it at most, unless their sizes are configured."
     storage_max_bytes: Option<i64> = "storage.max.bytes" { unit: Bytes, valid: AtLeast(1 << 24), example: "107374182400" }
     "Memory for recently used batches that consumers may read again, per shard. By default a part of `memory.bytes`, at most the value shown here."
     storage_cache_bytes: i64 = "storage.cache.bytes" { unit: Bytes, default: Some("33554432"), valid: AtLeast(0), example: "268435456" }

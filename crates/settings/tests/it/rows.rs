@@ -9,7 +9,7 @@ use proptest::prelude::*;
 const TOPICS: &str = include_str!("../../testdata/kafka-4-topic-configs.txt");
 const BROKERS: &str = include_str!("../../testdata/kafka-4-broker-configs.txt");
 /// Topic settings that Kafka does not have.
-const OURS: [&str; 1] = ["write.caching"];
+const OURS: [&str; 3] = ["write.caching", "replication.factor", "preferred.leader.racks"];
 
 fn lines(text: &str) -> impl Iterator<Item = Vec<&str>> {
     text.lines().filter(|line| !line.starts_with('#')).map(|line| line.split_whitespace().collect())

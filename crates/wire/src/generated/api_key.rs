@@ -126,6 +126,11 @@ pub enum ApiKey {
     /// Only Ailurus has this request. A partition that has lost its majority continues with one
     /// replica.
     RecoverPartition = 30002,
+    /// Only Ailurus has this request. It describes the load, the moves, and the reasons of the
+    /// planner.
+    DescribeBalance = 30003,
+    /// Only Ailurus has this request. It carries the commands of an operator to the planner.
+    AlterBalance = 30004,
 }
 
 impl ApiKey {
@@ -184,6 +189,8 @@ impl ApiKey {
         ApiKey::SkipDamage,
         ApiKey::DescribeHealth,
         ApiKey::RecoverPartition,
+        ApiKey::DescribeBalance,
+        ApiKey::AlterBalance,
     ];
 
             #[rustfmt::skip]
@@ -242,6 +249,8 @@ ApiKey::DescribeTopicPartitions => Facts { name: "DescribeTopicPartitions", vers
 ApiKey::SkipDamage => Facts { name: "SkipDamage", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::DescribeHealth => Facts { name: "DescribeHealth", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::RecoverPartition => Facts { name: "RecoverPartition", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+ApiKey::DescribeBalance => Facts { name: "DescribeBalance", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+ApiKey::AlterBalance => Facts { name: "AlterBalance", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 }
             }
 }

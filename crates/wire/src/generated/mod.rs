@@ -2,6 +2,7 @@
 
 pub mod add_offsets_to_txn;
 pub mod add_partitions_to_txn;
+pub mod alter_balance;
 pub mod alter_client_quotas;
 pub mod alter_configs;
 pub mod alter_partition_reassignments;
@@ -17,6 +18,7 @@ pub mod delete_groups;
 pub mod delete_records;
 pub mod delete_topics;
 pub mod describe_acls;
+pub mod describe_balance;
 pub mod describe_client_quotas;
 pub mod describe_cluster;
 pub mod describe_configs;
@@ -114,6 +116,8 @@ DescribeTopicPartitions describe_topic_partitions DescribeTopicPartitionsRequest
 SkipDamage skip_damage SkipDamageRequest SkipDamageResponse,
 DescribeHealth describe_health DescribeHealthRequest DescribeHealthResponse,
 RecoverPartition recover_partition RecoverPartitionRequest RecoverPartitionResponse,
+DescribeBalance describe_balance DescribeBalanceRequest DescribeBalanceResponse,
+AlterBalance alter_balance AlterBalanceRequest AlterBalanceResponse,
 
                 }
             };

@@ -83,22 +83,36 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
     let items = plan(shard.cluster(), &fetchable);
     let bytes = request.client_id().len() as u64 + kept_bytes(&items);
     let kept = shard.admission().for_waits().try_acquire(bytes);
-    let limits = if kept.is_some() { limits } else { limits.waiting_at_most(WAIT_WITHOUT_MEMORY) };
+    let mut limits = if kept.is_some() { limits } else { limits.waiting_at_most(WAIT_WITHOUT_MEMORY) };
     let stay = if kept.is_some() { Duration::MAX } else { STAY_WITHOUT_MEMORY };
     request.keep_of_frame(bytes, kept);
     request.end_turn();
     // Records are read only once all earlier responses have been sent. So a client that does not
     // read its responses holds no memory for further ones.
     rt::timeout(stay, request.until_next()).await.ok()?;
-    let (reads, held) = read_at_owners(&shard, &items, limits, &locality).await;
-    request.hold(held);
-    let is_not_led = |read: &PartitionRead| read.error == ErrorCode::NotLeaderOrFollower;
-    if reads.iter().any(is_not_led) {
-        let not_led = items.iter().zip(&reads).filter(|(_, read)| is_not_led(read));
-        let not_led = not_led.filter_map(|(item, _)| item.target.ok()).collect();
-        Box::pin(until_succeeded(shard.cluster(), not_led)).await;
+    loop {
+        let relocations = shard.cluster().relocations();
+        let (reads, held) = read_at_owners(&shard, &items, limits, &locality).await;
+        let not_led = items.iter().zip(&reads).filter(|(_, read)| read.error == ErrorCode::NotLeaderOrFollower);
+        let not_led: Vec<_> = not_led.filter_map(|(item, _)| item.target.ok()).collect();
+        if !not_led.is_empty() {
+            if Box::pin(has_relocated(shard.cluster(), &not_led, relocations)).await {
+                limits.wait = Duration::ZERO;
+                continue;
+            }
+            Box::pin(until_succeeded(shard.cluster(), not_led)).await;
+        }
+        request.hold(held);
+        return Some(respond(request, &fetchable, &items, trimmed(reads, limits.max_bytes), read_committed));
     }
-    Some(respond(request, &fetchable, &items, trimmed(reads, limits.max_bytes), read_committed))
+}
+
+/// Returns whether a shard has refused a partition that this broker leads, while replicas were
+/// relocated. `before` is the number of relocations when the fetch began.
+async fn has_relocated(cluster: &Cluster, refused: &[TopicIdPartition], before: u64) -> bool {
+    cluster.until_relocated(|paused| refused.contains(&paused)).await;
+    let leads = |partition: &TopicIdPartition| cluster.leader(*partition).is_some_and(|(at, _)| at == cluster.node());
+    cluster.relocations() > before && refused.iter().any(leads)
 }
 
 /// The limits of a fetch: how many bytes it returns, and how long it waits for how many bytes.

@@ -51,6 +51,9 @@ pub(crate) async fn produce(request: &mut Request, body: ProduceRequest) -> Prod
     // As in Kafka, the client's timeout applies only to `acks=all`.
     let deadline = (acks == Some(Acks::All)).then(|| rt::now() + timeout);
     let terms = Terms { acks: acks.unwrap_or(Acks::None), deadline };
+    if request.cluster().paused_partition().is_some() {
+        Box::pin(request.cluster().until_relocated(|paused| items.iter().any(|item| item.target == paused))).await;
+    }
     let permit = request.hand_over_permit();
     let calls = send_to_owners(request.cluster(), items, terms, permit, &mut response);
     request.end_turn();

@@ -3,12 +3,11 @@
 
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
 use ailurus_cluster::Cluster;
 use ailurus_model::{Acks, TopicIdPartition};
 use ailurus_partition::append::Origin;
-use ailurus_partition::{AppendOutcome, Appended, BacklogSlot, Partition};
+use ailurus_partition::{AppendOutcome, Appended, BacklogSlot, COPIES_INTERVAL, Partition};
 use ailurus_record::{Limits, RecordStream, VerifiedBatch};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::ErrorCode;
@@ -16,9 +15,6 @@ use ailurus_wire::ErrorCode;
 use super::response::{Failure, ItemResult, Outcome};
 use super::verify::ForProducer;
 use crate::errors;
-
-/// The interval at which an append checks whether more than a majority of the replicas has it.
-const COPIES_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The acknowledgement that an append waits for, and its deadline.
 #[derive(Clone, Copy)]
@@ -149,13 +145,17 @@ fn lacks_replicas(partition: &Partition) -> bool {
 /// `write.caching`, nothing waits for flushes, and it is enough that so many are in sync.
 async fn until_enough_copies(partition: &Partition, appended: Appended) -> Result<(), ErrorCode> {
     let (replica, wanted) = (partition.replica(), partition.config().min_insync_replicas as usize);
-    while partition.is_leader() && !lacks_replicas(partition) {
-        if replica.log().caches() || replica.copies_count(appended.receipt) >= wanted {
-            return Ok(());
+    while replica.copies_count(appended.receipt) < wanted {
+        let (leads, caches) = (partition.is_leader(), replica.log().caches());
+        if leads && lacks_replicas(partition) || !leads && !caches {
+            return Err(ErrorCode::NotEnoughReplicasAfterAppend);
+        }
+        if caches {
+            break;
         }
         rt::sleep(COPIES_INTERVAL).await;
     }
-    Err(ErrorCode::NotEnoughReplicasAfterAppend)
+    Ok(())
 }
 
 async fn until_acked(partition: &Partition, appended: Appended, acks: Acks) -> ItemResult {

@@ -1,0 +1,117 @@
+//! The balancer runs the planner on the controller, and stores its proposals. It keeps no state of
+//! its own, so the next controller simply continues.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_model::NodeId;
+use ailurus_rt::{self as rt, Lane};
+
+use super::measuring::{ANSWER_TIME_MAX, INTERVAL};
+use super::outlook::{self, Outlook};
+use crate::cluster::Cluster;
+use crate::controller::Unavailable;
+use crate::orders::{self, Order};
+use crate::peers::messages::{ReplicaPosition, Request, call};
+
+/// The shortest time between two rounds.
+const INTERVAL_MIN: Duration = Duration::from_millis(300);
+/// Rounds follow each other quickly for this time after a change of the cluster.
+const ALERT_TIME: Duration = Duration::from_secs(3);
+/// The pause after a round is this many times as long as the round, up to [`INTERVAL`].
+const PAUSE_FACTOR: u32 = 5;
+
+/// Balances the cluster whenever this broker is the controller. Runs on shard 0, until the future
+/// is dropped.
+pub(crate) async fn run(cluster: Rc<Cluster>) {
+    let (view, mut due_at) = (cluster.view(), rt::Instant::ZERO);
+    loop {
+        view.changed().until(|| (view.has_been_controller(Duration::ZERO) && view.has_peers()).then_some(())).await;
+        let (begun, is_alert) = (rt::now(), view.changed_at().elapsed() < ALERT_TIME);
+        if is_alert || begun >= due_at {
+            due_at = begun + INTERVAL;
+            // The next round repeats what has failed.
+            let _ = round(&cluster, if is_alert { INTERVAL_MIN } else { INTERVAL }).await;
+        }
+        rt::sleep_coarse((PAUSE_FACTOR * begun.elapsed()).clamp(INTERVAL_MIN, INTERVAL)).await;
+    }
+}
+
+async fn round(cluster: &Cluster, age_max: Duration) -> Result<(), Unavailable> {
+    let outlook = outlook::take(cluster, age_max, false).await;
+    cluster.order(about_brokers(cluster, &outlook)).await?;
+    begin(cluster, &outlook).await?;
+    for (broker, pace) in &outlook.paces {
+        tell_pace(cluster, *broker, pace.bytes_per_second).await;
+    }
+    recover_pairs(cluster, &outlook).await
+}
+
+/// Begins the moves that `outlook` proposes.
+///
+/// # Errors
+/// [`Unavailable`]. Some of the moves may have begun.
+pub async fn begin(cluster: &Cluster, outlook: &Outlook) -> Result<(), Unavailable> {
+    cluster.order(outlook.proposal.steps.iter().cloned().map(Order::Begin).collect()).await.map(drop)
+}
+
+/// Returns the orders that record changed numbers of active shards, and that remove decommissioned
+/// brokers.
+fn about_brokers(cluster: &Cluster, outlook: &Outlook) -> Vec<Order> {
+    let state = cluster.state();
+    let counts = outlook.loads.iter().map(|(broker, load)| (*broker, load.broker.active_shards));
+    let changed = counts.filter(|(broker, shards)| state.plan().shards.get(broker) != Some(shards));
+    let has_no_vote =
+        |broker: &NodeId| cluster.controller().is_some_and(|it| it.accepts() && !it.quorum().voters.contains(broker));
+    let gone = state
+        .nodes()
+        .filter(|broker| *broker != cluster.node() && orders::is_vacated(&state, *broker))
+        .filter(has_no_vote);
+    changed.map(|(broker, shards)| Order::CountShards(broker, shards)).chain(gone.map(Order::Remove)).collect()
+}
+
+async fn tell_pace(cluster: &Cluster, broker: NodeId, bytes_per_second: u64) {
+    if broker == cluster.node() {
+        set_pace(cluster, bytes_per_second).await;
+    } else if let Some(peer) = cluster.reachable_peers().get(&broker) {
+        // The next round tells the pace again.
+        let _ = call::<u64>(peer, &Request::Pace(bytes_per_second), ANSWER_TIME_MAX).await;
+    }
+}
+
+/// Sets the rate at which moves copy to this broker.
+pub(crate) async fn set_pace(cluster: &Cluster, bytes_per_second: u64) {
+    let set = move |local: &Rc<Cluster>| {
+        local.balancing().pace.set(Some(bytes_per_second));
+        local.balancing().share_pace(local.view(), local.host());
+    };
+    cluster.sharded().map(Lane::Cluster, set).await;
+}
+
+/// Refounds the partitions that have lost a disk while they had learners and at most two voters, as
+/// admission does for partitions without learners. With two voters, each of them has all committed
+/// entries.
+async fn recover_pairs(cluster: &Cluster, outlook: &Outlook) -> Result<(), Unavailable> {
+    let leaderless = outlook.facts.partitions.iter().filter(|partition| partition.in_sync.is_empty());
+    let leaderless: BTreeMap<_, _> = leaderless.map(|partition| (partition.id, partition.revision)).collect();
+    if leaderless.is_empty() {
+        return Ok(());
+    }
+    let mut positions = cluster.positions(leaderless.keys().copied().collect()).await;
+    positions.sort_by_key(|position| (position.partition, position.last_term, position.last_index));
+    let survivor = |all: &[ReplicaPosition]| {
+        let best = all.last().filter(|best| best.voters <= 2 && best.lost_voters == 1)?;
+        let (revision, placed) =
+            (*leaderless.get(&best.partition)?, cluster.state().partition(best.partition)?.clone());
+        let are_all =
+            all.len() == placed.replicas.len() && all.iter().all(|it| placed.replica_on(it.broker) == Some(it.replica));
+        // The founder of a refounded log is about to lead by itself.
+        let is_refounding = placed.refoundings > best.refoundings;
+        (are_all && !is_refounding).then_some(Order::Recover(best.partition, revision, best.broker))
+    };
+    cluster
+        .order(positions.chunk_by(|one, next| one.partition == next.partition).filter_map(survivor).collect())
+        .await
+        .map(drop)
+}

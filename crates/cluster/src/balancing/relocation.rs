@@ -1,0 +1,120 @@
+//! Hands a replica to another shard of this broker while clients use it.
+//!
+//! Requests for the partition wait on the shards of their connections, so they keep their order and
+//! none is refused. The pause lasts until the earlier appends are acknowledged, plus a few calls
+//! between shards.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_model::{ShardId, TopicIdPartition};
+use ailurus_partition::Partition;
+use ailurus_rt::{self as rt, Foreign, Lane};
+use ailurus_storage::{Arrival, Departed, Departure, StorageError};
+
+use crate::cluster::Cluster;
+use crate::load::Meter;
+use crate::planner::shards::Cause;
+
+/// A relocation is given up if the earlier appends are not acknowledged within this time.
+const PAUSE_MAX: Duration = Duration::from_millis(500);
+
+/// The reason why a replica has stayed on its shard.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Stayed {
+    #[error("the replica is no longer open")]
+    Closed,
+    #[error("the replica waits for other replicas or for the disk")]
+    Busy,
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+}
+
+/// Relocates a replica of this shard to the shard `to`. The future must not be dropped.
+pub(super) async fn relocate(cluster: &Cluster, id: TopicIdPartition, to: ShardId, cause: Cause) -> Result<(), Stayed> {
+    let (partition, all) = (cluster.partition(id).ok_or(Stayed::Closed)?, cluster.sharded());
+    let log = partition.replica().log().clone();
+    let is_unready = move |next: &Rc<Cluster>| next.reconciler().is_occupied(id) || next.storage().is_full();
+    if log.is_stalled() || cluster.storage().is_full() || all.on(to, Lane::Cluster, is_unready).await {
+        return Err(Stayed::Busy);
+    }
+    let _no_copies = cluster.host().forbid_copies(log.id().replica).ok_or(Stayed::Busy)?;
+    let departure = Departure::begin(cluster.storage(), log).await?;
+    let segments = departure.segments();
+    let prepare = async move |next: Rc<Cluster>| {
+        Arrival::prepare(next.storage(), segments).await.map(|arrival| next.balancing().arrival.set(Some(arrival)))
+    };
+    all.on_async(to, Lane::Cluster, prepare).await?;
+
+    let lock = async |first: Rc<Cluster>| Foreign::new(first.balancing().placing.acquire(1).await);
+    let (no_deltas, paused_at) = (all.on_async(ShardId(0), Lane::Cluster, lock).await, rt::now());
+    pause(cluster, id).await;
+    let departed = hand_over(cluster, &partition, departure, to, cause).await;
+    resume(cluster, id, departed.is_ok().then_some(to)).await;
+    drop(no_deltas);
+    let departed = departed?;
+    let (from, pause_us) = (rt::this_shard(), paused_at.elapsed().as_micros() as u64);
+    tracing::debug!(partition = %id, %from, %to, pause_us, %cause, "replica relocated");
+
+    let confirm = async move |next: Rc<Cluster>| {
+        next.reconciler().report_again(id);
+        if !rt::planted!("release a relocated log before its new journal is flushed") {
+            next.storage().flush_all().await;
+        }
+    };
+    all.on_async(to, Lane::Cluster, confirm).await;
+    departed.release().await;
+    Ok(())
+}
+
+/// Lets new requests for the partition wait, and returns when all earlier ones have arrived here.
+async fn pause(cluster: &Cluster, id: TopicIdPartition) {
+    let owner = rt::this_shard();
+    let pause = move |local: Rc<Cluster>| {
+        local.balancing().paused.set(Some(id));
+        // This call arrives behind the requests that the shard has sent.
+        local.sharded().on(owner, Lane::Kafka, |_| ())
+    };
+    cluster.sharded().map_async(Lane::Cluster, pause).await;
+}
+
+/// Lets requests continue, to the new owner if there is one.
+async fn resume(cluster: &Cluster, id: TopicIdPartition, owner: Option<ShardId>) {
+    let resume = move |local: &Rc<Cluster>| {
+        if let Some(owner) = owner {
+            local.balancing().relocations.update(|count| count + 1);
+            local.view().note_relocation(id, owner);
+        }
+        local.balancing().arrival.take();
+        local.balancing().paused.set(None);
+    };
+    cluster.sharded().map(Lane::Cluster, resume).await;
+}
+
+async fn hand_over(
+    cluster: &Cluster,
+    partition: &Partition,
+    departure: Departure,
+    to: ShardId,
+    cause: Cause,
+) -> Result<Departed, Stayed> {
+    let leave = async {
+        // Appends that wait for memory come first.
+        cluster.until_space().await;
+        partition.leave(departure.until_flushed()).await
+    };
+    let transit = rt::timeout(PAUSE_MAX, leave).await.ok().flatten().ok_or(Stayed::Busy)?;
+    let ((log, departed), id) = (departure.leave(), partition.id());
+    cluster.reconciler().forget_relocated(id);
+    let mut meter: Meter = cluster.balancing().meters.borrow_mut().replicas.remove(&id).unwrap_or_default();
+    meter.relocated = Some((cause, rt::now()));
+    let take_over = move |next: &Rc<Cluster>| {
+        let log = next.balancing().arrival.take().expect("the segments were opened").complete(next.storage(), log);
+        next.balancing().meters.borrow_mut().replicas.insert(id, meter);
+        next.view().note_relocation(id, to);
+        next.reconciler().take_over(log, transit);
+    };
+    // Rows that this shard passes on from now on use the same lane, and so arrive afterwards.
+    cluster.sharded().on(to, Lane::Raft, take_over).await;
+    Ok(departed)
+}

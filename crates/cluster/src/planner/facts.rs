@@ -1,0 +1,238 @@
+//! The input and the output of the planner.
+
+use std::fmt;
+use std::time::Duration;
+
+use ailurus_model::{NodeId, Revision, TopicIdPartition};
+use serde::{Deserialize, Serialize};
+
+use crate::moves::Reason;
+
+/// The load of one shard that is fully used.
+pub const FULL_LOAD: u64 = 1_000_000;
+
+/// Everything that the planner knows.
+#[derive(Clone, Default, Debug)]
+pub struct Facts {
+    /// The brokers, ordered by id.
+    pub brokers: Vec<BrokerFacts>,
+    /// The topics.
+    pub topics: Vec<TopicFacts>,
+    /// The partitions, ordered by topic.
+    pub partitions: Vec<PartitionFacts>,
+    /// The settings.
+    pub policy: Policy,
+}
+
+/// The settings of the planner.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Policy {
+    /// Whether only the commands of operators cause moves.
+    pub is_off: bool,
+    /// `balance.rest.ms`.
+    pub rest: Duration,
+    /// `balance.disk.max.percent`.
+    pub disk_percent_max: u64,
+}
+
+/// One broker.
+#[derive(Clone, Default, Debug)]
+pub struct BrokerFacts {
+    /// The broker's id.
+    pub id: NodeId,
+    /// The broker's rack.
+    pub rack: Option<String>,
+    /// Whether the broker keeps its replicas and takes more.
+    pub fitness: Fitness,
+    /// The number of active shards.
+    pub shards: u16,
+    /// The bytes that the broker can store before it refuses records, if this is known.
+    pub disk_bytes: Option<u64>,
+    /// The part of `disk_bytes` that is in use.
+    pub used_bytes: u64,
+    /// The number of replicas for which the broker has memory.
+    pub replicas_max: Option<u64>,
+    /// The number of replicas of partitions that are not among the facts.
+    pub other_replicas: u64,
+    /// The number of preferred leaders among `other_replicas`.
+    pub other_leaders: u64,
+}
+
+/// The ability of a broker to hold replicas.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub enum Fitness {
+    /// The broker takes replicas.
+    #[default]
+    Fit,
+    /// The broker is drained, restarts, or has failed recently. It keeps its replicas.
+    Away,
+    /// The broker has been unreachable for `balance.dead.broker.ms`.
+    Dead,
+    /// The broker is being decommissioned.
+    Leaving,
+}
+
+/// One topic.
+#[derive(Clone, Default, Debug)]
+pub struct TopicFacts {
+    /// The replication factor. Partitions with fewer replicas get more.
+    pub factor: u16,
+    /// Whether an operator has set `factor`. Partitions with more replicas then lose some.
+    pub is_factor_set: bool,
+    /// Whether the topic is one of the broker's own.
+    pub is_internal: bool,
+    /// `preferred.leader.racks`.
+    pub leader_racks: Vec<String>,
+}
+
+/// One partition.
+#[derive(Clone, Debug)]
+pub struct PartitionFacts {
+    /// The partition's id.
+    pub id: TopicIdPartition,
+    /// The place of its topic in [`Facts::topics`].
+    pub topic: usize,
+    /// The revision of its placement.
+    pub revision: Revision,
+    /// The brokers that hold the replicas once a move under way has ended.
+    pub target: Vec<NodeId>,
+    /// The brokers whose replicas are in sync. Empty without a leader.
+    pub in_sync: Vec<NodeId>,
+    /// The move that is under way.
+    pub under_way: Option<UnderWay>,
+    /// The reason for the last move, and the time since its end.
+    pub last_move: Option<(Reason, Duration)>,
+    /// Whether an operator has placed the partition.
+    pub is_pinned: bool,
+    /// The size of one replica.
+    pub bytes: u64,
+    /// Bytes per second that producers append.
+    pub inflow: u64,
+    /// The load of the leader; see [`FULL_LOAD`].
+    pub leader_load: u64,
+    /// The load of one follower. At most `leader_load`.
+    pub follower_load: u64,
+}
+
+/// The progress of a move.
+#[derive(Clone, Debug)]
+pub struct UnderWay {
+    /// The brokers before the move.
+    pub origin: Vec<NodeId>,
+    /// The brokers that were only part of an earlier target. They keep their replicas until the
+    /// end.
+    pub abandoned: Vec<NodeId>,
+    /// The reason for the move.
+    pub reason: Reason,
+    /// The time since the move began.
+    pub age: Duration,
+    /// The bytes that the slowest new replica still lacks.
+    pub bytes_left: u64,
+    /// Whether a broker cannot store its new replica.
+    pub is_stuck: bool,
+}
+
+/// The result of planning.
+#[derive(Clone, Debug)]
+pub struct Proposal {
+    /// The moves that should begin.
+    pub steps: Vec<Step>,
+    /// For each of [`Facts::partitions`], the reason why it does not move, or not any further.
+    pub restraints: Vec<Option<Restraint>>,
+    /// The reason why nothing is evened out at present.
+    pub pause: Option<Restraint>,
+}
+
+/// A move that should begin.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Step {
+    /// The partition.
+    pub partition: TopicIdPartition,
+    /// The step applies only to this revision of the partition's placement.
+    pub revision: Revision,
+    /// The brokers after the move. The first one is the preferred leader.
+    pub target: Vec<NodeId>,
+    /// The reason for the move.
+    pub reason: Reason,
+}
+
+/// The reason why a partition does not move. A [`Reason`] says why it should.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[expect(missing_docs, reason = "`Display` describes each variant")]
+pub enum Restraint {
+    NoLeader(Reason),
+    NoBroker(Reason),
+    NoRoom(Reason),
+    Queued,
+    Pinned,
+    Off,
+    Waiting(NodeId),
+    OutOfSync,
+    Resting(Duration),
+    Even,
+}
+
+impl PartitionFacts {
+    /// Returns an empty, idle partition whose replicas are in sync.
+    pub fn new(id: TopicIdPartition, topic: usize, target: Vec<NodeId>) -> Self {
+        PartitionFacts {
+            id,
+            topic,
+            revision: Revision(0),
+            in_sync: target.clone(),
+            target,
+            under_way: None,
+            last_move: None,
+            is_pinned: false,
+            bytes: 0,
+            inflow: 0,
+            leader_load: 0,
+            follower_load: 0,
+        }
+    }
+
+    /// Iterates over the brokers to which a move under way brings a replica.
+    pub fn added(&self) -> impl Iterator<Item = NodeId> + '_ {
+        let is_new = |broker: &NodeId| self.under_way.as_ref().is_some_and(|it| !it.origin.contains(broker));
+        self.target.iter().copied().filter(is_new)
+    }
+}
+
+impl Restraint {
+    /// Returns why the partition should move, if it is unable to.
+    pub fn unmet(self) -> Option<Reason> {
+        match self {
+            Restraint::NoLeader(reason) | Restraint::NoBroker(reason) | Restraint::NoRoom(reason) => Some(reason),
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for Restraint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Restraint::NoLeader(reason) => write!(
+                f,
+                "{reason}, but the partition has no leader: start its brokers, recover it, or delete its topic"
+            ),
+            Restraint::NoBroker(reason) => write!(
+                f,
+                "{reason}, but each available broker has a replica: add or resume a broker, or lower replication.factor"
+            ),
+            Restraint::NoRoom(reason) => {
+                write!(f, "{reason}, but the other brokers lack room, are in the wrong racks, or failed to store it")
+            }
+            Restraint::Queued => write!(f, "too many other moves are under way"),
+            Restraint::Pinned => {
+                write!(f, "an operator has placed the partition; `ailurus partition release` ends this")
+            }
+            Restraint::Off => write!(f, "balance.enable is false"),
+            Restraint::Waiting(broker) => write!(f, "broker {broker} is drained, restarting or unreachable"),
+            Restraint::OutOfSync => write!(f, "a replica is not in sync"),
+            Restraint::Resting(left) => {
+                write!(f, "the partition rests for another {} s after its last move", left.as_secs())
+            }
+            Restraint::Even => write!(f, "no move of the partition makes the brokers noticeably more even"),
+        }
+    }
+}

@@ -10,9 +10,9 @@ use ailurus_client::ClientError;
 use ailurus_cluster::node::StartError;
 use ailurus_model::Acks;
 use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, Run, World};
-use ailurus_rt::{Instant, Sharded};
+use ailurus_rt::{Fatal, Instant, Sharded};
 
-use crate::actor::{Context, admin, member, producer, reader};
+use crate::actor::{Context, admin, member, operator, producer, reader};
 use crate::broker::{self, Arguments, Control};
 use crate::history::History;
 use crate::monitor::Monitor;
@@ -22,6 +22,8 @@ use crate::timeline;
 /// The first Kafka port of a broker. In shard-direct mode, shard `n` has the port `n` above it.
 const PORT: u16 = 9092;
 
+/// The beginning of the name of the operator.
+const OPERATOR: &str = "operator";
 /// The pause after which a broker that ended by itself starts again.
 const RESTART_PAUSE: Duration = Duration::from_millis(500);
 
@@ -41,6 +43,9 @@ pub struct Broker {
     was_disk_full: bool,
     /// Whether a process ended without an orderly shutdown.
     crashed: bool,
+    /// Whether the last process ended because its data directory is no part of the cluster any
+    /// more.
+    pub is_removed: bool,
 }
 
 /// An actor and its machine.
@@ -70,9 +75,14 @@ pub struct Cluster {
     pub brokers: Vec<Broker>,
     /// The actors. They start once the topics exist.
     pub actors: Vec<Actor>,
+    /// Number of errors of the actors.
+    pub errors: Rc<Cell<u64>>,
+    /// Number of brokers that were decommissioned.
+    pub decommissions: usize,
     place: u8,
     machines: u8,
     stop: Rc<Cell<bool>>,
+    stop_operator: Rc<Cell<bool>>,
 }
 
 impl Broker {
@@ -122,6 +132,10 @@ impl Broker {
             match outcome {
                 Outcome::Finished(Ok(())) if self.control.stop.get() => {}
                 Outcome::Crashed | Outcome::Killed => {}
+                Outcome::Fatal(Fatal::Decommissioned) => self.is_removed = true,
+                Outcome::Finished(Err(StartError::Refused(why))) if why.0.contains("decommissioned") => {
+                    self.is_removed = true
+                }
                 // A broker ends when its disk fails, and a supervisor starts it again.
                 Outcome::Finished(Err(_)) | Outcome::Fatal(_) if self.has_disk_errors => {
                     self.start_at = world.now() + RESTART_PAUSE;
@@ -138,7 +152,7 @@ impl Broker {
                 Outcome::Fatal(reason) => return Err(format!("{} ended itself: {reason}", self.name)),
             }
         }
-        if self.process.is_none() && world.now() >= self.start_at {
+        if self.process.is_none() && !self.is_removed && world.now() >= self.start_at {
             let control = Rc::<Control>::default();
             let arguments = self.arguments.clone();
             self.control = control.clone();
@@ -154,14 +168,17 @@ impl Cluster {
     pub fn new(world: &mut World, place: u8, plan: ClusterPlan) -> Cluster {
         let mut cluster = Cluster {
             history: History::default(),
-            monitor: Monitor::default(),
+            monitor: Monitor::new(plan.loses_disks || plan.brokers.iter().any(BrokerPlan::has_disk_errors)),
             is_redundant: false,
             disks_lost: 0,
             brokers: Vec::new(),
             actors: Vec::new(),
+            errors: Rc::default(),
+            decommissions: 0,
             place,
             machines: 0,
             stop: Rc::default(),
+            stop_operator: Rc::default(),
             plan,
         };
         for (number, plan) in cluster.plan.brokers.clone().into_iter().enumerate() {
@@ -182,17 +199,22 @@ impl Cluster {
 
     /// Gives a broker an empty disk, unless a log may depend on its data.
     pub fn lose_disk(&mut self, world: &mut World, number: usize, pause: Duration) {
-        if !std::mem::take(&mut self.is_redundant) {
+        // The operator may take a topic back to one replica at any time.
+        if !std::mem::take(&mut self.is_redundant) || self.plan.topics.iter().any(|topic| topic.replicas == 1) {
             return;
         }
+        self.disks_lost += 1;
+        self.empty_disk(world, number, pause);
+    }
+
+    fn empty_disk(&mut self, world: &mut World, number: usize, pause: Duration) {
         let (seeds, broker) = (self.addresses(), &mut self.brokers[number]);
-        tracing::info!(broker = broker.name, "a disk is lost");
+        tracing::info!(broker = broker.name, "a disk is replaced by an empty one");
         broker.crash(world, pause);
         world.replace_disk(broker.machine);
         // Without seeds, the broker would found another cluster.
         broker.arguments.seeds = Some(seeds);
         self.monitor.on_disk_lost(broker.machine);
-        self.disks_lost += 1;
     }
 
     /// Sets the times at which the brokers start that join a cluster in use.
@@ -227,6 +249,7 @@ impl Cluster {
             was_disk_full: false,
             start_at: world.now() + plan.joins_after.map_or(Duration::ZERO, |_| Duration::MAX),
             crashed: false,
+            is_removed: false,
         });
     }
 
@@ -244,6 +267,11 @@ impl Cluster {
     /// that the run has not caused, or if the monitor has found a violation.
     pub fn look_after(&mut self, world: &mut World) -> Result<(), String> {
         self.monitor.violation().map_or(Ok(()), Err)?;
+        // The machine of a decommissioned broker joins again as a new broker.
+        if let Some(number) = self.brokers.iter().position(|broker| broker.is_removed && self.plan.is_operated) {
+            (self.brokers[number].is_removed, self.decommissions) = (false, self.decommissions + 1);
+            self.empty_disk(world, number, RESTART_PAUSE);
+        }
         self.brokers.iter_mut().try_for_each(|broker| broker.look_after(world))
     }
 
@@ -282,6 +310,7 @@ impl Cluster {
             topics: self.plan.topics.clone().into(),
             stop: self.stop.clone(),
             progress: Rc::default(),
+            errors: self.errors.clone(),
         }
     }
 
@@ -298,6 +327,12 @@ impl Cluster {
         }
         for _ in 0..self.plan.members {
             self.start_actor(world, "member", member::run);
+        }
+        if self.plan.is_operated {
+            let (may_decommission, stop) = (!self.plan.loses_disks, self.stop_operator.clone());
+            self.start_actor(world, OPERATOR, move |context| {
+                operator::run(Context { stop, ..context }, may_decommission)
+            });
         }
         for _ in 0..self.plan.admins {
             self.start_actor(world, "admin", admin::run);
@@ -319,6 +354,17 @@ impl Cluster {
         self.actors.push(Actor { machine, name, progress, process });
     }
 
+    /// Tells the operator to end, and returns whether it has.
+    pub fn stop_operator(&self) -> bool {
+        self.stop_operator.set(true);
+        !self.actors.iter().any(|actor| actor.name.starts_with(OPERATOR) && actor.process.is_running())
+    }
+
+    /// Iterates over the actors other than the operator.
+    pub fn clients(&self) -> impl Iterator<Item = &Actor> {
+        self.actors.iter().filter(|actor| !actor.name.starts_with(OPERATOR))
+    }
+
     /// Tells all actors to end.
     pub fn stop_actors(&self) {
         self.stop.set(true);
@@ -333,7 +379,7 @@ impl Cluster {
     pub fn audit<F: Future<Output = Result<(), ClientError>> + 'static>(
         &mut self,
         world: &mut World,
-        step: fn(Context) -> F,
+        step: impl FnOnce(Context) -> F + 'static,
     ) -> Run<Result<(), ClientError>> {
         let name = format!("auditor-{}-{}", self.place, self.machines);
         let (machine, _) = self.add_machine(world, &name, MachineConfig { shards: 1, ..MachineConfig::default() });

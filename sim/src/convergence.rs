@@ -1,5 +1,5 @@
 //! Without faults a cluster converges: each broker sees that all replicas vote and are in sync, and
-//! that the preferred replicas lead.
+//! that the preferred replicas lead. Then nothing moves any more.
 
 use ailurus_cluster::change::CONTROLLER;
 use ailurus_model::ShardId;
@@ -10,10 +10,21 @@ use crate::cluster::Cluster;
 /// Checks that the cluster has converged.
 pub fn check(world: &mut World, cluster: &Cluster) -> Result<(), String> {
     on_each_broker(world, cluster, |view| {
+        plan_is_complete(cluster, view)?;
         preferred_replicas_lead(view)?;
         all_have_caught_up(cluster, view)?;
-        if cluster.brokers.len() > 1 { all_vote(cluster, view, 1) } else { Ok(()) }
+        if cluster.brokers.len() > 2 { all_vote(cluster, view, 1) } else { Ok(()) }
     })
+}
+
+/// Returns a number that grows with each move and each relocation.
+pub fn changes(world: &mut World, cluster: &Cluster) -> Result<u64, String> {
+    let mut sum = 0;
+    on_each_broker(world, cluster, |view| {
+        sum += view.state().revision().0 + view.relocations();
+        Ok(())
+    })?;
+    Ok(sum)
 }
 
 /// Returns whether each log survives the loss of any one disk.
@@ -24,8 +35,14 @@ pub fn is_redundant(world: &mut World, cluster: &Cluster) -> bool {
 fn on_each_broker(
     world: &mut World,
     cluster: &Cluster,
-    check: impl Fn(&ailurus_cluster::Cluster) -> Result<(), String>,
+    mut check: impl FnMut(&ailurus_cluster::Cluster) -> Result<(), String>,
 ) -> Result<(), String> {
+    let mut check = |view: &ailurus_cluster::Cluster| {
+        for (log, placed) in view.state().topics().flat_map(|topic| topic.iter()) {
+            cluster.monitor.note_placed(log, &placed.replicas);
+        }
+        check(view)
+    };
     cluster.brokers.iter().try_for_each(|broker| {
         let result =
             broker.service().and_then(|service| world.enter(broker.machine, ShardId(0), || check(&service.local())));
@@ -33,6 +50,19 @@ fn on_each_broker(
             .unwrap_or_else(|| Err("it does not serve".to_owned()))
             .map_err(|problem| format!("{}: {problem}", broker.name))
     })
+}
+
+fn plan_is_complete(cluster: &Cluster, view: &ailurus_cluster::Cluster) -> Result<(), String> {
+    let state = view.state();
+    let is_on_spare = |(partition, _): &(_, _)| view.shard_of(*partition) >= Some(ShardId(ailurus_rt::active_shards()));
+    if let Some((partition, _)) = state.replicas_on(view.node()).find(is_on_spare) {
+        return Err(format!("{partition} is on a spare shard"));
+    }
+    let (plan, brokers) = (state.plan(), state.nodes().len());
+    match plan.moves.is_empty() && plan.modes.is_empty() && brokers == cluster.brokers.len() {
+        true => Ok(()),
+        false => Err(format!("there are {brokers} brokers, {:?} and {:?}", plan.modes, plan.moves)),
+    }
 }
 
 fn preferred_replicas_lead(view: &ailurus_cluster::Cluster) -> Result<(), String> {

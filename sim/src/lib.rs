@@ -17,6 +17,7 @@ pub mod check;
 pub mod cluster;
 pub mod convergence;
 pub mod draw;
+pub mod example;
 pub mod faults;
 pub mod history;
 pub mod monitor;

@@ -87,6 +87,7 @@ struct Totals {
     steps: AtomicU64,
     stored: AtomicUsize,
     disks_lost: AtomicUsize,
+    decommissions: AtomicUsize,
     failed: Mutex<Vec<u64>>,
 }
 
@@ -150,6 +151,7 @@ fn try_seed(seed: u64, bug: Option<&'static str>, twice: bool, totals: &Totals) 
     if let Ok((report, _)) = &outcome {
         totals.steps.fetch_add(report.steps, Ordering::Relaxed);
         totals.disks_lost.fetch_add(report.disks_lost, Ordering::Relaxed);
+        totals.decommissions.fetch_add(report.decommissions, Ordering::Relaxed);
         totals.stored.fetch_add(report.stored, Ordering::Relaxed);
     }
     totals.runs.fetch_add(1, Ordering::Relaxed);
@@ -163,9 +165,10 @@ fn conclude(first: u64, took: Duration, totals: Totals) -> ExitCode {
     let runs = totals.runs.into_inner();
     let per = |count: f64, unit: f64| count / took.as_secs_f64() * unit;
     println!(
-        "{runs} seeds from {first} on, {} records stored, {} disks lost, {:.0} steps a second, {:.0} seeds an hour",
+        "{runs} seeds from {first} on, {} records stored, {} disks lost, {} decommissions, {:.0} steps a second, {:.0} seeds an hour",
         totals.stored.into_inner(),
         totals.disks_lost.into_inner(),
+        totals.decommissions.into_inner(),
         per(totals.steps.into_inner() as f64, 1.0),
         per(runs as f64, 3600.0),
     );

@@ -11,5 +11,8 @@ pub const BUGS: [(&str, u64); 5] = [
 ];
 
 /// Like [`BUGS`], for clusters of three brokers.
-pub const CLUSTER_BUGS: [(&str, u64); 2] =
-    [("report appended entries as flushed", 10), ("keep the producers of truncated batches", 100)];
+pub const CLUSTER_BUGS: [(&str, u64); 3] = [
+    ("report appended entries as flushed", 10),
+    ("keep the producers of truncated batches", 100),
+    ("end a move before its members are committed", 40),
+];

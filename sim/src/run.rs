@@ -24,8 +24,10 @@ const LOOK: Duration = Duration::from_millis(10);
 /// Faults are this many times as frequent and as short while a cluster is founded, which takes only
 /// a moment.
 const FOUNDING_PACE: u32 = 8;
-/// Time within which the followers of a converged cluster receive the last entries.
-const REPLICATION_MAX: Duration = Duration::from_secs(2);
+/// A cluster has converged when nothing has moved for one round of the planner.
+const STILL: Duration = Duration::from_secs(6);
+/// Like [`STILL`], with the operator's `balance.rest.ms`.
+const STILL_AFTER_REST: Duration = Duration::from_secs(9);
 /// Number of successes that each actor must have after the faults have ended.
 const PROGRESS_MIN: u64 = 3;
 
@@ -57,6 +59,8 @@ pub struct Report {
     pub faults: usize,
     /// Number of disks that were lost.
     pub disks_lost: usize,
+    /// Number of brokers that were decommissioned.
+    pub decommissions: usize,
 }
 
 /// Performs the run of a seed.
@@ -71,6 +75,15 @@ pub fn run_with(seed: u64, bug: Option<&'static str>) -> Report {
 
 /// Performs the run of a scenario, with a planted bug if one is named.
 pub fn run_scenario(scenario: Scenario, bug: Option<&'static str>) -> Report {
+    run_script(scenario, bug, Stage::perform)
+}
+
+/// Performs a run in which `script` takes the place of the phases with faults.
+pub(crate) fn run_script(
+    scenario: Scenario,
+    bug: Option<&'static str>,
+    script: fn(&mut Stage, &Scenario) -> Result<(), String>,
+) -> Report {
     let mut world = World::new(scenario.seed, WorldConfig::default());
     if let Some(bug) = bug {
         world.plant(bug);
@@ -79,7 +92,7 @@ pub fn run_scenario(scenario: Scenario, bug: Option<&'static str>) -> Report {
     let clusters = (0..).zip(&scenario.clusters).map(|(place, plan)| Cluster::new(&mut world, place, plan.clone()));
     let clusters = clusters.collect();
     let mut stage = Stage { world, clusters, faults: 0 };
-    let violations = match stage.perform(&scenario) {
+    let violations = match script(&mut stage, &scenario).and_then(|()| stage.conclude()) {
         Ok(()) => stage.check(),
         Err(violation) => vec![violation],
     };
@@ -90,7 +103,17 @@ pub fn run_scenario(scenario: Scenario, bug: Option<&'static str>) -> Report {
     };
     let stored = stage.clusters.iter().map(stored).sum();
     let disks_lost = stage.clusters.iter().map(|cluster| cluster.disks_lost).sum();
-    Report { disks_lost, violations, fingerprint, steps: stage.world.steps(), stored, faults: stage.faults, scenario }
+    let decommissions = stage.clusters.iter().map(|cluster| cluster.decommissions).sum();
+    Report {
+        disks_lost,
+        decommissions,
+        violations,
+        fingerprint,
+        steps: stage.world.steps(),
+        stored,
+        faults: stage.faults,
+        scenario,
+    }
 }
 
 /// Returns the number of acknowledged records.
@@ -99,14 +122,14 @@ fn stored(cluster: &Cluster) -> usize {
 }
 
 /// The world of a run with its clusters.
-struct Stage {
-    world: World,
-    clusters: Vec<Cluster>,
+pub(crate) struct Stage {
+    pub(crate) world: World,
+    pub(crate) clusters: Vec<Cluster>,
     faults: usize,
 }
 
 impl Stage {
-    /// Performs all phases. Returns a sentence about the first problem.
+    /// Performs the phases with faults. Returns a sentence about the first problem.
     fn perform(&mut self, scenario: &Scenario) -> Result<(), String> {
         if !scenario.founding.is_zero() {
             self.disturb(scenario, Faults::new(!scenario.seed, &scenario.faults), scenario.founding, FOUNDING_PACE)?;
@@ -117,13 +140,19 @@ impl Stage {
             cluster.start_actors(&mut self.world);
             cluster.schedule_joins(self.world.now());
         }
-        self.disturb(scenario, Faults::new(scenario.seed, &scenario.faults), scenario.duration, 1)?;
+        self.disturb(scenario, Faults::new(scenario.seed, &scenario.faults), scenario.duration, 1)
+    }
+
+    /// Stops the actors, reads everything, and stops the brokers.
+    fn conclude(&mut self) -> Result<(), String> {
+        self.until(STEP_MAX, "each decommission ends or is blocked", |clusters| {
+            clusters.iter().all(Cluster::stop_operator)
+        })?;
         self.until_actors_progress()?;
         self.clusters.iter().for_each(Cluster::stop_actors);
         let ended = |clusters: &[Cluster]| clusters.iter().all(|cluster| cluster.running_actor().is_none());
         self.until(STEP_MAX, "the actors have ended", ended)?;
         self.until_converged()?;
-        self.run_until(self.world.now() + REPLICATION_MAX)?;
         self.audit("read everything", auditor::read_everything)?;
         self.clusters.iter().for_each(Cluster::audit_replicas);
         self.until(STEP_MAX, "the replicas are read", |clusters| !clusters.iter().any(Cluster::is_auditing))?;
@@ -134,7 +163,12 @@ impl Stage {
 
     /// Runs the world until `condition` holds. Returns a sentence if it does not hold in time, or
     /// if a broker ended for a reason that the run has not caused.
-    fn until(&mut self, most: Duration, what: &str, condition: impl Fn(&[Cluster]) -> bool) -> Result<(), String> {
+    pub(crate) fn until(
+        &mut self,
+        most: Duration,
+        what: &str,
+        condition: impl Fn(&[Cluster]) -> bool,
+    ) -> Result<(), String> {
         let deadline = self.world.now() + most;
         loop {
             for cluster in &mut self.clusters {
@@ -150,24 +184,33 @@ impl Stage {
         }
     }
 
-    fn until_converged(&mut self) -> Result<(), String> {
-        let deadline = self.world.now() + RECOVERY_MAX;
-        while let Err(problem) =
-            self.clusters.iter().try_for_each(|cluster| convergence::check(&mut self.world, cluster))
-        {
-            if self.world.now() >= deadline {
+    pub(crate) fn until_converged(&mut self) -> Result<(), String> {
+        let (deadline, mut still) = (self.world.now() + RECOVERY_MAX, None);
+        let is_operated = self.clusters.iter().any(|cluster| cluster.plan.is_operated);
+        loop {
+            let world = &mut self.world;
+            let changes = self
+                .clusters
+                .iter()
+                .map(|it| convergence::check(world, it).and_then(|()| convergence::changes(world, it)));
+            let (changes, now) = (changes.sum::<Result<u64, _>>(), self.world.now());
+            still = changes.as_ref().ok().map(|sum| still.filter(|(before, _)| before == sum).unwrap_or((*sum, now)));
+            if still.is_some_and(|(_, since)| now - since >= if is_operated { STILL_AFTER_REST } else { STILL }) {
+                return Ok(());
+            }
+            if now >= deadline {
+                let problem = changes.err().unwrap_or_else(|| "partitions move back and forth".to_owned());
                 return Err(format!("violated: the cluster converges: {problem}"));
             }
-            self.run_until(self.world.now() + 10 * LOOK)?;
+            self.run_until(now + 10 * LOOK)?;
         }
-        Ok(())
     }
 
     /// Lets the auditor of each cluster perform a step.
-    fn audit<F: Future<Output = Result<(), ClientError>> + 'static>(
+    pub(crate) fn audit<F: Future<Output = Result<(), ClientError>> + 'static>(
         &mut self,
         what: &str,
-        step: fn(crate::actor::Context) -> F,
+        step: impl Fn(crate::actor::Context) -> F + Copy + 'static,
     ) -> Result<(), String> {
         let steps: Vec<Run<_>> = self.clusters.iter_mut().map(|cluster| cluster.audit(&mut self.world, step)).collect();
         self.until(STEP_MAX, what, |_| !steps.iter().any(Run::is_running))?;
@@ -210,7 +253,7 @@ impl Stage {
         Ok(())
     }
 
-    fn run_until(&mut self, time: ailurus_rt::Instant) -> Result<(), String> {
+    pub(crate) fn run_until(&mut self, time: ailurus_rt::Instant) -> Result<(), String> {
         while self.world.now() < time {
             for cluster in &mut self.clusters {
                 cluster.look_after(&mut self.world)?;
@@ -291,7 +334,7 @@ impl Stage {
     /// Waits until every actor succeeds again.
     fn until_actors_progress(&mut self) -> Result<(), String> {
         let actors = |clusters: &[Cluster]| -> Vec<u64> {
-            clusters.iter().flat_map(|cluster| &cluster.actors).map(|actor| actor.progress.get()).collect()
+            clusters.iter().flat_map(Cluster::clients).map(|actor| actor.progress.get()).collect()
         };
         let before = actors(&self.clusters);
         self.until(RECOVERY_MAX, "every actor progresses after the faults", move |clusters| {

@@ -90,6 +90,10 @@ pub struct ClusterPlan {
     pub members: usize,
     /// Number of clients that create, change and delete topics.
     pub admins: usize,
+    /// Whether an operator moves partitions, and changes brokers and shards.
+    pub is_operated: bool,
+    /// Whether disks may be lost. The operator then keeps all brokers.
+    pub loses_disks: bool,
 }
 
 impl ClusterPlan {
@@ -168,6 +172,7 @@ impl Scenario {
             faults: fault_plan(seed, &faults),
             duration: Duration::from_secs(5 + faults.below(25)),
         };
+        scenario.clusters[0].is_operated = !Draw::new(seed, "operator").chance(3);
         if brokers > 1 {
             scenario.clusters.truncate(1);
             scenario.clusters[0].brokers.resize_with(brokers, || broker(&topology, &disks));
@@ -184,6 +189,7 @@ impl Scenario {
         self.faults.disk_loss = every(6, draw);
         let (cluster, loses_disks) = (&mut self.clusters[0], self.faults.disk_loss.is_some());
         let (count, direct) = (cluster.brokers.len(), cluster.brokers[0].direct);
+        cluster.loses_disks = loses_disks;
         cluster.founders = [1, 3, count][draw.below(3) as usize];
         let present = if draw.chance(2) { cluster.founders } else { count };
         // A replica whose disk fails is replaced. With a lost disk, this could be a majority.
@@ -242,6 +248,8 @@ fn cluster(topology: &Draw, disks: &Draw, workload: &Draw) -> ClusterPlan {
         readers: 1 + workload.below(2) as usize,
         members: workload.below(4) as usize,
         admins: workload.below(2) as usize,
+        is_operated: false,
+        loses_disks: false,
     }
 }
 
@@ -301,11 +309,11 @@ impl fmt::Display for Scenario {
                     topic.name, topic.kind, topic.partitions, topic.replicas
                 )?;
             }
-            let ClusterPlan { producers, plain_producers, readers, members, admins, .. } = cluster;
+            let ClusterPlan { producers, plain_producers, readers, members, admins, is_operated, .. } = cluster;
             writeln!(
                 f,
                 "  {producers} idempotent and {plain_producers} plain producers, {readers} readers, {members} group \
-                 members, {admins} admins"
+                 members, {admins} admins, an operator: {is_operated}"
             )?;
         }
         let FaultPlan { power, kill, pause, cut, reset, clock, skew, restart, full, split, blackout, disk_loss } =

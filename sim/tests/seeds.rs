@@ -12,3 +12,11 @@ fn clients_lose_nothing_and_each_seed_is_repeatable() {
         assert_eq!(run(seed).fingerprint, fingerprint, "seed {seed}: two runs differ");
     }
 }
+
+#[test]
+fn brokers_and_shards_come_and_go_as_in_the_documentation() {
+    for seed in seeds(1) {
+        let Report { violations, stored, .. } = ailurus_sim::example::run(seed);
+        assert!(violations.is_empty() && stored > 0, "seed {seed}: {violations:#?}");
+    }
+}

@@ -6,6 +6,7 @@
 pub mod admin;
 pub mod auditor;
 pub mod member;
+pub mod operator;
 pub mod producer;
 pub mod reader;
 
@@ -39,11 +40,13 @@ pub struct Context {
     pub stop: Rc<Cell<bool>>,
     /// Number of successes of the actor, such as acknowledged batches.
     pub progress: Rc<Cell<u64>>,
+    /// Number of errors of all actors of the cluster.
+    pub errors: Rc<Cell<u64>>,
 }
 
 impl Context {
     /// Returns a client with no connections.
-    fn client(&self) -> Client {
+    pub(crate) fn client(&self) -> Client {
         Client::new(ClientConfig {
             bootstrap: self.bootstrap.clone(),
             client_id: self.name.clone(),
@@ -64,6 +67,7 @@ impl Context {
     /// Reports an error that the actor survives, and waits before the next attempt.
     async fn recover(&self, error: impl std::fmt::Display) {
         tracing::info!(actor = self.name, %error, "an operation failed");
+        self.errors.update(|errors| errors + 1);
         pause(500).await;
     }
 

@@ -14,6 +14,8 @@ use crate::history::{Answer, RecordId, Sent, TopicPartition};
 
 /// Number of different keys. It is small, so that compaction removes records.
 const KEYS: u64 = 8;
+/// Half of all records go to one hot partition, which changes after this time.
+const HOT_NANOS: u64 = 10_000_000_000;
 
 /// The records that wait for an answer, per partition in the order in which they were sent.
 type Waiting = Rc<RefCell<BTreeMap<TopicPartition, VecDeque<RecordId>>>>;
@@ -58,8 +60,9 @@ async fn send(
     id: RecordId,
     acks: Acks,
 ) -> Result<(), ClientError> {
-    let topic = &context.topics[rt::random_below(context.topics.len() as u64) as usize];
-    let partition = rt::random_below(topic.partitions as u64) as i32;
+    let choice = if rt::random_below(2) == 0 { rt::now().as_nanos() / HOT_NANOS } else { rt::random_u64() };
+    let topic = &context.topics[choice as usize % context.topics.len()];
+    let partition = (choice / context.topics.len() as u64 % topic.partitions as u64) as i32;
     let place = (topic.name.clone(), partition);
     let key = Some(Bytes::from(vec![rt::random_below(KEYS) as u8]));
     let sent = Sent { partition: place.clone(), key: key.clone(), durable: acks == Acks::All, answer: Answer::Unknown };

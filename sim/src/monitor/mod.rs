@@ -8,12 +8,14 @@ mod kept;
 mod leaders;
 mod majority;
 mod matching;
+mod redundancy;
 mod voters;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use ailurus_cluster::state::Replica;
 use ailurus_model::TopicIdPartition;
 use ailurus_replica::Inspection;
 use ailurus_rt::sim::{self, MachineId};
@@ -24,13 +26,14 @@ thread_local! {
 }
 
 /// The monitor of one cluster.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct Monitor(Rc<RefCell<State>>);
 
 #[derive(Default)]
 struct State {
     logs: BTreeMap<TopicIdPartition, Rules>,
     violation: Option<String>,
+    may_lose_replicas: bool,
 }
 
 /// The memory of all rules about one replicated log.
@@ -39,11 +42,17 @@ struct Rules {
     leaders: leaders::Leaders,
     matching: matching::Matching,
     kept: kept::Kept,
+    redundancy: redundancy::Redundancy,
     majority: majority::Majority,
     voters: voters::Voters,
 }
 
 impl Monitor {
+    /// Creates the monitor. With `may_lose_replicas`, faults may leave a log with fewer voters.
+    pub fn new(may_lose_replicas: bool) -> Monitor {
+        Monitor(Rc::new(RefCell::new(State { may_lose_replicas, ..State::default() })))
+    }
+
     /// Lets this monitor check the replicas on `machine`.
     pub fn watch(&self, machine: MachineId) {
         MONITORS.with_borrow_mut(|monitors| monitors.insert(machine, self.clone()));
@@ -65,6 +74,13 @@ impl Monitor {
         self.0.borrow().logs.get(&log).is_none_or(|rules| rules.voters.all_have_caught_up())
     }
 
+    /// Tells the monitor which replicas of a log have not moved away.
+    pub fn note_placed(&self, log: TopicIdPartition, placed: &[Replica]) {
+        if let Some(rules) = self.0.borrow_mut().logs.get_mut(&log) {
+            rules.voters.placed = Some(placed.iter().map(|replica| replica.id).collect());
+        }
+    }
+
     /// Records that the replicas on `machine` no longer exist.
     pub fn on_disk_lost(&self, machine: MachineId) {
         self.0.borrow_mut().logs.values_mut().for_each(|rules| rules.voters.forget(machine));
@@ -76,10 +92,12 @@ pub fn inspect(replica: &Inspection<'_>) {
     let (machine, _, time) = sim::here().expect("a replica runs on a simulated machine");
     let monitor = MONITORS.with_borrow(|monitors| monitors[&machine].clone());
     let (mut state, log) = (monitor.0.borrow_mut(), replica.log.id().topic);
+    let is_exempt = state.may_lose_replicas;
     let rules = state.logs.entry(log).or_default();
     rules.voters.note(machine, replica);
     let results = [
         ("a term has one leader", rules.leaders.check(replica)),
+        ("moves never lower the replication", if is_exempt { Ok(()) } else { rules.redundancy.check(replica) }),
         ("logs match", rules.matching.check(replica)),
         ("committed entries are never removed", rules.kept.check(replica)),
         ("only entries that a majority has flushed are committed", rules.majority.check(replica)),

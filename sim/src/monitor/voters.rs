@@ -8,7 +8,11 @@ use ailurus_rt::sim::MachineId;
 
 /// The knowledge of the latest replica on each machine.
 #[derive(Default)]
-pub(super) struct Voters(BTreeMap<MachineId, Known>);
+pub(super) struct Voters {
+    known: BTreeMap<MachineId, Known>,
+    /// The replicas that count. `None` means all.
+    pub(super) placed: Option<Vec<ReplicaId>>,
+}
 
 #[derive(Debug)]
 struct Known {
@@ -23,30 +27,34 @@ impl Voters {
     pub(super) fn note(&mut self, machine: MachineId, replica: &Inspection<'_>) {
         let Inspection { own, log, voters, .. } = *replica;
         let (own, since, committed) = (own.replica, log.frontiers().appended, log.last_committed());
-        match self.0.get_mut(&machine).filter(|known| known.own == own && known.voters == voters) {
+        match self.known.get_mut(&machine).filter(|known| known.own == own && known.voters == voters) {
             Some(known) => (known.since, known.committed) = (known.since.min(since), committed),
             None => {
                 tracing::info!(log = %log.id().topic, %own, ?voters, "a replica has other voters");
-                self.0.insert(machine, Known { own, voters: voters.to_vec(), since, committed });
+                self.known.insert(machine, Known { own, voters: voters.to_vec(), since, committed });
             }
         }
     }
 
     pub(super) fn forget(&mut self, machine: MachineId) {
-        self.0.remove(&machine);
+        self.known.remove(&machine);
+    }
+
+    fn present(&self) -> impl Iterator<Item = &Known> {
+        self.known.values().filter(|known| self.placed.as_ref().is_none_or(|placed| placed.contains(&known.own)))
     }
 
     pub(super) fn all_have_caught_up(&self) -> bool {
-        let committed = || self.0.values().map(|known| known.committed);
+        let committed = || self.present().map(|known| known.committed);
         committed().min() == committed().max()
     }
 
     pub(super) fn all_vote(&self, count: usize) -> Result<(), String> {
-        let mut all: Vec<ReplicaId> = self.0.values().map(|known| known.own).collect();
+        let mut all: Vec<ReplicaId> = self.present().map(|known| known.own).collect();
         all.sort_unstable();
-        match all.len() == count && self.0.values().all(|known| known.voters == all && known.committed >= known.since) {
+        match all.len() == count && self.present().all(|known| known.voters == all && known.committed >= known.since) {
             true => Ok(()),
-            false => Err(format!("{count} replicas should vote, but they know {:?}", self.0)),
+            false => Err(format!("{count} replicas should vote, but they know {:?}", self.known)),
         }
     }
 }

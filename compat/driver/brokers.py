@@ -4,6 +4,7 @@ runs.
 
 import argparse
 import contextlib
+import json
 import pathlib
 import random
 import shutil
@@ -11,6 +12,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import threading
 import time
 import typing
 
@@ -19,6 +21,7 @@ from . import tools
 READY_SECONDS = 60
 #: Ports that `free_port` has returned. Their brokers may not listen yet.
 _PROMISED: set[int] = set()
+_PROMISING = threading.Lock()
 
 
 def choose(options: argparse.Namespace, suite: typing.Any, out: typing.TextIO) -> typing.ContextManager["Broker"]:
@@ -124,11 +127,11 @@ class Ailurus(Process):
 
     mode: typing.ClassVar[str] = "dev"
 
-    def __init__(self, program: pathlib.Path, suite: typing.Any, shards: int, out: typing.TextIO):
+    def __init__(self, program: pathlib.Path, suite: typing.Any, shards: int | None, out: typing.TextIO):
         # In shard-direct mode, each shard has its own port, beginning with that of the broker. The
         # port after them is for the admin server.
         direct = suite.settings.get("shard.direct") == "true"
-        listeners = max(shards, *getattr(suite, "shards", ()), 1) if direct else 1
+        listeners = max(shards or 1, *getattr(suite, "shards", ()), 1) if direct else 1
         super().__init__(suite.name, listeners + 1)
         self.program = program
         self.shards = shards
@@ -137,6 +140,7 @@ class Ailurus(Process):
 
     def command(self, shards: object = None) -> list[str]:
         settings = [word for name, value in self.settings.items() for word in ("--set", f"{name}={value}")]
+        shards = self.shards if shards is None else shards
         return [
             str(self.program),
             "start",
@@ -144,9 +148,13 @@ class Ailurus(Process):
             *("--data-dir", str(self.folder / "data")),
             *("--kafka-addr", self.address),
             *("--admin-addr", f"{self.host}:{self.admin_port}"),
-            *("--shards", str(self.shards if shards is None else shards)),
+            *(() if shards is None else ("--shards", str(shards))),
             *settings,
         ]
+
+    def ask(self, *words: object) -> typing.Any:
+        """Runs an `ailurus` command against this broker, and returns its parsed output."""
+        return json.loads(tools.output(self.program, *words, "--bootstrap", self.address, "--format", "json"))
 
 
 class Kafka(Process):
@@ -235,9 +243,9 @@ def free_port(count: int = 1) -> int:
     """
     while True:
         first = random.randrange(20_000, 32_000)
-        if not _PROMISED.isdisjoint(range(first, first + count)):
-            continue
-        with contextlib.suppress(OSError):
+        with _PROMISING, contextlib.suppress(OSError):
+            if not _PROMISED.isdisjoint(range(first, first + count)):
+                continue
             for port in range(first, first + count):
                 with socket.socket() as probe:
                     probe.bind(("127.0.0.1", port))

@@ -1,5 +1,5 @@
-"""A memory control group for one broker. It limits the memory of the broker and its page cache
-together.
+"""Control groups for one broker. A memory group limits the memory of the broker and its page cache
+together, and a CPU group limits its CPU time.
 
 Versions 1 and 2 of control groups are supported; the mounts show which one exists. CPUs are
 selected with `taskset` instead.
@@ -13,14 +13,16 @@ import typing
 
 ROOT = pathlib.Path("/sys/fs/cgroup")
 LEAVE_SECONDS = 10
+#: The kernel's default period of a CPU quota.
+PERIOD_MICROS = 100_000
 
 
 class Refused(Exception):
-    """A memory control group cannot be created. The text contains the reason."""
+    """A control group cannot be created. The text contains the reason."""
 
 
 class Group:
-    """A memory control group. `remove` deletes it."""
+    """A control group for either memory or CPU time. `remove` deletes it."""
 
     def __init__(self, path: pathlib.Path, version: int):
         self.path = path
@@ -32,6 +34,10 @@ class Group:
         process.
         """
         return ["sh", "-c", 'echo $$ >"$0" && exec "$@"', str(self.path / "cgroup.procs")]
+
+    def set_quota(self, cpus: int) -> None:
+        """Limits a CPU group to the time of this number of CPUs."""
+        (self.path / ("cpu.cfs_quota_us" if self.version == 1 else "cpu.max")).write_text(str(cpus * PERIOD_MICROS))
 
     def peak_bytes(self) -> int:
         """Returns the maximum memory of the group so far, including the page cache."""
@@ -103,6 +109,23 @@ def make(name: str, limit_bytes: int) -> Group:
 def held(name: str, limit_bytes: int) -> typing.Iterator[Group]:
     """Yields a group for the duration of the `with` block."""
     group = make(name, limit_bytes)
+    try:
+        yield group
+    finally:
+        group.remove()
+
+
+@contextlib.contextmanager
+def of_cpu(name: str) -> typing.Iterator[Group]:
+    """Yields a CPU group without a quota for the duration of the `with` block."""
+    known = 1 if (ROOT / "cpu" / "cpu.cfs_quota_us").exists() else 2
+    group = Group((ROOT / "cpu" if known == 1 else ROOT) / f"ailurus-{os.getpid()}-{name}", known)
+    try:
+        if known == 2 and "cpu" not in (ROOT / "cgroup.subtree_control").read_text().split():
+            (ROOT / "cgroup.subtree_control").write_text("+cpu")
+        group.path.mkdir()
+    except OSError as error:
+        raise Refused(f"cannot create a CPU group: {error}; run as root") from None
     try:
         yield group
     finally:

@@ -73,6 +73,14 @@ def of_ailurus(program: pathlib.Path, suite: typing.Any, hosts: list[str], shard
     return Cluster(members)
 
 
+def add_ailurus(cluster: Cluster, name: str, out: typing.TextIO) -> int:
+    """Adds a broker like the last one on 127.0.0.1, and returns its id. It joins when it is started."""
+    last, id = cluster.members[max(cluster.members)], max(cluster.members) + 1
+    own = {"node.id": str(id), "cluster.listener": f"127.0.0.1:{brokers.free_port()}"}
+    cluster.members[id] = brokers.Ailurus(last.program, Wish(f"{name}-{id}", last.settings | own), last.shards, out)
+    return id
+
+
 def of_kafka(suite: typing.Any, count: int, out: typing.TextIO) -> Cluster:
     """Returns brokers of Apache Kafka, each of which is a controller, too."""
     controllers = {id: f"127.0.0.1:{brokers.free_port()}" for id in range(1, count + 1)}

@@ -13,14 +13,14 @@ from .cluster import Cluster
 T = typing.TypeVar("T")
 
 
-def until(what: str, condition: typing.Callable[[], T], seconds: float = 90) -> T:
+def until(what: str, condition: typing.Callable[[], T], seconds: float = 90, interval: float = 0.05) -> T:
     """Waits until `condition` returns a true value, and returns this value."""
     deadline = time.monotonic() + seconds
     while time.monotonic() < deadline:
         with contextlib.suppress(KafkaException):
             if value := condition():
                 return value
-        time.sleep(0.05)
+        time.sleep(interval)
     raise tools.Failed(f"not within {seconds} s: {what}")
 
 
@@ -29,11 +29,11 @@ def admin(address: str) -> AdminClient:
     return AdminClient({"bootstrap.servers": address, "log_level": 0})
 
 
-def create(cluster: Cluster, topic: str, partitions: int, settings: dict[str, str] | None = None) -> None:
-    """Creates a topic with three replicas, and waits until they are in sync."""
+def create(cluster: Cluster, topic: str, partitions: int, settings: dict[str, str] | None = None, replicas: int = 3) -> None:
+    """Creates a topic, and waits until its replicas are in sync."""
     until("all brokers are known", lambda: len(admin(cluster.address).list_topics(timeout=5).brokers) >= len(cluster.members))
     client = admin(cluster.address)
-    client.create_topics([NewTopic(topic, partitions, 3, config=settings or {})], request_timeout=120)[topic].result()
+    client.create_topics([NewTopic(topic, partitions, replicas, config=settings or {})], request_timeout=120)[topic].result()
     until(f"{topic} is in sync", lambda: is_whole(cluster, topic), 180)
 
 

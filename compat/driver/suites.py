@@ -203,11 +203,9 @@ class FaultsSuite(Suite):
     rounds, rounds_full = 20, 500
 
     def prepare(self, out: typing.TextIO) -> None:
-        for program, package in [("ip", "iproute2"), ("nft", "nftables"), ("faketime", "faketime"), ("go", "golang")]:
+        for program, package in [("ip", "iproute2"), ("nft", "nftables"), ("faketime", "faketime")]:
             tools.need_program(out, program, package)
-        tools.python(out)
-        tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
-        tools.run(out, "go", "build", "-o", tools.CACHE / "franz-load", "./load", cwd=tools.COMPAT / "franz")
+        _prepare_load(out)
 
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
         folder, rounds = tools.COMPAT / "faults", options.rounds or (self.rounds_full if options.full else self.rounds)
@@ -215,6 +213,29 @@ class FaultsSuite(Suite):
         words = [broker.program, "--brokers", max(3, options.brokers), "--rounds", rounds]
         words += ["--seed", options.seed] if options.seed is not None else []
         tools.run(out, "unshare", "--net", "--mount", tools.python(out), "-u", folder / "faults.py", *words, timeout=30 * rounds)
+
+
+class BalanceSuite(Suite):
+    """Brokers and shards come and go under real clients: compat/balance."""
+
+    owns_broker = True
+    rounds, rounds_full = 20, 200
+    #: The placement over time in the first round.
+    table = tools.LOGS / "balance.txt"
+
+    def prepare(self, out: typing.TextIO) -> None:
+        _prepare_load(out)
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        rounds = options.rounds or (self.rounds_full if options.full else self.rounds)
+        words = [broker.program, "--rounds", rounds, "--table", self.table]
+        words += ["--only", options.only] if options.only else []
+        words += ["--picture", options.picture] if options.picture else []
+        self.table.write_text("")
+        tools.run(out, tools.python(out), "-u", tools.COMPAT / "balance" / "balance.py", *words, timeout=SUITE_SECONDS + 30 * rounds)
+
+    def remark(self) -> str:
+        return "".join(f"\n  {line}" for line in self.table.read_text().splitlines())
 
 
 class StreamsSuite(Suite):
@@ -247,6 +268,14 @@ class SmallSuite(Suite):
         return "".join(f"\n  {remark}" for remark in self.remarks)
 
 
+def _prepare_load(out: typing.TextIO) -> None:
+    """Installs the clients of compat/faults/clients.py."""
+    tools.need_program(out, "go", "golang")
+    tools.python(out)
+    tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
+    tools.run(out, "go", "build", "-o", tools.CACHE / "franz-load", "./load", cwd=tools.COMPAT / "franz")
+
+
 def _all() -> list[Suite]:
     return [
         KcatSuite("kcat", "kcat (librdkafka 2.0, as Debian has it)"),
@@ -268,6 +297,7 @@ def _all() -> list[Suite]:
         CrashSuite("crash", "kill -9 under producers and a group; nothing acknowledged is lost"),
         CrashShardsSuite("crash-shards", "the same, with another number of shards after each kill"),
         FaultsSuite("faults", "a cluster is killed, paused, cut and emptied under three clients (Linux, as root)"),
+        BalanceSuite("balance", "brokers and shards come and go under three clients (Linux, as root)"),
         StreamsSuite("streams", "the smoke test of Kafka Streams while the brokers of a cluster are killed"),
         SmallSuite("small", "a broker in a memory group of 256 MiB under heavy and hostile load (Linux, as root)", {}),
         LibrdkafkaSuite(

@@ -62,6 +62,23 @@ def run(out: typing.TextIO, *command: object, cwd: pathlib.Path | None = None, t
         raise Failed(f"{pathlib.Path(words[0]).name} ended with {code}")
 
 
+def output(*command: object, timeout: float = 120) -> str:
+    """Runs a program until it ends, and returns its standard output."""
+    words = [str(word) for word in command]
+    try:
+        ended = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout)
+    except subprocess.TimeoutExpired:
+        raise Failed(f"`{' '.join(words)}` took longer than {timeout:.0f} s") from None
+    if ended.returncode != 0:
+        raise Failed(f"`{' '.join(words)}` ended with {ended.returncode}: {' '.join((ended.stderr + ended.stdout).split())}")
+    return ended.stdout
+
+
+def kafka_tool(name: str) -> list[str]:
+    """Returns the command for a class of Kafka's tools jar, with flags for a short run."""
+    return ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", f"{CACHE / 'java'}/*", f"org.apache.kafka.tools.{name}"]
+
+
 def need_program(out: typing.TextIO, program: str, package: str) -> None:
     """Installs a program from a Debian package if it is missing."""
     if shutil.which(program):

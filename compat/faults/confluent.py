@@ -1,7 +1,9 @@
-"""An idempotent producer and a member of a group, with librdkafka: `confluent.py BROKERS TOPIC`.
+"""An idempotent producer and a member of a group, with librdkafka.
 
-Prints the events of Kafka's VerifiableProducer and VerifiableConsumer. Produces for two hours at
-most.
+    confluent.py BROKERS TOPIC RECORDS_PER_SECOND METADATA_AGE_MS
+
+Prints the events of Kafka's VerifiableProducer and VerifiableConsumer, and `consumer_error`.
+Produces at most 720,000 records.
 """
 
 import json
@@ -19,8 +21,9 @@ def say(name: str, error: object, record: object) -> None:
     print(json.dumps(event), flush=True)
 
 
-def main(bootstrap: str, topic: str) -> None:
+def main(bootstrap: str, topic: str, per_second: str, metadata_age_ms: str) -> None:
     shared = {"bootstrap.servers": bootstrap, "reconnect.backoff.max.ms": 1000}
+    shared |= {"topic.metadata.refresh.interval.ms": metadata_age_ms, "metadata.max.age.ms": 900_000}
     producer = Producer(shared | {"enable.idempotence": True})
     consumer = Consumer(shared | {"group.id": "confluent", "auto.offset.reset": "earliest", "session.timeout.ms": 10_000})
     consumer.subscribe([topic])
@@ -32,13 +35,14 @@ def main(bootstrap: str, topic: str) -> None:
         for record in consumer.consume(1000, 0):
             if record.error():
                 print(record.error(), file=sys.stderr)
+                print(json.dumps({"name": "consumer_error", "message": str(record.error())}), flush=True)
                 # librdkafka does not repeat an OffsetFetch after this error (its issue 5586).
                 if record.error().code() == KafkaError.NOT_COORDINATOR:
                     consumer.unsubscribe()
                     consumer.subscribe([topic])
             else:
                 say("record_data", None, record)
-        time.sleep(0.01)  # the pace of the load
+        time.sleep(1 / int(per_second))  # the pace of the load
 
 
 if __name__ == "__main__":

@@ -16,12 +16,11 @@ import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 
-from confluent_kafka import Consumer, Producer, TopicPartition  # noqa: E402
+from confluent_kafka import Producer  # noqa: E402
 
 import clients  # noqa: E402
-import history  # noqa: E402
 import machines  # noqa: E402
-from driver import cluster as clusters, observe, tools  # noqa: E402
+from driver import cluster as clusters, observe  # noqa: E402
 
 TOPIC, PARTITIONS = "faults", 6
 #: A topic whose records get the time of their leader.
@@ -39,8 +38,8 @@ SETTINGS = {
 class Rounds:
     """The faults. Each method gets the id of a random broker."""
 
-    def __init__(self, cluster: clusters.Cluster, hosts: dict[int, machines.Machine], load: list[clients.Client]):
-        self.cluster, self.brokers, self.machines, self.clients = cluster, cluster.members, hosts, load
+    def __init__(self, cluster: clusters.Cluster, hosts: dict[int, machines.Machine], load: clients.Load):
+        self.cluster, self.brokers, self.machines, self.load = cluster, cluster.members, hosts, load
 
     def kill(self, id: int) -> None:
         """Each broker leads some partitions and follows others."""
@@ -133,58 +132,20 @@ class Rounds:
         observe.until("all replicas are in sync", lambda: observe.is_whole(self.cluster, TOPIC))
 
     def until_written(self) -> None:
-        """Waits until each producer has written to each partition: more records than the few whose
-        acknowledgements may have been on their way.
-        """
-        writers = [client for client in self.clients if client.writes]
-        before = {(client, partition): len(client.acknowledged[partition]) for client in writers for partition in range(PARTITIONS)}
-        for (client, partition), count in before.items():
-            has_written = lambda: client.check() or len(client.acknowledged[partition]) > count + 3
-            observe.until(f"{client.name} writes to partition {partition}", has_written)
-
-    def until_read(self) -> None:
-        """Waits until each consumer has read everything that was acknowledged so far."""
-        for partition in range(PARTITIONS):
-            last = max(client.acknowledged[partition][-1][0] for client in self.clients if client.writes)
-            for client in (client for client in self.clients if client.reads):
-                has_read = lambda: client.check() or any(offset >= last for offset, _ in client.read[partition][-1:])
-                observe.until(f"{client.name} reads partition {partition}", has_read)
+        self.load.until_written(PARTITIONS)
 
     def play(self, count: int) -> None:
         """Plays `count` rounds. Each fault occurs once before any occurs again."""
         order = [fault for _ in range(count) for fault in random.sample(self.ALL, len(self.ALL))][:count]
         self.until_written()
-        self.until_read()
+        self.load.until_read(PARTITIONS)
         for number, fault in enumerate(order, 1):
             id = random.choice(list(self.brokers))
             print(f"{time.strftime('%H:%M:%S')} round {number}: {fault.__name__}, broker {id}", flush=True)
             fault(self, id)
             self.until_whole()
             self.until_written()
-        self.until_read()
-
-
-def read_log(bootstrap: str, partition: int) -> list[history.Seen]:
-    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "judge", "enable.auto.commit": False})
-    start, log = TopicPartition(TOPIC, partition, 0), []
-    _, end = observe.until("the end of the log", lambda: consumer.get_watermark_offsets(start, 5))
-    consumer.assign([start])
-
-    def has_all() -> bool:
-        log.extend((record.offset(), record.value().decode()) for record in consumer.consume(100_000, 0.1) if not record.error())
-        return bool(log) and log[-1][0] >= end - 1
-
-    observe.until(f"partition {partition} is read", has_all)
-    return log
-
-
-def judge(bootstrap: str, load: list[clients.Client]) -> None:
-    for partition in range(PARTITIONS):
-        log = read_log(bootstrap, partition)
-        acknowledged = [seen for client in load for seen in client.acknowledged[partition]]
-        for violation in history.violations(log, acknowledged, {client.name: client.read[partition] for client in load}):
-            raise tools.Failed(f"partition {partition}: {violation}")
-        print(f"partition {partition}: {len(log)} records, {len(acknowledged)} acknowledged, no violation")
+        self.load.until_read(PARTITIONS)
 
 
 def main() -> None:
@@ -204,9 +165,9 @@ def main() -> None:
         with clusters.started(cluster):
             observe.create(cluster, TOPIC, PARTITIONS)
             observe.create(cluster, CLOCKS, options.brokers, {"message.timestamp.type": "LogAppendTime"})
-            with clients.running(cluster.bootstrap, TOPIC) as load:
+            with clients.running(clients.Load("faults", cluster.bootstrap, TOPIC), clients.KINDS) as load:
                 Rounds(cluster, hosts, load).play(options.rounds)
-            judge(cluster.bootstrap, load)
+            print(f"{load.judge(PARTITIONS)} records, no violation")
     finally:
         for machine in hosts.values():
             machine.remove()

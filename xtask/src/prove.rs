@@ -113,6 +113,13 @@ const STEPS: &[Step] = &[
         summary: last_suite,
     },
     Step {
+        name: "balance",
+        about: "200 times, brokers and shards come and go under real clients",
+        command: "compat/run --full balance",
+        minutes_max: 60,
+        summary: last_suite,
+    },
+    Step {
         name: "fuzz",
         about: "each fuzz target for ten minutes",
         command: "fuzz/smoke 600",

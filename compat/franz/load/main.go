@@ -1,7 +1,9 @@
-// An idempotent producer and a member of a group, with franz-go: `load BROKERS TOPIC`.
+// An idempotent producer and a member of a group, with franz-go.
 //
-// Prints the events of Kafka's VerifiableProducer and VerifiableConsumer. Produces for two hours at
-// most.
+//	load BROKERS TOPIC RECORDS_PER_SECOND METADATA_AGE_MS
+//
+// Prints the events of Kafka's VerifiableProducer and VerifiableConsumer, and `consumer_error`.
+// Produces at most 720,000 records.
 package main
 
 import (
@@ -9,6 +11,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,6 +20,14 @@ import (
 
 func say(name string, record *kgo.Record) {
 	fmt.Printf(`{"name":%q,"partition":%d,"offset":%d,"value":%q}`+"\n", name, record.Partition, record.Offset, record.Value)
+}
+
+func argument(index int) int {
+	number, err := strconv.Atoi(os.Args[index])
+	if err != nil {
+		log.Fatal(err)
+	}
+	return number
 }
 
 func main() {
@@ -28,12 +39,13 @@ func main() {
 		kgo.SessionTimeout(10*time.Second),
 		// The default of five seconds would only make the rounds longer.
 		kgo.MetadataMinAge(500*time.Millisecond),
+		kgo.MetadataMaxAge(time.Duration(argument(4))*time.Millisecond),
 	)
 	if err != nil {
 		log.Fatal(err)
 	}
 	go consume(client)
-	pace := time.Tick(10 * time.Millisecond)
+	pace := time.Tick(time.Second / time.Duration(argument(3)))
 	for number := range 720_000 {
 		<-pace
 		value := fmt.Sprintf("2.%d", number)
@@ -50,7 +62,10 @@ func main() {
 func consume(client *kgo.Client) {
 	for {
 		fetches := client.PollFetches(context.Background())
-		fetches.EachError(func(topic string, partition int32, err error) { log.Println(topic, partition, err) })
+		fetches.EachError(func(topic string, partition int32, err error) {
+			log.Println(topic, partition, err)
+			fmt.Printf(`{"name":"consumer_error","message":%q}`+"\n", err)
+		})
 		fetches.EachRecord(func(record *kgo.Record) { say("record_data", record) })
 	}
 }

@@ -17,7 +17,7 @@ use crate::units::counted;
 
 /// The shortest interval at which a command looks whether its change is complete.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// A decommission is reported as blocked after this time, which is longer than an election.
+/// A decommission is reported as blocked or stopped after this time, which outlasts an election.
 const BLOCKED_AFTER: Duration = Duration::from_secs(8);
 
 #[derive(Debug, Args)]
@@ -143,10 +143,14 @@ impl Decommission {
 
     async fn until_gone(&self, session: &Session, mut left: i32) -> Result<(), Fault> {
         let (id, begun, mut unblocked_at) = (self.which.broker, rt::now(), rt::now());
+        let mut leaving_at = begun;
         loop {
             let mut balance = poll(session, begun).await?;
             let Ok(broker) = self.which.find(&balance) else { return Ok(()) };
-            if broker.mode.as_deref() != Some("decommissioning") {
+            // One answer may lack the mode because it is outdated, or the broker is being removed.
+            if broker.mode.as_deref() == Some("decommissioning") {
+                leaving_at = rt::now();
+            } else if leaving_at.elapsed() > BLOCKED_AFTER {
                 return Err(Fault::refused(format!("the decommission of broker {id} was stopped")));
             }
             if std::mem::replace(&mut left, broker.replicas) != left && !session.output.is_json() {

@@ -59,10 +59,8 @@ pub(crate) async fn run(cluster: Rc<Cluster>) {
 async fn spread(cluster: &Cluster, failed: &mut HashMap<TopicIdPartition, rt::Instant>) -> bool {
     failed.retain(|_, retry_at| rt::now() < *retry_at);
     let (report, settings) = (measuring::own(cluster, Duration::ZERO).await, cluster.settings());
-    // Shards that are still opening replicas would look emptier than they are.
-    let is_opening =
-        cluster.sharded().map(Lane::Cluster, |local| local.reconciler().is_opening()).await.contains(&true);
-    let (is_off, active) = (!settings.balance_enable || is_opening, rt::active_shards().into());
+    let is_off = !settings.balance_enable || !is_complete(cluster, &report).await;
+    let active = rt::active_shards().into();
     let facts = facts(cluster, &report);
     let plan = rt::run_blocking(move || shards::propose(&facts, active, is_off)).await;
     cluster.view().set_open_shards(plan.open);
@@ -84,6 +82,15 @@ async fn spread(cluster: &Cluster, failed: &mut HashMap<TopicIdPartition, rt::In
         }
     }
     has_relocated
+}
+
+/// Returns whether the report has all replicas. A shard that was still opening some when it was
+/// measured looks emptier than it is.
+async fn is_complete(cluster: &Cluster, report: &LoadReport) -> bool {
+    let _unchanged = cluster.balancing().placing.acquire(1).await;
+    let count = |local: &Rc<Cluster>| (!local.reconciler().is_opening()).then(|| local.partitions().len());
+    let counts = cluster.sharded().map(Lane::Cluster, count).await;
+    counts.into_iter().sum::<Option<usize>>() == Some(report.replicas.len())
 }
 
 fn facts(cluster: &Cluster, report: &LoadReport) -> Vec<ReplicaFacts> {

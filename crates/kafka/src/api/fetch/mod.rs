@@ -91,13 +91,13 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
     // read its responses holds no memory for further ones.
     rt::timeout(stay, request.until_next()).await.ok()?;
     loop {
-        let relocations = shard.cluster().relocations();
+        let (begun, relocations) = (rt::now(), shard.cluster().relocations());
         let (reads, held) = read_at_owners(&shard, &items, limits, &locality).await;
         let not_led = items.iter().zip(&reads).filter(|(_, read)| read.error == ErrorCode::NotLeaderOrFollower);
         let not_led: Vec<_> = not_led.filter_map(|(item, _)| item.target.ok()).collect();
         if !not_led.is_empty() {
             if Box::pin(has_relocated(shard.cluster(), &not_led, relocations)).await {
-                limits.wait = Duration::ZERO;
+                limits.wait = limits.wait.saturating_sub(begun.elapsed());
                 continue;
             }
             Box::pin(until_succeeded(shard.cluster(), not_led)).await;

@@ -21,26 +21,32 @@ const INTERVAL_MIN: Duration = Duration::from_millis(300);
 const ALERT_TIME: Duration = Duration::from_secs(3);
 /// The pause after a round is this many times as long as the round, up to [`INTERVAL`].
 const PAUSE_FACTOR: u32 = 5;
+/// A decommissioned broker keeps answering for this time after its last replica has left. Members
+/// of groups learn of their new coordinator from a heartbeat, by default every three seconds.
+const LINGER: Duration = Duration::from_secs(4);
+
+/// The decommissioned brokers without replicas, and when this controller first saw them so.
+type Vacated = BTreeMap<NodeId, rt::Instant>;
 
 /// Balances the cluster whenever this broker is the controller. Runs on shard 0, until the future
 /// is dropped.
 pub(crate) async fn run(cluster: Rc<Cluster>) {
-    let (view, mut due_at) = (cluster.view(), rt::Instant::ZERO);
+    let (view, mut due_at, mut vacated) = (cluster.view(), rt::Instant::ZERO, Vacated::new());
     loop {
         view.changed().until(|| (view.has_been_controller(Duration::ZERO) && view.has_peers()).then_some(())).await;
         let (begun, is_alert) = (rt::now(), view.changed_at().elapsed() < ALERT_TIME);
-        if is_alert || begun >= due_at {
+        if is_alert || begun >= due_at || vacated.values().any(|since| since.elapsed() < LINGER + ALERT_TIME) {
             due_at = begun + INTERVAL;
             // The next round repeats what has failed.
-            let _ = round(&cluster, if is_alert { INTERVAL_MIN } else { INTERVAL }).await;
+            let _ = round(&cluster, &mut vacated, if is_alert { INTERVAL_MIN } else { INTERVAL }).await;
         }
         rt::sleep_coarse((PAUSE_FACTOR * begun.elapsed()).clamp(INTERVAL_MIN, INTERVAL)).await;
     }
 }
 
-async fn round(cluster: &Cluster, age_max: Duration) -> Result<(), Unavailable> {
+async fn round(cluster: &Cluster, vacated: &mut Vacated, age_max: Duration) -> Result<(), Unavailable> {
     let outlook = outlook::take(cluster, age_max, false).await;
-    cluster.order(about_brokers(cluster, &outlook)).await?;
+    cluster.order(about_brokers(cluster, &outlook, vacated)).await?;
     begin(cluster, &outlook).await?;
     for (broker, pace) in &outlook.paces {
         tell_pace(cluster, *broker, pace.bytes_per_second).await;
@@ -58,15 +64,17 @@ pub async fn begin(cluster: &Cluster, outlook: &Outlook) -> Result<(), Unavailab
 
 /// Returns the orders that record changed numbers of active shards, and that remove decommissioned
 /// brokers.
-fn about_brokers(cluster: &Cluster, outlook: &Outlook) -> Vec<Order> {
+fn about_brokers(cluster: &Cluster, outlook: &Outlook, vacated: &mut Vacated) -> Vec<Order> {
     let state = cluster.state();
     let counts = outlook.loads.iter().map(|(broker, load)| (*broker, load.broker.active_shards));
     let changed = counts.filter(|(broker, shards)| state.plan().shards.get(broker) != Some(shards));
     let has_no_vote =
         |broker: &NodeId| cluster.controller().is_some_and(|it| it.accepts() && !it.quorum().voters.contains(broker));
+    vacated.retain(|broker, _| orders::is_vacated(&state, *broker));
     let gone = state
         .nodes()
         .filter(|broker| *broker != cluster.node() && orders::is_vacated(&state, *broker))
+        .filter(|broker| vacated.entry(*broker).or_insert_with(rt::now).elapsed() >= LINGER)
         .filter(has_no_vote);
     changed.map(|(broker, shards)| Order::CountShards(broker, shards)).chain(gone.map(Order::Remove)).collect()
 }

@@ -10,6 +10,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::rc::Rc;
 
 use ailurus_base::HashMap;
@@ -265,6 +266,11 @@ impl ClusterState {
     /// Iterates over all topics, ordered by name.
     pub fn topics(&self) -> impl ExactSizeIterator<Item = &Topic> {
         self.topics.values()
+    }
+
+    /// Iterates over the topics whose names sort after `name`, ordered by name.
+    pub fn topics_after(&self, name: &str) -> impl Iterator<Item = &Topic> {
+        self.topics.range::<str, _>((Bound::Excluded(name), Bound::Unbounded)).map(|(_, topic)| topic)
     }
 
     /// Returns the topic with this name.

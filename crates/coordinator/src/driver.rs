@@ -135,7 +135,7 @@ impl SliceDriver {
     async fn load(self: Rc<Self>, cluster: Rc<Cluster>) {
         let began = rt::now();
         let (slice, bytes) = loop {
-            let mut slice = Slice::with_held(self.config.clone(), self.held.clone());
+            let mut slice = Slice::with_held(self.config.clone(), self.held.clone()).with_catalog(cluster.clone());
             match self.log.load(|record| slice.load(now(), record)).await {
                 Ok(bytes) => break (slice, bytes),
                 Err(_) if !self.log.leads() => return self.attention.notify_all(),

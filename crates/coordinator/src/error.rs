@@ -70,6 +70,19 @@ errors! {
     GroupSubscribedToTopic,
     /// The topic was deleted after the request had been checked.
     UnknownTopicOrPartition,
+    /// The member's epoch is not the current one. The member must give up its partitions and join
+    /// again (KIP-848).
+    FencedMemberEpoch,
+    /// The member's epoch is too old for this offset. The member retries with its next epoch.
+    StaleMemberEpoch,
+    /// The member with the same `group.instance.id` has not left yet.
+    UnreleasedInstanceId,
+    /// The assignor is not one of `group.consumer.assignors`.
+    UnsupportedAssignor,
+    /// The regular expression cannot be compiled.
+    InvalidRegularExpression,
+    /// The version of the request cannot express what the group requires.
+    UnsupportedVersion,
 }
 
 impl GroupError {

@@ -24,6 +24,7 @@
 //! - `request`: requests and replies; `error`: the errors in replies; `config`: the settings
 //! - [`format`]: the records of `__consumer_offsets`; `subscription`: the topics in a member's
 //!   metadata
+//! - `catalog`: the topics that groups subscribe to; `pattern`: regular expressions
 //! - `group`: decisions about one group, and the replay of its records
 //! - `slice`: all groups of a partition, with one timer
 //! - `slice_log`: the log of a slice; `group_log`: log lines about groups; `driver`: runs a slice;
@@ -31,6 +32,7 @@
 //! - `lag`: consumer lag
 //! - `groups`: the interface for the Kafka API and the admin HTTP server
 
+mod catalog;
 mod clock;
 mod config;
 mod coordinator;
@@ -41,11 +43,13 @@ mod group;
 mod group_log;
 mod groups;
 mod lag;
+mod pattern;
 mod request;
 mod slice;
 mod slice_log;
 mod subscription;
 
+pub use catalog::{Catalog, MemoryCatalog, TopicFacts};
 pub use clock::{Now, Tick};
 pub use config::GroupConfig;
 pub use coordinator::Coordinator;
@@ -53,5 +57,6 @@ pub use error::GroupError;
 pub use group::{Answer, Cause, Effects, EventKind, GroupEvent, Why};
 pub use groups::{Groups, ListReply};
 pub use lag::{GroupLag, Readable, TopicLag};
+pub use pattern::Pattern;
 pub use request::*;
 pub use slice::{Slice, slice_of};

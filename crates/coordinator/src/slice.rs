@@ -23,6 +23,7 @@ use std::rc::Rc;
 use ailurus_base::HashMap;
 use ailurus_model::{PartitionId, TopicId};
 
+use crate::catalog::{Catalog, MemoryCatalog};
 use crate::clock::{Now, Tick};
 use crate::config::GroupConfig;
 use crate::error::GroupError;
@@ -64,6 +65,7 @@ fn is_storable<'a>(group: &str, topics: impl Iterator<Item = (&'a str, usize)>) 
 /// documentation](self).
 pub struct Slice {
     config: Rc<GroupConfig>,
+    catalog: Rc<dyn Catalog>,
     groups: HashMap<Rc<str>, Slot>,
     /// The time at which each group must be checked next. Never later than the group's next
     /// deadline.
@@ -91,7 +93,14 @@ impl Slice {
     /// Creates a slice without groups that adds the memory of its groups to `held`, a counter
     /// shared with other slices.
     pub(crate) fn with_held(config: Rc<GroupConfig>, held: Rc<Cell<u64>>) -> Self {
-        Slice { config, groups: HashMap::default(), timers: BTreeSet::new(), next_place: 0, held }
+        let catalog = Rc::new(MemoryCatalog::default());
+        Slice { config, catalog, groups: HashMap::default(), timers: BTreeSet::new(), next_place: 0, held }
+    }
+
+    /// Sets the source of the topics that the slice assigns to members. A new slice knows no topics.
+    pub fn with_catalog(mut self, catalog: Rc<dyn Catalog>) -> Self {
+        self.catalog = catalog;
+        self
     }
 
     /// Handles JoinGroup. `uuid` is a new random number from which a member id is made if the
@@ -377,8 +386,8 @@ impl Slice {
 
     /// Applies one record of the log.
     fn replay(&mut self, now: Now, record: &Record, effects: &mut Effects) {
-        let config = self.config.clone();
-        let mut cx = Cx { now, config: &config, effects };
+        let (config, catalog) = (self.config.clone(), self.catalog.clone());
+        let mut cx = Cx { now, config: &config, catalog: &*catalog, effects };
         match record {
             Record::Group { group, value: None } if !self.groups.contains_key(group.as_str()) => {}
             Record::Offset { group, value: None, .. } if !self.groups.contains_key(group.as_str()) => {}
@@ -447,8 +456,8 @@ impl Slice {
         effects: &mut Effects,
         verb: impl FnOnce(&mut Group, &mut Cx<'_>) -> R,
     ) -> R {
-        let config = self.config.clone();
-        verb(self.group(group_id), &mut Cx { now, config: &config, effects })
+        let (config, catalog) = (self.config.clone(), self.catalog.clone());
+        verb(self.group(group_id), &mut Cx { now, config: &config, catalog: &*catalog, effects })
     }
 
     fn rearm_all(&mut self, records: &[Record]) {

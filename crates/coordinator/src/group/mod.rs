@@ -40,6 +40,7 @@ mod sync;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use crate::catalog::Catalog;
 use crate::clock::{Now, Tick};
 use crate::config::GroupConfig;
 use crate::error::GroupError;
@@ -97,6 +98,8 @@ impl Effects {
 pub(crate) struct Cx<'a> {
     pub(crate) now: Now,
     pub(crate) config: &'a GroupConfig,
+    #[allow(dead_code, reason = "for consumer groups")]
+    pub(crate) catalog: &'a dyn Catalog,
     pub(crate) effects: &'a mut Effects,
 }
 

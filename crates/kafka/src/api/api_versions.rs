@@ -19,6 +19,8 @@ macro_rules! not_served {
             | ApiKey::EndTxn
             | ApiKey::TxnOffsetCommit
             | ApiKey::AlterClientQuotas
+            | ApiKey::ConsumerGroupHeartbeat
+            | ApiKey::ConsumerGroupDescribe
             | ApiKey::AlterUserScramCredentials
     };
 }

@@ -113,6 +113,11 @@ pub enum ApiKey {
     DescribeTransactions = 65,
     /// Lists the transactions that this broker coordinates.
     ListTransactions = 66,
+    /// Joins or leaves a consumer group, keeps the membership alive, and exchanges assignments
+    /// (KIP-848).
+    ConsumerGroupHeartbeat = 68,
+    /// Describes consumer groups (KIP-848).
+    ConsumerGroupDescribe = 69,
     /// Lists the resources that have configurations (KIP-1142). Version 0 lists those of client
     /// metrics only.
     ListConfigResources = 74,
@@ -184,6 +189,8 @@ impl ApiKey {
         ApiKey::DescribeProducers,
         ApiKey::DescribeTransactions,
         ApiKey::ListTransactions,
+        ApiKey::ConsumerGroupHeartbeat,
+        ApiKey::ConsumerGroupDescribe,
         ApiKey::ListConfigResources,
         ApiKey::DescribeTopicPartitions,
         ApiKey::SkipDamage,
@@ -244,6 +251,8 @@ ApiKey::DescribeCluster => Facts { name: "DescribeCluster", versions: (0, 2), ad
 ApiKey::DescribeProducers => Facts { name: "DescribeProducers", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::DescribeTransactions => Facts { name: "DescribeTransactions", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::ListTransactions => Facts { name: "ListTransactions", versions: (0, 2), advertised: (0, 2), flexible: Some(0) },
+ApiKey::ConsumerGroupHeartbeat => Facts { name: "ConsumerGroupHeartbeat", versions: (0, 1), advertised: (0, 1), flexible: Some(0) },
+ApiKey::ConsumerGroupDescribe => Facts { name: "ConsumerGroupDescribe", versions: (0, 1), advertised: (0, 1), flexible: Some(0) },
 ApiKey::ListConfigResources => Facts { name: "ListConfigResources", versions: (0, 1), advertised: (0, 1), flexible: Some(0) },
 ApiKey::DescribeTopicPartitions => Facts { name: "DescribeTopicPartitions", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::SkipDamage => Facts { name: "SkipDamage", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },

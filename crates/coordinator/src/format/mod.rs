@@ -10,19 +10,23 @@
 //!           group    0 to 4; written as 3
 //! ```
 //!
-//! A string has an int16 length and UTF-8 text; null has length -1. Bytes have an int32 length.
-//! Version 4 of both values has compact strings and tagged fields instead. A record without a value
+//! Version 4 of both values is flexible; `codec` describes the encodings. A record without a value
 //! is a tombstone. Keys of other versions belong to coordinators that this broker does not have
 //! (KIP-848, KIP-932). They are recognized and skipped.
 //!
 //! Any client with write access to the topic can write such records. So records that this broker
 //! could not store or write again are errors.
 
+pub(crate) mod codec;
+
 use std::collections::BTreeSet;
 
 use ailurus_model::TopicId;
 use bytes::{BufMut, Bytes};
-use thiserror::Error;
+
+pub use crate::format::codec::FormatError;
+pub(crate) use crate::format::codec::string_fits;
+use crate::format::codec::{Reader, put_bytes, put_compact_string, put_nullable, put_string, put_tags};
 
 /// A committed offset.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -104,58 +108,6 @@ pub enum Record {
     },
 }
 
-/// The reason why a record of `__consumer_offsets` cannot be decoded.
-#[derive(Clone, PartialEq, Eq, Debug, Error)]
-pub enum FormatError {
-    /// The bytes end before the end of a field.
-    #[error("the {field} needs {needed} bytes, {left} are left")]
-    Short {
-        /// Name of the field.
-        field: &'static str,
-        /// Number of bytes that the field needs.
-        needed: usize,
-        /// Number of bytes that are left.
-        left: usize,
-    },
-    /// A string is not UTF-8.
-    #[error("the {0} is not UTF-8")]
-    NotUtf8(&'static str),
-    /// A field is null although it must not be.
-    #[error("the {0} is null")]
-    Null(&'static str),
-    /// A string is too long to be written again by this broker.
-    #[error("the {field} has {length} bytes, at most {max} can be written")]
-    TooLong {
-        /// Name of the field.
-        field: &'static str,
-        /// Length of the string in bytes.
-        length: usize,
-        /// Maximum length in bytes.
-        max: usize,
-    },
-    /// Two members of a group have the same member id or instance id.
-    #[error("two members have the {field} {id}")]
-    Twice {
-        /// Name of the field: member id or instance id.
-        field: &'static str,
-        /// The duplicate id.
-        id: String,
-    },
-    /// A variable-length number has more than five bytes.
-    #[error("the length of the {0} has more than five bytes")]
-    Varint(&'static str),
-    /// The value has a version that this broker does not support.
-    #[error("{what} has version {version}; 0 to {max} are known")]
-    Version {
-        /// Kind of the value: `offset value` or `group value`.
-        what: &'static str,
-        /// The version of the value.
-        version: i16,
-        /// The highest supported version.
-        max: i16,
-    },
-}
-
 const OFFSET_KEY: i16 = 1;
 const GROUP_KEY: i16 = 2;
 /// Version of offset values without a topic id.
@@ -190,7 +142,7 @@ impl Record {
     /// Decodes the key and value of a record. Returns `Ok(None)` if the key belongs to another kind
     /// of coordinator.
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Record>, FormatError> {
-        let mut key = Reader { rest: key, flexible: false };
+        let mut key = Reader::new(key);
         match key.i16("key version")? {
             0 | 1 => {
                 let group = key.string("group")?;
@@ -247,11 +199,7 @@ fn offset_value(value: &CommittedOffset) -> Bytes {
         out.put_i64(expire);
     }
     if version == FLEXIBLE {
-        let id = value.topic_id.to_bytes();
-        put_uvarint(&mut out, 1);
-        put_uvarint(&mut out, TOPIC_ID_TAG);
-        put_uvarint(&mut out, id.len() as u32);
-        out.put_slice(&id);
+        put_tags(&mut out, Some(&value.topic_id.to_bytes()));
     }
     out.into()
 }
@@ -278,51 +226,9 @@ fn group_value(value: &GroupMetadata) -> Bytes {
     out.into()
 }
 
-/// Writes a string with an int16 length. Longer strings never get here: [`string_fits`] refuses
-/// them before a record is created.
-fn put_string(out: &mut Vec<u8>, text: &str) {
-    out.put_i16(i16::try_from(text.len()).expect("requests with longer strings are refused on entry"));
-    out.put_slice(text.as_bytes());
-}
-
-/// Writes a compact string, whose length is encoded as an unsigned varint and increased by one.
-fn put_compact_string(out: &mut Vec<u8>, text: &str) {
-    assert!(string_fits(text), "requests with longer strings are refused on entry");
-    put_uvarint(out, text.len() as u32 + 1);
-    out.put_slice(text.as_bytes());
-}
-
-fn put_uvarint(out: &mut Vec<u8>, mut value: u32) {
-    while value >= 0x80 {
-        out.put_u8(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.put_u8(value as u8);
-}
-
-fn put_nullable(out: &mut Vec<u8>, text: Option<&str>) {
-    match text {
-        Some(text) => put_string(out, text),
-        None => out.put_i16(-1),
-    }
-}
-
-fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
-    out.put_i32(i32::try_from(bytes.len()).expect("a request is below 2 GiB"));
-    out.put_slice(bytes);
-}
-
-/// Returns true if a record can contain the string.
-pub(crate) fn string_fits(text: &str) -> bool {
-    text.len() <= STRING_BYTES_MAX
-}
-
-/// Maximum length of a string in the versions that this broker writes, in bytes.
-const STRING_BYTES_MAX: usize = i16::MAX as usize;
-
 fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, FormatError> {
-    let mut reader = Reader { rest: bytes, flexible: false };
-    let version = reader.version("offset value")?;
+    let mut reader = Reader::new(bytes);
+    let version = reader.version("offset value", FLEXIBLE, FLEXIBLE)?;
     let offset = reader.i64("offset")?;
     let leader_epoch = if version >= 3 { reader.i32("leader epoch")? } else { -1 };
     let metadata = reader.string("metadata")?;
@@ -332,7 +238,7 @@ fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, FormatError> {
     let mut topic_id = TopicId::NONE;
     reader.tags(|tag, mut field| {
         if tag == TOPIC_ID_TAG {
-            topic_id = TopicId::from_bytes(field.array("topic id")?);
+            topic_id = field.topic_id()?;
         }
         Ok(())
     })?;
@@ -340,20 +246,14 @@ fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, FormatError> {
 }
 
 fn read_group(bytes: &[u8]) -> Result<GroupMetadata, FormatError> {
-    let mut reader = Reader { rest: bytes, flexible: false };
-    let version = reader.version("group value")?;
+    let mut reader = Reader::new(bytes);
+    let version = reader.version("group value", FLEXIBLE, FLEXIBLE)?;
     let protocol_type = reader.string("protocol type")?;
     let generation = reader.i32("generation")?;
     let protocol = reader.nullable("protocol")?;
     let leader = reader.nullable("leader")?;
     let since = if version >= 2 { reader.i64("state timestamp")? } else { -1 };
-    let count = reader.length("members")?.ok_or(FormatError::Null("members"))?;
-    // Do not reserve capacity for `count` members: the count is not trustworthy until as many
-    // members have been read.
-    let mut members = Vec::new();
-    for _ in 0..count {
-        members.push(read_member(&mut reader, version)?);
-    }
+    let members = reader.list("members", |reader| read_member(reader, version))?;
     check_distinct("member id", members.iter().map(|member| member.member_id.as_str()))?;
     check_distinct("instance id", members.iter().filter_map(|member| member.instance_id.as_deref()))?;
     Ok(GroupMetadata {
@@ -384,7 +284,7 @@ fn read_member(reader: &mut Reader<'_>, version: i16) -> Result<MemberMetadata, 
         subscription: reader.bytes("subscription")?,
         assignment: reader.bytes("assignment")?,
     };
-    reader.tags(|_, _| Ok(()))?;
+    reader.skip_tags()?;
     Ok(member)
 }
 
@@ -396,98 +296,4 @@ fn check_distinct<'a>(field: &'static str, ids: impl Iterator<Item = &'a str>) -
         }
     }
     Ok(())
-}
-
-/// Reads Kafka's primitive types in both encodings.
-struct Reader<'a> {
-    rest: &'a [u8],
-    flexible: bool,
-}
-
-impl<'a> Reader<'a> {
-    fn take(&mut self, field: &'static str, needed: usize) -> Result<&'a [u8], FormatError> {
-        let left = self.rest.len();
-        let (taken, rest) = self.rest.split_at_checked(needed).ok_or(FormatError::Short { field, needed, left })?;
-        self.rest = rest;
-        Ok(taken)
-    }
-
-    fn array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], FormatError> {
-        Ok(self.take(field, N)?.try_into().expect("take gives as many bytes as asked"))
-    }
-
-    fn i16(&mut self, field: &'static str) -> Result<i16, FormatError> {
-        Ok(i16::from_be_bytes(self.array(field)?))
-    }
-
-    fn i32(&mut self, field: &'static str) -> Result<i32, FormatError> {
-        Ok(i32::from_be_bytes(self.array(field)?))
-    }
-
-    fn i64(&mut self, field: &'static str) -> Result<i64, FormatError> {
-        Ok(i64::from_be_bytes(self.array(field)?))
-    }
-
-    /// Reads the version of a value, which determines the encoding of the fields that follow.
-    fn version(&mut self, what: &'static str) -> Result<i16, FormatError> {
-        let version = self.i16(what)?;
-        if !(0..=FLEXIBLE).contains(&version) {
-            return Err(FormatError::Version { what, version, max: FLEXIBLE });
-        }
-        self.flexible = version >= FLEXIBLE;
-        Ok(version)
-    }
-
-    fn uvarint(&mut self, field: &'static str) -> Result<u32, FormatError> {
-        let mut value = 0u32;
-        for shift in (0..35).step_by(7) {
-            let [byte] = self.array(field)?;
-            value |= u32::from(byte & 0x7f).wrapping_shl(shift);
-            if byte & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        Err(FormatError::Varint(field))
-    }
-
-    /// Reads the length of an array or of bytes. `None` means null.
-    fn length(&mut self, field: &'static str) -> Result<Option<usize>, FormatError> {
-        if self.flexible {
-            Ok((self.uvarint(field)? as usize).checked_sub(1))
-        } else {
-            Ok(usize::try_from(self.i32(field)?).ok())
-        }
-    }
-
-    fn nullable(&mut self, field: &'static str) -> Result<Option<String>, FormatError> {
-        let length = if self.flexible { self.length(field)? } else { usize::try_from(self.i16(field)?).ok() };
-        let Some(length) = length else { return Ok(None) };
-        if length > STRING_BYTES_MAX {
-            return Err(FormatError::TooLong { field, length, max: STRING_BYTES_MAX });
-        }
-        let text = std::str::from_utf8(self.take(field, length)?).map_err(|_| FormatError::NotUtf8(field))?;
-        Ok(Some(text.to_owned()))
-    }
-
-    fn string(&mut self, field: &'static str) -> Result<String, FormatError> {
-        self.nullable(field)?.ok_or(FormatError::Null(field))
-    }
-
-    fn bytes(&mut self, field: &'static str) -> Result<Bytes, FormatError> {
-        let length = self.length(field)?.ok_or(FormatError::Null(field))?;
-        Ok(Bytes::copy_from_slice(self.take(field, length)?))
-    }
-
-    /// Calls `take` for each tagged field. Later versions of Kafka may add tagged fields, but none
-    /// of them changes the meaning of the fields before (KIP-915).
-    fn tags(&mut self, mut take: impl FnMut(u32, Reader<'_>) -> Result<(), FormatError>) -> Result<(), FormatError> {
-        if self.flexible {
-            for _ in 0..self.uvarint("tagged fields")? {
-                let tag = self.uvarint("tag")?;
-                let size = self.uvarint("tag size")? as usize;
-                take(tag, Reader { rest: self.take("tagged field", size)?, flexible: true })?;
-            }
-        }
-        Ok(())
-    }
 }

@@ -1,0 +1,114 @@
+//! The catalog: the part of the cluster's state that a slice reads in order to assign partitions.
+//!
+//! The catalog changes only between two decisions. A slice is not told about changes. Instead, a
+//! group compares the catalog's revision with the last one that it has seen.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::rc::Rc;
+
+use ailurus_cluster::Cluster;
+use ailurus_cluster::state::Topic;
+use ailurus_model::{Revision, TopicId};
+
+/// The facts about a topic that an assignment depends on.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct TopicFacts {
+    /// The topic's id.
+    pub id: TopicId,
+    /// The topic's name.
+    pub name: Rc<str>,
+    /// Number of partitions.
+    pub partitions: i32,
+    /// A revision that is not older than the topic's creation.
+    pub revision: Revision,
+}
+
+/// The topics of the cluster, as described in the [module documentation](self).
+pub trait Catalog {
+    /// Returns a number that increases whenever the catalog changes.
+    fn revision(&self) -> Revision;
+
+    /// Returns the topic with this name.
+    fn topic(&self, name: &str) -> Option<TopicFacts>;
+
+    /// Returns the topic with this id.
+    fn topic_by_id(&self, id: TopicId) -> Option<TopicFacts>;
+
+    /// Returns the first `count` topics whose names sort after `name`, ordered by name.
+    fn topics_after(&self, name: &str, count: usize) -> Vec<TopicFacts>;
+}
+
+impl Catalog for Cluster {
+    fn revision(&self) -> Revision {
+        self.state().revision()
+    }
+
+    fn topic(&self, name: &str) -> Option<TopicFacts> {
+        self.state().topic(name).map(facts)
+    }
+
+    fn topic_by_id(&self, id: TopicId) -> Option<TopicFacts> {
+        self.state().topic_by_id(id).map(facts)
+    }
+
+    fn topics_after(&self, name: &str, count: usize) -> Vec<TopicFacts> {
+        self.state().topics_after(name).take(count).map(facts).collect()
+    }
+}
+
+fn facts(topic: &Topic) -> TopicFacts {
+    TopicFacts {
+        id: topic.id,
+        name: topic.name.clone(),
+        partitions: i32::try_from(topic.partitions.len()).expect("a topic has at most i32::MAX partitions"),
+        revision: topic.partitions.first().map(|first| first.revision).unwrap_or_default(),
+    }
+}
+
+/// A catalog without a cluster, for tests and measurements.
+#[derive(Default, Debug)]
+pub struct MemoryCatalog {
+    revision: Cell<Revision>,
+    topics: RefCell<BTreeMap<Rc<str>, TopicFacts>>,
+}
+
+impl MemoryCatalog {
+    /// Creates a topic, or replaces the topic with this name.
+    pub fn set(&self, name: &str, id: TopicId, partitions: i32) {
+        let topic = TopicFacts { id, name: Rc::from(name), partitions, revision: self.advance() };
+        self.topics.borrow_mut().insert(topic.name.clone(), topic);
+    }
+
+    /// Deletes a topic.
+    pub fn remove(&self, name: &str) {
+        self.advance();
+        self.topics.borrow_mut().remove(name);
+    }
+
+    fn advance(&self) -> Revision {
+        self.revision.set(Revision(self.revision.get().0 + 1));
+        self.revision.get()
+    }
+}
+
+impl Catalog for MemoryCatalog {
+    fn revision(&self) -> Revision {
+        self.revision.get()
+    }
+
+    fn topic(&self, name: &str) -> Option<TopicFacts> {
+        self.topics.borrow().get(name).cloned()
+    }
+
+    fn topic_by_id(&self, id: TopicId) -> Option<TopicFacts> {
+        self.topics.borrow().values().find(|topic| topic.id == id).cloned()
+    }
+
+    fn topics_after(&self, name: &str, count: usize) -> Vec<TopicFacts> {
+        let topics = self.topics.borrow();
+        let after = topics.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
+        after.take(count).map(|(_, topic)| topic.clone()).collect()
+    }
+}

@@ -1,16 +1,11 @@
 //! The coordinator on one shard: drives the slices whose partitions are led on this shard, and
 //! follows changes of the cluster's state.
 
-use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, BTreeSet};
-use std::future::poll_fn;
-use std::pin::pin;
+use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::rc::Rc;
-use std::task::Poll;
 use std::time::Duration;
 
-use ailurus_base::HashMap;
-use ailurus_base::sync::Notify;
 use ailurus_cluster::{Cluster, OFFSETS_TOPIC};
 use ailurus_model::{PartitionId, Revision, TopicId, TopicIdPartition};
 use ailurus_partition::Partition;
@@ -21,7 +16,8 @@ use crate::config::GroupConfig;
 use crate::driver::{SliceDriver, is_there};
 use crate::error::GroupError;
 use crate::group_log::GroupLog;
-use crate::slice::{Slice, slice_of};
+use crate::slice::Slice;
+use crate::slices::Slices;
 
 /// Limit for the time that a commit waits for this shard to apply the cluster state that another
 /// shard has already applied. This normally takes one or two messages between shards. A longer wait
@@ -35,12 +31,10 @@ const SPACE_WAIT_MAX: Duration = Duration::from_secs(5);
 /// The coordinator on one shard. Used through [`crate::Groups`].
 pub struct Coordinator {
     cluster: Rc<Cluster>,
-    slices: RefCell<HashMap<PartitionId, Rc<SliceDriver>>>,
+    slices: Slices<Slice>,
     /// Memory used by all groups of this shard, in bytes.
     held: Rc<Cell<u64>>,
     events: Rc<GroupLog>,
-    /// Notified when a slice has closed itself, or has found that its term is over.
-    attention: Rc<Notify>,
     reconciler: Cell<Option<rt::Task<()>>>,
     gate: rt::Gate,
 }
@@ -48,11 +42,10 @@ pub struct Coordinator {
 impl Coordinator {
     pub(crate) fn new(cluster: Rc<Cluster>) -> Self {
         Coordinator {
+            slices: Slices::new(cluster.clone(), OFFSETS_TOPIC),
             cluster,
-            slices: RefCell::default(),
             held: Rc::default(),
             events: Rc::new(GroupLog::new()),
-            attention: Rc::default(),
             reconciler: Cell::new(None),
             gate: rt::Gate::new(),
         }
@@ -66,9 +59,7 @@ impl Coordinator {
     /// Answers all parked requests and releases the partitions.
     pub(crate) async fn close(&self) {
         self.reconciler.set(None);
-        for (_, slice) in self.slices.take() {
-            slice.close();
-        }
+        self.slices.close();
         self.gate.close().await;
     }
 
@@ -79,64 +70,33 @@ impl Coordinator {
     /// Returns the partition that stores this group, or `None` if `__consumer_offsets` does not
     /// exist.
     pub(crate) fn partition_of(&self, group_id: &str) -> Option<TopicIdPartition> {
-        let state = self.cluster.state();
-        let topic = state.topic(OFFSETS_TOPIC)?;
-        let partitions = i32::try_from(topic.partitions.len()).expect("a topic has at most i32::MAX partitions");
-        Some(topic.partition(slice_of(group_id, partitions)))
+        self.slices.partition_of(group_id)
     }
 
     /// Returns the slice if this shard serves it.
     pub(crate) fn slice(&self, id: PartitionId) -> Option<Rc<SliceDriver>> {
-        self.slices.borrow().get(&id).cloned()
+        self.slices.get(id)
     }
 
     /// Returns all slices that this shard serves.
     pub(crate) fn slices(&self) -> Vec<Rc<SliceDriver>> {
-        self.slices.borrow().values().cloned().collect()
+        self.slices.all()
     }
 
     async fn run_reconciler(self: Rc<Self>) {
         loop {
-            let mut changed = pin!(self.cluster.changed().notified());
-            let mut attention = pin!(self.attention.notified());
-            self.reconcile();
+            let changed = self.slices.changed();
+            self.slices.reconcile(|partition| self.begin(partition));
             self.forget_deleted_topics();
-            poll_fn(|context| {
-                let woken = changed.as_mut().poll(context).is_ready() || attention.as_mut().poll(context).is_ready();
-                if woken { Poll::Ready(()) } else { Poll::Pending }
-            })
-            .await;
+            changed.await;
         }
     }
 
-    /// Closes slices that this shard no longer leads, and starts to load those that it newly leads.
-    fn reconcile(&self) {
-        let led = self.led_here();
-        let mut slices = self.slices.borrow_mut();
-        slices.retain(|id, slice| {
-            let keep = led.get(id).is_some_and(|partition| slice.serves(partition));
-            if !keep {
-                slice.close();
-            }
-            keep
-        });
-        for (id, partition) in led {
-            slices.entry(id).or_insert_with(|| self.begin(id, partition));
-        }
-    }
-
-    fn led_here(&self) -> BTreeMap<PartitionId, Rc<Partition>> {
-        let state = self.cluster.state();
-        let Some(topic) = state.topic(OFFSETS_TOPIC) else { return BTreeMap::new() };
-        let open = topic.iter().filter_map(|(id, _)| Some((id.partition, self.cluster.partition(id)?)));
-        open.filter(|(_, partition)| partition.is_leader()).collect()
-    }
-
-    fn begin(&self, id: PartitionId, partition: Rc<Partition>) -> Rc<SliceDriver> {
+    fn begin(&self, partition: Rc<Partition>) -> Rc<SliceDriver> {
         let group_bytes_max = self.cluster.limits().group_bytes;
         let config = Rc::new(GroupConfig { group_bytes_max, ..GroupConfig::from(&*self.cluster.settings()) });
-        let (held, events, attention) = (self.held.clone(), self.events.clone(), self.attention.clone());
-        SliceDriver::start(id, partition, config, held, events, attention, self.cluster.clone())
+        let (held, events, attention) = (self.held.clone(), self.events.clone(), self.slices.attention());
+        SliceDriver::start(partition, config, held, events, attention, self.cluster.clone())
     }
 
     /// Waits until this shard has applied the cluster's state up to `revision`, and so knows all

@@ -10,7 +10,7 @@ macro_rules! errors {
     ($($(#[$doc:meta])* $name:ident,)*) => {
         /// The reason why the coordinator refused a request, as an error of the Kafka protocol.
         /// Success is represented by the surrounding `Ok` or `None`.
-        #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+        #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
         pub enum GroupError {
             $($(#[$doc])* $name,)*
         }

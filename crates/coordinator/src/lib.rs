@@ -27,8 +27,10 @@
 //! - `catalog`: the topics that groups subscribe to; `pattern`: regular expressions
 //! - `group`: decisions about one group, and the replay of its records
 //! - `slice`: all groups of a partition, with one timer
-//! - `slice_log`: the log of a slice; `group_log`: log lines about groups; `driver`: runs a slice;
-//!   `coordinator`: all slices of a shard
+//! - `slice_log`: the log of a slice; `runtime`: runs a state machine on such a log; `slices`: the
+//!   runtimes of a shard; `relay`: calls to the leader of a partition on any broker
+//! - `group_log`: log lines about groups; `driver`: the runtime of a slice of groups;
+//!   `coordinator`: all such slices of a shard
 //! - `lag`: consumer lag
 //! - `groups`: the interface for the Kafka API and the admin HTTP server
 
@@ -44,9 +46,12 @@ mod group_log;
 mod groups;
 mod lag;
 mod pattern;
+mod relay;
 mod request;
+mod runtime;
 mod slice;
 mod slice_log;
+mod slices;
 mod subscription;
 
 pub use catalog::{Catalog, MemoryCatalog, TopicFacts};

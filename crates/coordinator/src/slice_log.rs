@@ -1,5 +1,6 @@
-//! The log of a slice: reads and appends records in a partition of `__consumer_offsets`.
+//! The log of a slice: reads and appends records in a partition of an internal topic.
 
+use std::cell::Cell;
 use std::rc::Rc;
 
 use ailurus_model::{Acks, Offset, Term};
@@ -10,7 +11,7 @@ use ailurus_replica::{AckOutcome, Receipt};
 use bytes::Bytes;
 
 use crate::error::GroupError;
-use crate::format::{FormatError, Record};
+use crate::format::FormatError;
 
 /// A batch is closed once its records have this many bytes. A decision may have any number of
 /// records, for example tombstones of a large group, and each batch must stay well below the size
@@ -24,6 +25,15 @@ const LOAD_BYTES: usize = 1 << 20;
 /// state, but other tools may.
 const RECORD_BYTES_MAX: usize = 1 << 20;
 
+/// A record of an internal topic.
+pub(crate) trait LogRecord: Sized {
+    /// Encodes the record as key and value. A tombstone has no value.
+    fn encode(&self) -> (Bytes, Option<Bytes>);
+
+    /// Decodes a record. Returns `Ok(None)` if its kind is unknown.
+    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, FormatError>;
+}
+
 /// The log of a slice, as long as its partition leads in one term.
 ///
 /// In another term, the log may have lost records that were appended here, and may have others that
@@ -31,14 +41,14 @@ const RECORD_BYTES_MAX: usize = 1 << 20;
 pub(crate) struct SliceLog {
     partition: Rc<Partition>,
     term: Term,
+    /// Receipt of the last append.
+    last: Cell<Option<Receipt>>,
 }
 
 /// The result of appending the records of a decision.
 pub(crate) struct Appended {
     /// Number of records that were appended. These are always the first ones.
     pub(crate) count: usize,
-    /// Receipt of the last appended record.
-    pub(crate) receipt: Option<Receipt>,
     /// The reason why the remaining records were refused.
     pub(crate) refused: Option<GroupError>,
 }
@@ -57,7 +67,17 @@ pub(crate) enum LoadError {
 impl SliceLog {
     /// Creates the log for the term in which `partition` leads now.
     pub(crate) fn new(partition: Rc<Partition>) -> Self {
-        SliceLog { term: partition.leader_epoch(), partition }
+        SliceLog { term: partition.leader_epoch(), partition, last: Cell::new(None) }
+    }
+
+    /// Returns the partition.
+    pub(crate) fn partition(&self) -> &Rc<Partition> {
+        &self.partition
+    }
+
+    /// Returns the receipt of the last append.
+    pub(crate) fn last(&self) -> Option<Receipt> {
+        self.last.get()
     }
 
     /// Returns true if this log is on this incarnation of the open `partition`, which still leads
@@ -78,19 +98,19 @@ impl SliceLog {
     }
 
     /// Appends the records in order, without waiting for their commit.
-    pub(crate) fn append(&self, records: &[Record], unix_ms: i64) -> Appended {
-        let mut done = Appended { count: 0, receipt: None, refused: None };
+    pub(crate) fn append(&self, records: &[impl LogRecord], unix_ms: i64) -> Appended {
+        let mut done = Appended { count: 0, refused: None };
         for (count, batch) in batches(records, unix_ms) {
             let batch = verify(batch, &Limits::default()).expect("a batch that was just built is right");
             match self.partition.append(&batch, Origin::Coordinator, unix_ms) {
                 AppendOutcome::Appended(appended) => {
                     done.count += count;
-                    done.receipt = Some(appended.receipt);
+                    self.last.set(Some(appended.receipt));
                 }
                 AppendOutcome::Duplicate(_) => unreachable!("a coordinator is no idempotent producer"),
                 AppendOutcome::Refused(refusal) => {
                     if refusal != Refusal::NotLeader {
-                        tracing::warn!(partition = %self.partition.id(), ?refusal, "group state could not be stored");
+                        tracing::warn!(partition = %self.partition.id(), ?refusal, "coordinator state could not be stored");
                     }
                     done.refused = Some(error(&refusal));
                     break;
@@ -112,7 +132,7 @@ impl SliceLog {
     /// Reads the whole log in order and returns its size in bytes. Records of other kinds are
     /// skipped. Damaged records are skipped as well, because they must not make all groups of the
     /// slice unavailable. A group whose last record is damaged has an older offset, or none.
-    pub(crate) async fn load(&self, mut take: impl FnMut(&Record)) -> Result<u64, LoadError> {
+    pub(crate) async fn load<R: LogRecord>(&self, mut take: impl FnMut(R)) -> Result<u64, LoadError> {
         let mut bytes = 0;
         let end = self.partition.replica().next_offset();
         let mut next = self.partition.log_start();
@@ -123,7 +143,7 @@ impl SliceLog {
                 _ if !self.leads() => return Err(LoadError::Read(next, ReadError::NotLeader)),
                 Err(ReadError::Damaged { from, to }) => {
                     let partition = self.partition.id();
-                    tracing::error!(%partition, %from, %to, "group state is damaged: offsets committed there are lost");
+                    tracing::error!(%partition, %from, %to, "coordinator state is damaged: the changes stored there are lost");
                     next = to;
                     continue;
                 }
@@ -146,7 +166,7 @@ impl SliceLog {
         Ok(bytes)
     }
 
-    async fn load_batch(&self, batch: &Bytes, take: &mut impl FnMut(&Record)) -> Result<(), RecordError> {
+    async fn load_batch<R: LogRecord>(&self, batch: &Bytes, take: &mut impl FnMut(R)) -> Result<(), RecordError> {
         let header = BatchHeader::parse(batch)?;
         if header.is_control() {
             return Ok(());
@@ -154,29 +174,29 @@ impl SliceLog {
         let partition = self.partition.id();
         let read = read_records(batch, &Limits::STORED, RECORD_BYTES_MAX, &Background, |record| {
             match decode(record.key.as_deref(), record.value.as_deref()) {
-                Ok(Some(decoded)) => take(&decoded),
+                Ok(Some(decoded)) => take(decoded),
                 Ok(None) => {}
                 // Kafka continues as well: one unreadable record must not make all groups of the
                 // slice unavailable.
                 Err(error) => {
-                    tracing::error!(%partition, offset = %record.offset, %error, "a record of group state is unreadable and ignored");
+                    tracing::error!(%partition, offset = %record.offset, %error, "a record of coordinator state is unreadable and ignored");
                 }
             }
         });
         if let Err(error) = read.await {
             let offset = header.base_offset;
-            tracing::error!(%partition, offset, %error, "ignored the unreadable end of a batch of group state");
+            tracing::error!(%partition, offset, %error, "ignored the unreadable end of a batch of coordinator state");
         }
         Ok(())
     }
 }
 
-fn decode(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<Record>, FormatError> {
-    key.map_or(Ok(None), |key| Record::decode(key, value))
+fn decode<R: LogRecord>(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<R>, FormatError> {
+    key.map_or(Ok(None), |key| R::decode(key, value))
 }
 
 /// Splits the records into batches. Each batch comes with its number of records.
-fn batches(records: &[Record], unix_ms: i64) -> impl Iterator<Item = (usize, Bytes)> + '_ {
+fn batches(records: &[impl LogRecord], unix_ms: i64) -> impl Iterator<Item = (usize, Bytes)> {
     let mut rest = records;
     std::iter::from_fn(move || {
         let mut batch = BatchBuilder::new();
@@ -210,6 +230,7 @@ fn error(refusal: &Refusal) -> GroupError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::format::Record;
     use ailurus_model::{NodeId, OwnerEpoch, PartitionId, ReplicaId, ShardId, TopicId, TopicIdPartition};
     use ailurus_record::records;
     use ailurus_rt as rt;
@@ -233,7 +254,7 @@ mod tests {
             for record in records(&batch, &Limits::default()).unwrap() {
                 let record = record.unwrap();
                 assert_eq!(record.timestamp, 7);
-                read.push(decode(record.key.as_deref(), record.value.as_deref()).unwrap().unwrap());
+                read.push(decode::<Record>(record.key.as_deref(), record.value.as_deref()).unwrap().unwrap());
             }
         }
         assert_eq!(read, all);
@@ -241,7 +262,7 @@ mod tests {
 
     #[test]
     fn no_batch_is_built_without_records() {
-        assert_eq!(batches(&[], 7).count(), 0);
+        assert_eq!(batches(&[] as &[Record], 7).count(), 0);
     }
 
     /// Opens a partition that leads, as long as its storage exists.
@@ -259,6 +280,11 @@ mod tests {
         (dir, storage, partition)
     }
 
+    fn append(log: &SliceLog, records: &[Record]) -> Receipt {
+        assert_eq!(log.append(records, rt::unix_ms()).count, records.len());
+        log.last().unwrap()
+    }
+
     /// Other records may later be committed at the offsets of those that were truncated. The
     /// truncated ones must not be reported as stored.
     #[test]
@@ -267,9 +293,9 @@ mod tests {
         sim.run(|| async {
             let (_dir, _storage, partition) = partition().await;
             let log = SliceLog::new(partition.clone());
-            let kept = log.append(&[tombstone(0)], rt::unix_ms()).receipt.unwrap();
+            let kept = append(&log, &[tombstone(0)]);
             log.until_acked(kept).await.unwrap();
-            let lost = log.append(&[tombstone(1)], rt::unix_ms()).receipt.unwrap();
+            let lost = append(&log, &[tombstone(1)]);
             partition.resign();
             let to = partition.replica().log().index_of(lost.base);
             partition.replica().truncate_suffix(to).await.unwrap();
@@ -277,7 +303,7 @@ mod tests {
             assert!(!log.leads() && !log.is_on(&partition), "the partition leads in another term");
 
             let log_now = SliceLog::new(partition.clone());
-            let other = log_now.append(&[tombstone(2), tombstone(3)], rt::unix_ms()).receipt.unwrap();
+            let other = append(&log_now, &[tombstone(2), tombstone(3)]);
             log_now.until_acked(other).await.unwrap();
             assert!(partition.high_watermark().unwrap() > lost.last);
             assert_eq!(log.until_acked(lost).await, Err(GroupError::NotCoordinator));

@@ -11,11 +11,16 @@ pub enum Channel {
     CatchUp,
     /// Requests to the controller.
     Controller,
+    /// Requests between transaction coordinators and the leaders of partitions.
+    Transactions,
+    /// Requests of the leaders of partitions to the coordinators of share groups.
+    Shares,
 }
 
 impl Channel {
     /// All channels, in the order of their numbers in a frame, which begin at 1.
-    pub const ALL: [Channel; 3] = [Channel::Raft, Channel::CatchUp, Channel::Controller];
+    pub const ALL: [Channel; 5] =
+        [Channel::Raft, Channel::CatchUp, Channel::Controller, Channel::Transactions, Channel::Shares];
 
     /// Returns the task class in which requests are served.
     pub fn class(self) -> TaskClass {
@@ -23,6 +28,7 @@ impl Channel {
             Channel::Raft => TaskClass::Raft,
             Channel::CatchUp => TaskClass::Recovery,
             Channel::Controller => TaskClass::Cluster,
+            Channel::Transactions | Channel::Shares => TaskClass::Kafka,
         }
     }
 

@@ -1,0 +1,293 @@
+//! Runs a pure state machine on the log of a slice, with a timer: *decide, then replay*.
+//!
+//! Invariants:
+//!
+//! - An operation, the append of its records and their replay are one atomic step without an await.
+//! - A reply is sent only after everything appended before it is committed. So no client learns of
+//!   a state that can still be lost. Replies that promise nothing durable are exceptions.
+//! - When the log fails or its leader changes, the state is dropped. The next runtime of the slice
+//!   loads the state from the log again.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_base::sync::Notify;
+use ailurus_partition::Partition;
+use ailurus_replica::Receipt;
+use ailurus_rt as rt;
+
+use crate::clock::{Now, Tick};
+use crate::error::GroupError;
+use crate::request::Refuse;
+use crate::slice_log::{LogRecord, SliceLog};
+
+/// Delay between a failed load and the next attempt.
+const LOAD_RETRY: Duration = Duration::from_secs(1);
+
+/// A state machine that is fed from the log of a slice.
+pub(crate) trait Stm: Sized + 'static {
+    /// The records of the log.
+    type Record: LogRecord;
+    /// The results of a decision: records, and anything for [`Stm::deliver`].
+    type Effects: Default;
+    /// The impure state that receives the effects.
+    type Outlet;
+
+    /// Applies a record that was read while the slice loads.
+    fn load(&mut self, now: Now, record: Self::Record);
+
+    /// Removes the records from the effects of a decision.
+    fn take_records(effects: &mut Self::Effects) -> Vec<Self::Record>;
+
+    /// Applies the records of a decision after they were appended.
+    fn appended(&mut self, now: Now, records: &[Self::Record], effects: &mut Self::Effects);
+
+    /// Handles the records of a decision that the log has refused.
+    fn append_failed(&mut self, now: Now, records: &[Self::Record], error: GroupError, effects: &mut Self::Effects);
+
+    /// Returns the time at which [`Stm::on_time`] must be called next.
+    fn next_deadline(&self) -> Option<Tick>;
+
+    /// Processes the deadlines that have passed.
+    fn on_time(&mut self, now: Now, effects: &mut Self::Effects);
+
+    /// Drops the state. Waiting requests are refused with `error`.
+    fn close(self, error: GroupError) -> Self::Effects;
+
+    /// Carries out the effects other than records. They depend on the records up to `last`.
+    fn deliver(outlet: &Self::Outlet, effects: Self::Effects, last: Option<Receipt>);
+}
+
+/// A state machine with its log and its timer.
+pub(crate) struct Runtime<S: Stm> {
+    pub(crate) outlet: S::Outlet,
+    log: SliceLog,
+    state: RefCell<State<S>>,
+    /// Bytes that were read to load the slice.
+    loaded_bytes: Cell<u64>,
+    /// Notified when the next deadline has become earlier.
+    alarm: Notify,
+    alarm_at: Cell<Option<Tick>>,
+    /// Notified when the slice has closed itself, or has found that its term is over.
+    attention: Rc<Notify>,
+    tasks: RefCell<Vec<rt::Task<()>>>,
+}
+
+enum State<S> {
+    Loading,
+    Ready(S),
+    Closed,
+}
+
+impl<S: Stm> Runtime<S> {
+    /// Creates the runtime for the term in which `partition` leads now. It refuses requests until
+    /// [`Runtime::serve`] is called.
+    pub(crate) fn new(partition: Rc<Partition>, outlet: S::Outlet, attention: Rc<Notify>) -> Rc<Self> {
+        Rc::new(Runtime {
+            outlet,
+            log: SliceLog::new(partition),
+            state: RefCell::new(State::Loading),
+            loaded_bytes: Cell::new(0),
+            alarm: Notify::new(),
+            alarm_at: Cell::new(None),
+            attention,
+            tasks: RefCell::default(),
+        })
+    }
+
+    /// Runs a task until the runtime is closed.
+    pub(crate) fn spawn(&self, class: rt::TaskClass, task: impl Future<Output = ()> + 'static) {
+        let task = rt::spawn(class, task);
+        self.tasks.borrow_mut().push(task);
+    }
+
+    /// Replays the whole log into the state machine that `empty` returns. Tries again after errors.
+    /// Returns `None` if the term ends first.
+    pub(crate) async fn read_log(&self, empty: impl Fn() -> S) -> Option<S> {
+        let (partition, began) = (self.log.partition().id(), rt::now());
+        loop {
+            let mut stm = empty();
+            match self.log.load(|record| stm.load(now(), record)).await {
+                Ok(bytes) => {
+                    tracing::debug!(%partition, bytes, took = ?began.elapsed(), "coordinator state is loaded");
+                    self.loaded_bytes.set(bytes);
+                    return Some(stm);
+                }
+                Err(_) if !self.log.leads() => {
+                    self.attention.notify_all();
+                    return None;
+                }
+                Err(error) => {
+                    tracing::error!(%partition, %error, "coordinator state could not be loaded and will be tried again");
+                    rt::sleep(LOAD_RETRY).await;
+                }
+            }
+        }
+    }
+
+    /// Begins to serve requests and deadlines with the loaded state machine.
+    pub(crate) fn serve(self: &Rc<Self>, stm: S) {
+        *self.state.borrow_mut() = State::Ready(stm);
+        self.spawn(rt::TaskClass::Kafka, self.clone().keep_time());
+    }
+
+    /// Returns the log.
+    pub(crate) fn log(&self) -> &SliceLog {
+        &self.log
+    }
+
+    /// Returns whether the state is still being read from the log.
+    pub(crate) fn is_loading(&self) -> bool {
+        matches!(*self.state.borrow(), State::Loading)
+    }
+
+    /// Returns true if the runtime was started for this incarnation of the open `partition` and for
+    /// the term in which it leads now, and has not closed itself.
+    pub(crate) fn serves(&self, partition: &Rc<Partition>) -> bool {
+        self.log.is_on(partition) && !matches!(*self.state.borrow(), State::Closed)
+    }
+
+    /// Returns whether this broker still coordinates the slice, as a majority has confirmed since
+    /// this call.
+    pub(crate) async fn confirm_leadership(&self) -> bool {
+        self.log.confirm_leadership().await
+    }
+
+    /// Returns the number of bytes that were read from the log to load the slice.
+    pub(crate) fn loaded_bytes(&self) -> u64 {
+        self.loaded_bytes.get()
+    }
+
+    /// Closes the slice. Waiting requests are answered with `NOT_COORDINATOR`.
+    pub(crate) fn close(&self) {
+        self.drop_state(GroupError::NotCoordinator);
+        drop(self.tasks.take());
+    }
+
+    fn drop_state(&self, error: GroupError) {
+        if let State::Ready(stm) = self.state.replace(State::Closed) {
+            S::deliver(&self.outlet, stm.close(error), None);
+        }
+    }
+
+    /// Runs an operation and returns its reply once everything appended so far is committed.
+    pub(crate) async fn ask<R: Refuse>(
+        &self,
+        verb: impl FnOnce(&mut S, Now, &mut S::Effects) -> R,
+    ) -> Result<R, GroupError> {
+        let mut result = self.carry_out(verb)?;
+        self.until_acked(&mut result).await;
+        Ok(result)
+    }
+
+    /// Reads the state of the slice without waiting for commits.
+    pub(crate) fn look<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, GroupError> {
+        match &*self.state.borrow() {
+            State::Ready(stm) if self.log.leads() => Ok(look(stm)),
+            State::Loading => Err(GroupError::CoordinatorLoadInProgress),
+            State::Ready(_) => {
+                // The partition lost its leadership, and may have regained it in a later term. Then
+                // the slice must be loaded again.
+                self.attention.notify_all();
+                Err(GroupError::NotCoordinator)
+            }
+            State::Closed => Err(GroupError::NotCoordinator),
+        }
+    }
+
+    /// Runs an operation, appends its records and replays them in one atomic step.
+    pub(crate) fn carry_out<R: Refuse>(
+        &self,
+        verb: impl FnOnce(&mut S, Now, &mut S::Effects) -> R,
+    ) -> Result<R, GroupError> {
+        self.step(|stm, now, effects| {
+            let mut result = verb(stm, now, effects);
+            if let Some(error) = self.store(stm, now, effects) {
+                result.refuse(error);
+            }
+            result
+        })
+    }
+
+    /// Appends and replays the records of a decision. Returns the error if the log refuses some.
+    fn store(&self, stm: &mut S, now: Now, effects: &mut S::Effects) -> Option<GroupError> {
+        let records = S::take_records(effects);
+        if records.is_empty() {
+            return None;
+        }
+        let appended = self.log.append(&records, now.unix_ms);
+        let (kept, lost) = records.split_at(appended.count);
+        if let Some(error) = appended.refused {
+            stm.append_failed(now, lost, error, effects);
+        }
+        stm.appended(now, kept, effects);
+        appended.refused
+    }
+
+    /// Runs one atomic step that appends and replays its records itself. Then sets the timer and
+    /// delivers the other effects.
+    pub(crate) fn step<R>(&self, step: impl FnOnce(&mut S, Now, &mut S::Effects) -> R) -> Result<R, GroupError> {
+        self.look(|_| ())?;
+        let mut state = self.state.borrow_mut();
+        let State::Ready(stm) = &mut *state else { return Err(GroupError::NotCoordinator) };
+        let mut effects = S::Effects::default();
+        let result = step(stm, now(), &mut effects);
+        let deadline = stm.next_deadline();
+        drop(state);
+        if deadline.is_some_and(|deadline| self.alarm_at.get().is_none_or(|alarm| deadline < alarm)) {
+            self.alarm.notify_all();
+        }
+        S::deliver(&self.outlet, effects, self.log.last());
+        Ok(result)
+    }
+
+    /// Waits until everything appended so far is committed; see [`Runtime::until_acked_at`].
+    pub(crate) async fn until_acked(&self, answer: &mut impl Refuse) {
+        self.until_acked_at(answer, self.log.last()).await;
+    }
+
+    /// Waits until the records up to `last` are committed. If that fails, the answer becomes a
+    /// refusal and the state is dropped: it may differ from the log, so the slice must be loaded
+    /// again.
+    pub(crate) async fn until_acked_at(&self, answer: &mut impl Refuse, last: Option<Receipt>) {
+        let Some(receipt) = last else { return };
+        if rt::planted!("confirm offsets before they are stored") {
+            return;
+        }
+        if let Err(error) = self.log.until_acked(receipt).await {
+            answer.refuse(error);
+            self.drop_state(error);
+            self.attention.notify_all();
+        }
+    }
+
+    /// Runs the slice's deadlines, with one timer for all of them.
+    async fn keep_time(self: Rc<Self>) {
+        loop {
+            let changed = self.alarm.notified();
+            let Ok(deadline) = self.look(S::next_deadline) else { return };
+            self.alarm_at.set(deadline);
+            match deadline {
+                None => changed.await,
+                // An early or late wake-up is harmless, because `on_time` checks which deadlines
+                // have passed.
+                Some(deadline) => {
+                    let due = rt::Instant::from_nanos(deadline.0.saturating_mul(NANOS_PER_MS));
+                    let _what_woke_us = rt::timeout(due - rt::now(), changed).await;
+                }
+            }
+            if self.carry_out(S::on_time).is_err() {
+                return;
+            }
+            rt::yield_if_needed().await;
+        }
+    }
+}
+
+const NANOS_PER_MS: u64 = 1_000_000;
+
+/// Reads both clocks.
+pub(crate) fn now() -> Now {
+    Now { tick: Tick(rt::now().as_nanos() / NANOS_PER_MS), unix_ms: rt::unix_ms() }
+}

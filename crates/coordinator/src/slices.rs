@@ -1,0 +1,97 @@
+//! The slices of one internal topic that a shard serves: one [`Runtime`] for each partition that
+//! the shard leads.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::rc::Rc;
+use std::task::Poll;
+
+use ailurus_base::sync::Notify;
+use ailurus_cluster::Cluster;
+use ailurus_model::{PartitionId, TopicIdPartition};
+use ailurus_partition::Partition;
+
+use crate::runtime::{Runtime, Stm};
+use crate::slice::slice_of;
+
+/// The slices of one internal topic on this shard.
+pub(crate) struct Slices<S: Stm> {
+    cluster: Rc<Cluster>,
+    topic: &'static str,
+    served: RefCell<BTreeMap<PartitionId, Rc<Runtime<S>>>>,
+    /// Notified when a slice has closed itself, or has found that its term is over.
+    attention: Rc<Notify>,
+}
+
+impl<S: Stm> Slices<S> {
+    pub(crate) fn new(cluster: Rc<Cluster>, topic: &'static str) -> Self {
+        Slices { cluster, topic, served: RefCell::default(), attention: Rc::default() }
+    }
+
+    /// Returns the partition that stores this key, or `None` if the topic does not exist.
+    pub(crate) fn partition_of(&self, key: &str) -> Option<TopicIdPartition> {
+        let state = self.cluster.state();
+        let topic = state.topic(self.topic)?;
+        let partitions = i32::try_from(topic.partitions.len()).expect("a topic has at most i32::MAX partitions");
+        Some(topic.partition(slice_of(key, partitions)))
+    }
+
+    /// Returns the slice if this shard serves it.
+    pub(crate) fn get(&self, id: PartitionId) -> Option<Rc<Runtime<S>>> {
+        self.served.borrow().get(&id).cloned()
+    }
+
+    /// Returns all slices that this shard serves.
+    pub(crate) fn all(&self) -> Vec<Rc<Runtime<S>>> {
+        self.served.borrow().values().cloned().collect()
+    }
+
+    /// Returns the signal with which a runtime asks for the next [`Slices::reconcile`].
+    pub(crate) fn attention(&self) -> Rc<Notify> {
+        self.attention.clone()
+    }
+
+    /// Returns a future that completes if there is a reason to reconcile after this call.
+    pub(crate) fn changed(&self) -> impl Future<Output = ()> {
+        let (changed, attention) = (self.cluster.changed().notified(), self.attention.notified());
+        async move {
+            let (mut changed, mut attention) = (pin!(changed), pin!(attention));
+            poll_fn(|context| {
+                let woken = changed.as_mut().poll(context).is_ready() || attention.as_mut().poll(context).is_ready();
+                if woken { Poll::Ready(()) } else { Poll::Pending }
+            })
+            .await;
+        }
+    }
+
+    /// Closes the slices that this shard no longer leads, and calls `begin` for those that it newly
+    /// leads.
+    pub(crate) fn reconcile(&self, begin: impl Fn(Rc<Partition>) -> Rc<Runtime<S>>) {
+        let led = self.led_here();
+        let mut served = self.served.borrow_mut();
+        served.retain(|id, slice| {
+            let keep = led.get(id).is_some_and(|partition| slice.serves(partition));
+            if !keep {
+                slice.close();
+            }
+            keep
+        });
+        for (id, partition) in led {
+            served.entry(id).or_insert_with(|| begin(partition));
+        }
+    }
+
+    /// Closes all slices.
+    pub(crate) fn close(&self) {
+        self.served.take().into_values().for_each(|slice| slice.close());
+    }
+
+    fn led_here(&self) -> BTreeMap<PartitionId, Rc<Partition>> {
+        let state = self.cluster.state();
+        let Some(topic) = state.topic(self.topic) else { return BTreeMap::new() };
+        let open = topic.iter().filter_map(|(id, _)| Some((id.partition, self.cluster.partition(id)?)));
+        open.filter(|(_, partition)| partition.is_leader()).collect()
+    }
+}

@@ -178,7 +178,7 @@ pub(crate) async fn alter(session: &Session, of: Vec<Resource>, change: &Change)
         let lookup = match &resource {
             Resource::Topic(_) => registry::topic,
             Resource::Broker(_) | Resource::Brokers => registry::broker,
-            Resource::Group(_) => |_: &str| None,
+            Resource::Group(_) => registry::group,
         };
         let changes = change.changes(lookup)?;
         let outcome = session.client.alter_configs(&resource, &changes, change.dry_run).await;

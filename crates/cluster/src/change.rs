@@ -18,17 +18,28 @@ use ailurus_model::{PartitionId, ReplicaId, TopicId, TopicIdPartition};
 pub use types::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
 
 /// Version of the encoding.
-const FORMAT_VERSION: u8 = 3;
+const FORMAT_VERSION: u8 = 4;
 /// The encoding of an empty plan. Version 2 lacks the plan, which is the end of a snapshot.
 const EMPTY_PLAN: [u8; 7] = [0; 7];
+/// The encoding of an empty list. Version 3 lacks the named settings, which follow the plan.
+const NO_NAMED_CONFIGS: [u8; 1] = [0];
+/// The first bytes of a delta that is a snapshot: the number of changes, and the variant.
+const SNAPSHOT_START: [u8; 2] = [1, 7];
 
 impl Delta {
-    /// Encodes the delta for storage.
+    /// Encodes the delta for storage. A delta without settings of groups or subscriptions is
+    /// encoded in version 3, so that older brokers can follow the log during an upgrade.
     pub fn encode(&self) -> Vec<u8> {
         let body = postcard::to_allocvec(self).expect("a delta is plain data, and memory is there");
-        let mut bytes = vec![FORMAT_VERSION];
-        bytes.extend(body);
-        bytes
+        let has_named_configs = self.changes.iter().any(|change| match change {
+            Change::Snapshot(snapshot) => !snapshot.named_configs.is_empty(),
+            change => matches!(change, Change::NamedConfigSet(_)),
+        });
+        match (has_named_configs, self.snapshot()) {
+            (true, _) => [&[FORMAT_VERSION], &body[..]].concat(),
+            (false, Some(_)) => [&[3], &body[..body.len() - NO_NAMED_CONFIGS.len()]].concat(),
+            (false, None) => [&[3], &body[..]].concat(),
+        }
     }
 
     /// Decodes bytes from [`Delta::encode`].
@@ -37,10 +48,12 @@ impl Delta {
     /// [`DecodeError`] if the bytes have another version or are malformed.
     pub fn decode(bytes: &[u8]) -> Result<Delta, DecodeError> {
         let (version, body) = bytes.split_first().ok_or(DecodeError::Malformed)?;
+        let is_snapshot = body.starts_with(&SNAPSHOT_START);
         let delta = match *version {
             1 => v1::decode(body),
-            2 => postcard::from_bytes(body).or_else(|_| postcard::from_bytes(&[body, &EMPTY_PLAN].concat())),
-            FORMAT_VERSION => postcard::from_bytes(body),
+            2 if is_snapshot => postcard::from_bytes(&[body, &EMPTY_PLAN, &NO_NAMED_CONFIGS].concat()),
+            3 if is_snapshot => postcard::from_bytes(&[body, &NO_NAMED_CONFIGS].concat()),
+            2..=FORMAT_VERSION => postcard::from_bytes(body),
             version => return Err(DecodeError::Version(version)),
         };
         let delta: Delta = delta.map_err(|_| DecodeError::Malformed)?;
@@ -70,6 +83,7 @@ pub const CONTROLLER: TopicIdPartition = TopicIdPartition { topic: TopicId(1), p
 mod tests {
     use super::*;
     use crate::brokers::{Endpoint, Listener};
+    use crate::named::{NamedConfig, NamedKind};
 
     fn broker() -> RegisteredBroker {
         let endpoints = vec![Endpoint { listener: Listener::Shard(2), host: "h".into(), port: 9092 }];
@@ -117,6 +131,7 @@ mod tests {
             last_replica_id: 16,
             next_producer_id: 1000,
             plan: Default::default(),
+            named_configs: Vec::new(),
         };
         Delta { changes: vec![Change::Snapshot(Box::new(snapshot))] }
     }
@@ -131,7 +146,26 @@ mod tests {
         let topic = [&[9, 1, b't', 1, 3, 1, 1, b'a', 1, b'b'][..], &[1, 1, 2, 16, 2, 0, 0]].concat();
         let bytes = [&[2, 1, 7, 3, 1][..], &broker, &[1], &topic, &CONFIGS, &[16, 0xd0, 0x0f]].concat();
         assert_eq!(delta.encode(), [&[3], &bytes[1..], &EMPTY_PLAN].concat());
+        assert_eq!(Delta::decode(&delta.encode()).as_ref(), Ok(&delta));
         assert_eq!(Delta::decode(&bytes), Ok(delta), "version 2 is read");
+    }
+
+    #[test]
+    fn only_named_settings_need_version_4() {
+        let named =
+            NamedConfig { kind: NamedKind::Subscription, name: "s".into(), configs: [("a".into(), "b".into())].into() };
+        let fields = [1, 1, b's', 1, 1, b'a', 1, b'b'];
+        let empty = [1, 7, 0, 0, 0, 0, 0, 0];
+        let snapshot = Snapshot { named_configs: vec![named.clone()], ..Snapshot::default() };
+        for (change, bytes) in [
+            (Change::NamedConfigSet(named), [&[4, 1, 12][..], &fields].concat()),
+            (Change::Snapshot(Box::new(snapshot)), [&[4][..], &empty, &EMPTY_PLAN, &[1], &fields].concat()),
+            (Change::ProducerIdsReserved { upto: 1 }, vec![3, 1, 6, 2]),
+        ] {
+            let delta = Delta { changes: vec![change] };
+            assert_eq!(delta.encode(), bytes);
+            assert_eq!(Delta::decode(&bytes), Ok(delta));
+        }
     }
 
     /// Version 1 stored these bytes.

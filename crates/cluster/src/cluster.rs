@@ -17,7 +17,7 @@ use ailurus_partition::Partition;
 use ailurus_replica::{Host, Replica, Role};
 use ailurus_rpc::{Peer, Rpc};
 use ailurus_rt::{self as rt, Lane, Sharded};
-use ailurus_settings::{BrokerConfig, BrokerSettings, TopicConfig};
+use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Subscription, TopicConfig};
 use ailurus_storage::{DataDir, Storage};
 
 use crate::balancing::shard_state::Balancing;
@@ -164,6 +164,18 @@ impl Cluster {
     /// Returns the current settings of a topic.
     pub fn topic_config(&self, topic: &Topic) -> Rc<TopicConfig> {
         self.view.topic_config(topic)
+    }
+
+    /// Returns the current settings of a group, whether the group exists or not. This is cheap
+    /// enough for each request.
+    pub fn group_config(&self, group: &str) -> Rc<GroupConfig> {
+        self.view.group_config(group)
+    }
+
+    /// Returns the current telemetry subscriptions. Calls return the same allocation until a
+    /// subscription may have changed.
+    pub fn subscriptions(&self) -> Rc<[Subscription]> {
+        self.view.subscriptions()
     }
 
     /// Returns the shard that owns `partition`, if this broker has a replica of it.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::admission;
 use crate::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::change::Change;
+use crate::named::{NamedConfig, NamedKind};
 use crate::orders::{self, Order};
 use crate::plan::{self, Defaults, NewTopic, TopicRefusal};
 use crate::replica_ids::ReplicaIds;
@@ -111,6 +112,8 @@ pub enum ConfigResource {
     Topic(String),
     /// A broker. `None` for the default of all brokers.
     Broker(Option<NodeId>),
+    /// A group or a telemetry subscription.
+    Named(NamedKind, String),
 }
 
 /// The reply to a [`Command`]. Lists have the order of the command's items.
@@ -149,6 +152,8 @@ pub enum ConfigRefusal {
     Unavailable,
     /// `replication.factor` cannot have this value, for the given reason.
     Factor(String),
+    /// A limit for the settings of all groups or subscriptions is reached. The text names it.
+    Full(String),
 }
 
 /// Decides `command` against `head` and applies the resulting changes to it. The changes are
@@ -305,7 +310,30 @@ pub fn alter_configs(
             let change = |(name, value)| Change::BrokerConfigSet { broker: node.map(|node| node.0), name, value };
             Ok(differences(&now, &altered).map(change).collect())
         }
+        ConfigResource::Named(kind, name) => alter_named(state, settings, kind, name, &change.how),
     }
+}
+
+fn alter_named(
+    state: &ClusterState,
+    settings: &BrokerSettings,
+    kind: NamedKind,
+    name: String,
+    how: &HowToAlter,
+) -> Result<Vec<Change>, ConfigRefusal> {
+    let all = state.named_configs(kind);
+    let now = all.get(&name);
+    let altered = match (kind, how) {
+        (NamedKind::Group, HowToAlter::Incremental(changes)) => ailurus_settings::alter_group(now, changes, settings),
+        (NamedKind::Group, HowToAlter::Replace(pairs)) => ailurus_settings::replace_group(pairs, settings),
+        (NamedKind::Subscription, HowToAlter::Incremental(changes)) => {
+            ailurus_settings::alter_subscription(now, changes)
+        }
+        (NamedKind::Subscription, HowToAlter::Replace(pairs)) => ailurus_settings::replace_subscription(pairs),
+    };
+    let new = NamedConfig { kind, name, configs: altered.map_err(ConfigRefusal::Refused)? };
+    all.check_room(&new).map_err(ConfigRefusal::Full)?;
+    Ok(if new.configs == *now { Vec::new() } else { vec![Change::NamedConfigSet(new)] })
 }
 
 /// Checks a new `replication.factor`, and releases the pinned partitions that it changes.

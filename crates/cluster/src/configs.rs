@@ -1,16 +1,18 @@
-//! The settings in effect on this broker: its own, and those of each topic.
+//! The settings in effect on this broker: its own, and those of topics, groups and telemetry
+//! subscriptions.
 //!
-//! Invariant: cached settings of a topic equal what would be computed now.
+//! Invariant: cached settings equal what would be computed now.
 
 use std::rc::Rc;
 use std::sync::Arc;
 
 use ailurus_base::HashMap;
 use ailurus_model::{NodeId, TopicId};
-use ailurus_settings::{BrokerConfig, BrokerSettings, Layer, TopicConfig};
+use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Layer, Subscription, Texts, TopicConfig};
 
 use crate::change::{Change, Delta};
 use crate::moves::PlanChange;
+use crate::named::NamedKind;
 use crate::state::{ClusterState, Topic};
 
 /// The settings of one broker and of all topics, as far as one shard knows them.
@@ -26,6 +28,12 @@ pub(crate) struct Configs {
     plain: Option<Rc<TopicConfig>>,
     /// The settings of topics that have some of their own. Computed when first requested.
     own: HashMap<TopicId, Rc<TopicConfig>>,
+    /// Like `plain`, for groups.
+    plain_group: Option<Rc<GroupConfig>>,
+    /// Like `own`, for groups.
+    groups: HashMap<String, Rc<GroupConfig>>,
+    /// All telemetry subscriptions. Computed when first requested.
+    subscriptions: Option<Rc<[Subscription]>>,
 }
 
 impl Configs {
@@ -33,7 +41,17 @@ impl Configs {
     pub(crate) fn new(node: NodeId, start: Arc<BrokerSettings>) -> Self {
         let layers = Rc::new((*start).clone());
         let broker = Rc::new(start.config());
-        Configs { node, start, layers, broker, plain: None, own: HashMap::default() }
+        Configs {
+            node,
+            start,
+            layers,
+            broker,
+            plain: None,
+            own: HashMap::default(),
+            plain_group: None,
+            groups: HashMap::default(),
+            subscriptions: None,
+        }
     }
 
     /// Returns the broker's settings by layer.
@@ -56,11 +74,41 @@ impl Configs {
         }
     }
 
+    /// Returns the settings of a group.
+    pub(crate) fn group(&mut self, state: &ClusterState, group: &str) -> Rc<GroupConfig> {
+        if let Some(config) = self.groups.get(group) {
+            return config.clone();
+        }
+        let overrides = state.named_configs(NamedKind::Group).get(group);
+        let work_out = || Rc::new(GroupConfig::new(overrides, &self.layers));
+        match overrides.is_empty() {
+            true => self.plain_group.get_or_insert_with(work_out).clone(),
+            false => self.groups.entry(group.to_owned()).or_insert_with(work_out).clone(),
+        }
+    }
+
+    /// Returns all telemetry subscriptions.
+    pub(crate) fn subscriptions(&mut self, state: &ClusterState) -> Rc<[Subscription]> {
+        let compile = |(name, texts): (&str, &Texts)| {
+            let warn = |invalid: &_| tracing::warn!(?name, %invalid, "a stored subscription is invalid and ignored");
+            Subscription::new(texts).inspect_err(warn).ok()
+        };
+        let all = state.named_configs(NamedKind::Subscription);
+        self.subscriptions.get_or_insert_with(|| all.iter().filter_map(compile).collect()).clone()
+    }
+
     /// Follows `delta`, which was just applied to `state`.
     pub(crate) fn apply(&mut self, state: &ClusterState, delta: &Delta) {
         for change in &delta.changes {
-            if let Change::TopicConfigSet { topic: id, .. } | Change::TopicDeleted { id } = change {
-                self.own.remove(&TopicId(*id));
+            match change {
+                Change::TopicConfigSet { topic: id, .. } | Change::TopicDeleted { id } => {
+                    self.own.remove(&TopicId(*id));
+                }
+                Change::NamedConfigSet(named) if named.kind == NamedKind::Group => {
+                    self.groups.remove(&named.name);
+                }
+                Change::NamedConfigSet(_) | Change::Snapshot(_) => self.subscriptions = None,
+                _ => {}
             }
         }
         if delta.changes.iter().any(|change| {
@@ -92,5 +140,7 @@ impl Configs {
         self.layers = Rc::new(layers);
         self.plain = None;
         self.own.clear();
+        self.plain_group = None;
+        self.groups.clear();
     }
 }

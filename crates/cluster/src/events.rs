@@ -22,6 +22,7 @@ pub(crate) enum Event {
     PartitionsAdded { topic: String, before: usize, now: usize },
     TopicSetting { topic: String, setting: String, old: String, new: String },
     BrokerSetting { broker: String, setting: String, old: String, new: String },
+    NamedSettings { kind: &'static str, name: String, settings: String },
     BrokerJoined { broker: NodeId },
     DirectoryReplaced { broker: NodeId },
     BrokerRemoved { broker: NodeId },
@@ -69,6 +70,7 @@ impl Event {
             Event::BrokerSetting { broker, setting, old, new } => {
                 tracing::info!(%broker, %setting, %old, %new, "broker setting changed");
             }
+            Event::NamedSettings { kind, name, settings } => tracing::info!(?name, settings, "{kind} settings changed"),
         }
     }
 }
@@ -123,6 +125,10 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
                 let new = broker_value(&after, &texts, name);
                 let broker = of.map_or_else(|| "all".to_owned(), |node| node.0.to_string());
                 events.push(Event::BrokerSetting { broker, setting: name.clone(), old, new });
+            }
+            Change::NamedConfigSet(named) => {
+                let settings = settings(&named.configs.clone().into_iter().collect::<Vec<_>>());
+                events.push(Event::NamedSettings { kind: named.kind.noun(), name: named.name.clone(), settings });
             }
             Change::BrokerRegistered(_)
             | Change::PartitionRefounded { .. }

@@ -17,7 +17,7 @@
 //!
 //! Reading order:
 //!
-//! 1. The state and its changes: [`state`], [`brokers`], [`moves`], [`change`].
+//! 1. The state and its changes: [`state`], [`brokers`], [`moves`], [`named`], [`change`].
 //! 2. Pure decisions: [`plan`] with `spread`, `admission`, [`command`], `replica_ids`, `voters`,
 //!    [`placement`], [`health`], [`orders`], [`planner`] with [`load`].
 //! 3. The log: [`controller`], `events` (log lines about changes).
@@ -45,6 +45,7 @@ mod limits;
 pub mod load;
 mod log_config;
 pub mod moves;
+pub mod named;
 pub mod node;
 mod options;
 pub mod orders;

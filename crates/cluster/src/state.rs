@@ -20,6 +20,7 @@ use ailurus_settings::TopicOverrides;
 use crate::brokers::{BrokerRegistration, KnownBroker};
 use crate::change::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
 use crate::moves::Plan;
+use crate::named::{NamedConfig, NamedConfigs, NamedKind};
 
 /// The name of the setting that changes the replication factor of a topic.
 pub(crate) const FACTOR_SETTING: &str = "replication.factor";
@@ -107,6 +108,8 @@ pub struct ClusterState {
     leader_counts: BTreeMap<NodeId, usize>,
     plan: Plan,
     broker_configs: BTreeMap<(Option<NodeId>, String), String>,
+    /// Indexed by [`NamedKind`].
+    named_configs: [NamedConfigs; 2],
     /// The highest replica id that was ever given.
     last_replica: ReplicaId,
     next_producer_id: i64,
@@ -316,6 +319,11 @@ impl ClusterState {
         of_node.map(|((_, name), value)| (name.clone(), value.clone())).collect()
     }
 
+    /// Returns the settings of all groups, or of all telemetry subscriptions.
+    pub fn named_configs(&self, kind: NamedKind) -> &NamedConfigs {
+        &self.named_configs[kind as usize]
+    }
+
     /// Returns the lowest producer id that is still free.
     pub fn next_producer_id(&self) -> i64 {
         self.next_producer_id
@@ -341,6 +349,10 @@ impl ClusterState {
     /// Returns the whole state for storage. [`ClusterState::apply`] restores it.
     pub fn snapshot(&self) -> Snapshot {
         let configs = self.broker_configs.iter();
+        let named = |kind| {
+            let all = self.named_configs(kind).iter();
+            all.map(move |(name, configs)| NamedConfig { kind, name: name.to_owned(), configs: configs.clone() })
+        };
         Snapshot {
             revision: self.revision.0,
             brokers: self.registered().collect(),
@@ -351,6 +363,7 @@ impl ClusterState {
             last_replica_id: self.last_replica.0,
             next_producer_id: self.next_producer_id,
             plan: self.plan.clone(),
+            named_configs: named(NamedKind::Group).chain(named(NamedKind::Subscription)).collect(),
         }
     }
 
@@ -367,6 +380,7 @@ impl ClusterState {
             plan: snapshot.plan.clone(),
             ..ClusterState::default()
         };
+        snapshot.named_configs.iter().for_each(|named| state.named_configs[named.kind as usize].set(named));
         for topic in &snapshot.topics {
             state.create_topic(TopicId(topic.id), &topic.name, topic.replication_factor, &topic.configs);
             let partition = |partition: &PartitionSnapshot| PartitionState {
@@ -443,6 +457,7 @@ impl ClusterState {
             Change::BrokerConfigSet { broker, name, value } => {
                 set(&mut self.broker_configs, (broker.map(NodeId), name.clone()), value.clone());
             }
+            Change::NamedConfigSet(named) => self.named_configs[named.kind as usize].set(named),
             Change::ProducerIdsReserved { upto } => self.next_producer_id = self.next_producer_id.max(*upto),
             Change::Plan(change) => self.plan.apply(change),
             Change::BrokerRemoved(broker) => self.remove_broker(*broker),

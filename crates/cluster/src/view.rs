@@ -12,7 +12,7 @@ use std::time::Duration;
 use ailurus_base::sync::Notify;
 use ailurus_model::{NodeId, PartitionId, ReplicaId, ShardId, Term, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
-use ailurus_settings::{BrokerConfig, BrokerSettings, TopicConfig};
+use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Subscription, TopicConfig};
 
 use crate::change::{Change, Delta, StoredReplica};
 use crate::configs::Configs;
@@ -76,6 +76,16 @@ impl View {
     /// Returns the current settings of a topic.
     pub(crate) fn topic_config(&self, topic: &Topic) -> Rc<TopicConfig> {
         self.configs.borrow_mut().topic(topic)
+    }
+
+    /// Returns the current settings of a group.
+    pub(crate) fn group_config(&self, group: &str) -> Rc<GroupConfig> {
+        self.configs.borrow_mut().group(&self.state(), group)
+    }
+
+    /// Returns the current telemetry subscriptions.
+    pub(crate) fn subscriptions(&self) -> Rc<[Subscription]> {
+        self.configs.borrow_mut().subscriptions(&self.state())
     }
 
     /// Returns the id of the replica of `partition` on this broker, if there is one.

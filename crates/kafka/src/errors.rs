@@ -131,6 +131,7 @@ pub(crate) fn of_config(refusal: ConfigRefusal) -> Explained {
     match refusal {
         ConfigRefusal::UnknownTopic => (ErrorCode::UnknownTopicOrPartition, "the topic was deleted".into()),
         ConfigRefusal::Factor(text) => (ErrorCode::InvalidConfig, text),
+        ConfigRefusal::Full(text) => (ErrorCode::PolicyViolation, text),
         ConfigRefusal::Refused(error) => of_alteration(&error),
         ConfigRefusal::Unavailable => (ErrorCode::RequestTimedOut, "the controller could not write the change".into()),
     }

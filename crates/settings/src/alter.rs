@@ -10,7 +10,7 @@ use crate::broker::chain;
 use crate::registry::{self, nearest};
 use crate::setting::{Kind, Scope, Setting, excerpt};
 use crate::value::list;
-use crate::{BrokerSettings, Invalid, Texts, TopicOverrides, topic};
+use crate::{BrokerSettings, Invalid, Subscription, Texts, TopicOverrides, group, topic};
 
 /// The change of one setting. The numbers are those of the Kafka protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -133,7 +133,8 @@ pub fn alter_broker(
     };
     let mut altered = current.clone();
     for change in changes {
-        let row = registry::broker(&change.name).ok_or_else(|| unknown(&change.name))?;
+        let row = registry::broker(&change.name)
+            .ok_or_else(|| AlterError::InvalidConfig(unknown(&change.name, "brokers", registry::broker_settings())))?;
         if row.scope != Scope::BrokerDynamic {
             return Err(AlterError::InvalidRequest(format!(
                 "{} cannot be changed while the broker runs: set it in the configuration file and restart the broker",
@@ -164,6 +165,54 @@ pub fn replace_broker(
     broker: &BrokerSettings,
 ) -> Result<Texts, AlterError> {
     alter_broker(brokers, &Texts::new(), &as_sets(pairs), broker)
+}
+
+/// Returns a group's overrides after applying `changes` to `current`.
+pub fn alter_group(current: &Texts, changes: &[Alteration], broker: &BrokerSettings) -> Result<Texts, AlterError> {
+    check_distinct(changes.iter().map(|change| &*change.name))?;
+    let mut altered = current.clone();
+    for change in changes {
+        let unknown = || AlterError::InvalidConfig(unknown(&change.name, "groups", registry::group_settings()));
+        let row = registry::group(&change.name).ok_or_else(unknown)?;
+        match apply(row, change, || group::value(row, current, broker))? {
+            Some(value) => altered.insert(row.name.to_owned(), row.check(&value)?),
+            None => altered.remove(row.name),
+        };
+    }
+    group::check_overrides(&altered, broker)?;
+    Ok(altered)
+}
+
+/// Returns a group's overrides after AlterConfigs, which replaces all of them.
+pub fn replace_group(pairs: &[(String, Option<String>)], broker: &BrokerSettings) -> Result<Texts, AlterError> {
+    alter_group(&Texts::new(), &as_sets(pairs), broker)
+}
+
+/// Returns the settings of a telemetry subscription after applying `changes` to `current`. As in
+/// Kafka, an unknown name and an interval out of range are an invalid request.
+pub fn alter_subscription(current: &Texts, changes: &[Alteration]) -> Result<Texts, AlterError> {
+    check_distinct(changes.iter().map(|change| &*change.name))?;
+    let mut altered = current.clone();
+    for change in changes {
+        let unknown = || unknown(&change.name, "subscriptions", registry::subscription_settings());
+        let row = registry::subscription(&change.name).ok_or_else(|| AlterError::InvalidRequest(unknown()))?;
+        let Some(value) = apply(row, change, || current.get(row.name).cloned())? else {
+            altered.remove(row.name);
+            continue;
+        };
+        let checked = row.check(&value).map_err(|invalid| match value.trim().parse::<i32>() {
+            Ok(_) => AlterError::InvalidRequest(invalid.to_string()),
+            Err(_) => invalid.into(),
+        })?;
+        altered.insert(row.name.to_owned(), checked);
+    }
+    Subscription::new(&altered)?;
+    Ok(altered)
+}
+
+/// Returns the settings of a telemetry subscription after AlterConfigs, which replaces all of them.
+pub fn replace_subscription(pairs: &[(String, Option<String>)]) -> Result<Texts, AlterError> {
+    alter_subscription(&Texts::new(), &as_sets(pairs))
 }
 
 /// Returns the value of a setting after one change, or `None` if the setting becomes unset.
@@ -216,9 +265,10 @@ fn check_distinct<'a>(names: impl Iterator<Item = &'a str>) -> Result<(), AlterE
     Ok(())
 }
 
-fn unknown(name: &str) -> AlterError {
-    AlterError::InvalidConfig(match nearest(name, registry::broker_settings()) {
-        Some(near) => format!("{name} is not a setting of brokers; did you mean {near}?"),
-        None => format!("{} is not a setting of brokers", excerpt(name)),
-    })
+/// Returns the error text for a name that is not `among` the settings of `resources`.
+fn unknown(name: &str, resources: &str, among: impl Iterator<Item = &'static Setting>) -> String {
+    match nearest(name, among) {
+        Some(near) => format!("{name} is not a setting of {resources}; did you mean {near}?"),
+        None => format!("{} is not a setting of {resources}", excerpt(name)),
+    }
 }

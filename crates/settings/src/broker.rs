@@ -170,7 +170,7 @@ impl BrokerSettings {
 
     fn set_by(&self, source: Source, row: &'static Setting) -> Option<&str> {
         match source {
-            Source::DynamicTopic => None,
+            Source::DynamicTopic | Source::DynamicGroup | Source::DynamicSubscription => None,
             Source::DynamicBroker => self.own.get(row.name).map(String::as_str),
             Source::DynamicDefaultBroker => self.cluster.get(row.name).map(String::as_str),
             Source::StaticBroker => self.fixed.iter().rev().find_map(|layer| layer.get(row.name)).map(String::as_str),

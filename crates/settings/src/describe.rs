@@ -4,7 +4,7 @@
 use crate::broker::chain;
 use crate::registry;
 use crate::setting::{Kind, Scope, Setting};
-use crate::{BrokerSettings, ConfigSource, ConfigSynonym, TopicOverrides};
+use crate::{BrokerSettings, ConfigSource, ConfigSynonym, Texts, TopicOverrides, group};
 
 /// One setting as DescribeConfigs returns it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -33,7 +33,7 @@ pub struct ConfigEntry {
 pub fn describe_topic(overrides: &TopicOverrides, broker: &BrokerSettings, names: Option<&[&str]>) -> Vec<ConfigEntry> {
     registry::topic_settings()
         .filter(|row| is_wanted(row, names))
-        .filter(|row| !row.legacy || overrides.texts().contains_key(row.name))
+        .filter(|row| !row.unlisted || overrides.texts().contains_key(row.name))
         .map(|row| {
             let values = overrides.synonyms(row, broker);
             ConfigEntry { synonyms: listed(row.broker.first().map(|(name, _)| *name), &values), ..entry(row, values) }
@@ -85,6 +85,29 @@ pub fn describe_cluster(broker: &BrokerSettings, names: Option<&[&str]>) -> Vec<
         .filter(|row| broker.cluster().contains_key(row.name) && is_wanted(row, names))
         .map(|row| entry(row, values(row)))
         .collect()
+}
+
+/// Returns the settings of a group with the stored `overrides`, sorted by name. If `names` is
+/// given, only those are returned.
+pub fn describe_group(overrides: &Texts, broker: &BrokerSettings, names: Option<&[&str]>) -> Vec<ConfigEntry> {
+    registry::group_settings()
+        .filter(|row| is_wanted(row, names) && (!row.unlisted || overrides.contains_key(row.name)))
+        .map(|row| entry(row, group::synonyms(row, overrides, broker)))
+        .collect()
+}
+
+/// Returns the settings of a telemetry subscription with the stored `texts`, sorted by name. If
+/// `names` is given, only those are returned.
+pub fn describe_subscription(texts: &Texts, names: Option<&[&str]>) -> Vec<ConfigEntry> {
+    let describe = |row: &'static Setting| {
+        let own = texts.get(row.name).map(|text| (ConfigSource::DynamicSubscription, text.as_str()));
+        let values = own.into_iter().chain(row.default.map(|text| (ConfigSource::Default, text)));
+        let value = |(source, text): (_, &str)| {
+            (ConfigSynonym { name: row.name.to_owned(), value: Some(text.to_owned()), source }, text.to_owned())
+        };
+        entry(row, values.map(value).collect())
+    };
+    registry::subscription_settings().filter(|row| is_wanted(row, names)).map(describe).collect()
 }
 
 fn is_wanted(row: &Setting, names: Option<&[&str]>) -> bool {

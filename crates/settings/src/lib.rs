@@ -29,6 +29,8 @@
 //! - `startup`: reading the configuration file, the environment and flags into layers.
 //! - `properties`: reading a configuration file of Apache Kafka.
 //! - `topic`: a topic's overrides and its resulting configuration.
+//! - `group`: a group's overrides, and the broker's defaults and bounds for them.
+//! - `subscription`: the clients and metrics that a telemetry subscription selects.
 //! - `describe`: the answers to DescribeConfigs.
 //! - `alter`: the effect of IncrementalAlterConfigs and AlterConfigs.
 //! - [`reference`](mod@reference): the reference page for users.
@@ -37,26 +39,34 @@ mod alter;
 mod broker;
 mod describe;
 mod error;
+mod group;
 mod properties;
 pub mod reference;
 pub mod registry;
 mod setting;
 mod source;
 mod startup;
+mod subscription;
 pub mod table;
 mod topic;
 mod typed;
 mod value;
 
-pub use alter::{AlterError, Alteration, Brokers, Operation, alter_broker, alter_topic, replace_broker, replace_topic};
+pub use alter::{
+    AlterError, Alteration, Brokers, Operation, alter_broker, alter_group, alter_subscription, alter_topic,
+    replace_broker, replace_group, replace_subscription, replace_topic,
+};
 pub use broker::{BrokerSettings, Layer, Profile};
-pub use describe::{ConfigEntry, describe_broker, describe_cluster, describe_topic};
+pub use describe::{
+    ConfigEntry, describe_broker, describe_cluster, describe_group, describe_subscription, describe_topic,
+};
 pub use error::StartupError;
 pub use setting::{Invalid, Kind, Scope, Setting, Unit, Valid};
 pub use source::{ConfigSource, ConfigSynonym};
-pub use table::{BrokerConfig, TopicConfig};
+pub use subscription::{ClientProperty, Subscription};
+pub use table::{BrokerConfig, GroupConfig, SubscriptionConfig, TopicConfig};
 pub use topic::TopicOverrides;
-pub use value::{AddressLimit, CleanupPolicy, Endpoint, IoBackend};
+pub use value::{AddressLimit, CleanupPolicy, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset};
 
 /// Settings as text, by name. The owner of a map defines which names it holds and whether the
 /// values have been checked.

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use crate::registry::{broker_settings, topic_settings};
+use crate::registry::{broker_settings, group_settings, subscription_settings, topic_settings};
 use crate::setting::{Scope, Setting};
 use crate::table::topic::TOPIC;
 use crate::{Profile, setting};
@@ -43,6 +43,11 @@ pub fn page() -> String {
         "Each topic can have its own values. Changes take effect at once.",
         topic_settings().filter(|row| row.active),
     );
+    let text = "Each group can have its own values: `ailurus config alter group NAME`, or `kafka-configs --group NAME`. \
+                Changes take effect at once. Groups with the classic protocol have no settings.";
+    section(&mut out, "Groups", text, group_settings().filter(|row| row.active));
+    let text = "`kafka-client-metrics` sets them. See [monitoring](../operations/monitoring.md).";
+    section(&mut out, "Telemetry subscriptions", text, subscription_settings());
     let broker = broker_settings().filter(|row| row.active && !is_behind(row));
     section(
         &mut out,
@@ -54,6 +59,7 @@ pub fn page() -> String {
     let text =
         "Kafka's tools set and read these settings. The broker checks, stores and shows them, but they have no effect.";
     section(&mut out, "Accepted without effect: topics", text, topic_settings().filter(|row| !row.active));
+    section(&mut out, "Accepted without effect: groups", text, group_settings().filter(|row| !row.active));
     let broker = broker_settings().filter(|row| !row.active && !is_behind(row));
     section(&mut out, "Accepted without effect: brokers", text, broker);
     out
@@ -99,9 +105,19 @@ impl std::fmt::Display for Row {
         let live = if *scope == Scope::BrokerDynamic { " *live*" } else { "" };
         let unit = if *unit == setting::Unit::None { String::new() } else { format!(", {}", unit.name()) };
         let default = match self.0.default {
-            None => "unset".to_owned(),
+            None => self
+                .0
+                .broker
+                .first()
+                .filter(|_| *scope == Scope::Group)
+                .map_or("unset".to_owned(), |(name, _)| format!("`{name}`")),
             Some("") => "empty".to_owned(),
             Some(text) => format!("`{text}`"),
+        };
+        let valid = match (self.0.min, self.0.max) {
+            (Some(min), Some(max)) => format!("`{min}` to `{max}`"),
+            (None, Some(max)) => format!("{valid}, at most `{max}`"),
+            _ => valid.to_string(),
         };
         let example = if example.is_empty() { String::new() } else { format!(" Example: `{example}`.") };
         write!(f, "| `{name}`{live} | {kind}{unit} | {default} | {valid} | {doc}{example} |")

@@ -8,14 +8,21 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use crate::setting::{Kind, Scope, Setting, Unit};
-use crate::table::accepted::{BROKER_ACCEPTED, TOPIC_ACCEPTED};
+use crate::table::accepted::{BROKER_ACCEPTED, GROUP_ACCEPTED, TOPIC_ACCEPTED};
 use crate::table::broker::BROKER;
+use crate::table::group::GROUP;
+use crate::table::subscription::SUBSCRIPTION;
 use crate::table::topic::TOPIC;
 
 type Rows = BTreeMap<&'static str, Setting>;
 
 static TOPIC_ROWS: LazyLock<Rows> =
     LazyLock::new(|| TOPIC.iter().chain(TOPIC_ACCEPTED).map(|row| (row.name, *row)).collect());
+
+static GROUP_ROWS: LazyLock<Rows> =
+    LazyLock::new(|| GROUP.iter().chain(GROUP_ACCEPTED).map(|row| (row.name, *row)).collect());
+
+static SUBSCRIPTION_ROWS: LazyLock<Rows> = LazyLock::new(|| SUBSCRIPTION.iter().map(|row| (row.name, *row)).collect());
 
 static BROKER_ROWS: LazyLock<Rows> = LazyLock::new(|| {
     let own = BROKER.iter().chain(BROKER_ACCEPTED);
@@ -32,6 +39,26 @@ pub fn topic(name: &str) -> Option<&'static Setting> {
 /// Returns the broker setting with this name.
 pub fn broker(name: &str) -> Option<&'static Setting> {
     BROKER_ROWS.get(name)
+}
+
+/// Returns the group setting with this name.
+pub fn group(name: &str) -> Option<&'static Setting> {
+    GROUP_ROWS.get(name)
+}
+
+/// Returns the setting of telemetry subscriptions with this name.
+pub fn subscription(name: &str) -> Option<&'static Setting> {
+    SUBSCRIPTION_ROWS.get(name)
+}
+
+/// Returns all group settings, sorted by name.
+pub fn group_settings() -> impl Iterator<Item = &'static Setting> {
+    GROUP_ROWS.values()
+}
+
+/// Returns all settings of telemetry subscriptions, sorted by name.
+pub fn subscription_settings() -> impl Iterator<Item = &'static Setting> {
+    SUBSCRIPTION_ROWS.values()
 }
 
 /// Returns all topic settings, sorted by name.
@@ -77,8 +104,10 @@ fn defaults(of: &'static Setting) -> Vec<Setting> {
         valid: of.valid,
         scope: if at == 0 { Scope::BrokerDynamic } else { Scope::BrokerStatic },
         active: of.active,
-        legacy: false,
+        unlisted: false,
         broker: &[],
+        min: None,
+        max: None,
         synonyms: leak(of.broker[at + 1..].iter().map(|(name, coarser)| (*name, coarser / factor)).collect()),
         example: unscaled(of.example, factor),
         doc: String::leak(format!("For topics that do not set `{}`. {}", of.name, of.doc)),

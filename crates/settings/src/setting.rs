@@ -4,13 +4,13 @@ use std::fmt;
 
 use thiserror::Error;
 
-use crate::value::{AddressLimit, Endpoint, list};
+use crate::value::{AddressLimit, Endpoint, OffsetReset, list};
 
 /// The declaration of one setting.
 #[derive(Clone, Copy, Debug)]
 pub struct Setting {
     /// Kafka's name if Kafka has the setting, otherwise a dotted lower-case name. Unique among
-    /// topic settings and among broker settings.
+    /// the settings of one kind of resource.
     pub name: &'static str,
     /// The type of the value.
     pub kind: Kind,
@@ -26,12 +26,17 @@ pub struct Setting {
     /// False if the broker only stores and shows the value, so that Kafka's tools can set and read
     /// it.
     pub active: bool,
-    /// True if Kafka 4 no longer has the setting. It is accepted and stored, but shown only where
-    /// it is set.
-    pub legacy: bool,
-    /// For topic settings: the broker settings that provide the default, in order of precedence.
-    /// The number says how many of the topic setting's units make one unit of the broker setting.
+    /// True if Kafka 4 does not list the setting, because it is obsolete or internal. It is
+    /// accepted and stored, but shown only where it is set.
+    pub unlisted: bool,
+    /// For topic and group settings: the broker settings that provide the default, in order of
+    /// precedence. The number says how many of this setting's units make one unit of the broker
+    /// setting.
     pub broker: &'static [(&'static str, i64)],
+    /// For group settings: the broker setting that is the lowest allowed value.
+    pub min: Option<&'static str>,
+    /// For group settings: the broker setting that is the highest allowed value.
+    pub max: Option<&'static str>,
     /// For broker settings: other names that apply if this one is not set, in order of precedence,
     /// with their units as in `broker`.
     pub synonyms: &'static [(&'static str, i64)],
@@ -52,8 +57,10 @@ impl Setting {
             valid: Valid::Any,
             scope,
             active: true,
-            legacy: false,
+            unlisted: false,
             broker: &[],
+            min: None,
+            max: None,
             synonyms: &[],
             example: "",
             doc: "",
@@ -353,6 +360,10 @@ pub enum Valid {
     AddressLimits,
     /// All values except the empty text.
     NotEmpty,
+    /// One of these texts, in upper or lower case.
+    OneOfAnyCase(&'static [&'static str]),
+    /// `earliest`, `latest`, or `by_duration:` and a duration. See [`crate::OffsetReset`].
+    OffsetReset,
 }
 
 impl Valid {
@@ -383,6 +394,10 @@ impl Valid {
     fn check_text(self, text: &str) -> Result<(), String> {
         match self {
             Valid::OneOf(allowed) if !allowed.contains(&text) => Err(format!("must be {}", one_of(allowed))),
+            Valid::OneOfAnyCase(allowed) => Valid::OneOf(allowed).check_text(&text.to_ascii_lowercase()),
+            Valid::OffsetReset if OffsetReset::parse(text).is_none() => {
+                Err("must be earliest, latest, or by_duration: and a duration like P1DT2H30M".into())
+            }
             Valid::NotEmpty if text.is_empty() => Err("must have a value".into()),
             Valid::AddressLimits if AddressLimit::parse_all(text).is_none() => {
                 Err("must be addresses with a count each, like 10.0.0.7:100,10.0.0.8:10".into())
@@ -399,7 +414,8 @@ impl fmt::Display for Valid {
             Valid::AtLeast(min) => write!(f, "at least {min}"),
             Valid::Between(min, max) => write!(f, "{min} to {max}"),
             Valid::ExactlyOrBetween(only, min, max) => write!(f, "{only}, or {min} to {max}"),
-            Valid::OneOf(allowed) => f.write_str(&allowed.join(", ")),
+            Valid::OneOf(allowed) | Valid::OneOfAnyCase(allowed) => f.write_str(&allowed.join(", ")),
+            Valid::OffsetReset => f.write_str("earliest, latest, by_duration:PnDTnHnMnS"),
             Valid::Listeners => f.write_str("NAME://host:port, ..."),
             Valid::AddressLimits => f.write_str("ADDRESS:COUNT, ..."),
             Valid::NotEmpty => f.write_str("not empty"),
@@ -421,6 +437,10 @@ fn one_of(allowed: &[&str]) -> String {
 pub enum Scope {
     /// Set per topic through the Kafka API. Changes take effect immediately.
     Topic,
+    /// Set per group through the Kafka API. Changes take effect immediately.
+    Group,
+    /// Set per telemetry subscription through the Kafka API. Changes take effect immediately.
+    Subscription,
     /// Set for one broker or for all brokers through the Kafka API, with immediate effect. Can also
     /// be set in the file, the environment and by flags.
     BrokerDynamic,

@@ -13,6 +13,10 @@ pub enum ConfigSource {
     StaticBroker = 4,
     /// The default value; the setting is not set anywhere.
     Default = 5,
+    /// Set on the telemetry subscription.
+    DynamicSubscription = 7,
+    /// Set on the group.
+    DynamicGroup = 8,
 }
 
 impl ConfigSource {

@@ -4,7 +4,7 @@
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::{BrokerSettings, Invalid, Layer, StartupError, TopicOverrides};
+use crate::{BrokerSettings, Invalid, Layer, StartupError, TopicOverrides, group};
 
 /// The prefix of environment variables that hold settings.
 const PREFIX: &str = "AILURUS_";
@@ -82,6 +82,15 @@ impl BrokerSettings {
             let reason = format!("is {heartbeat}, which is more than a third of raft.election.timeout.ms ({election})");
             return Err(Invalid { name: "raft.heartbeat.interval.ms".into(), reason }.into());
         }
+        if config.group_consumer_assignors.is_empty() {
+            return Err(Invalid { name: "group.consumer.assignors".into(), reason: "must have a value".into() }.into());
+        }
+        let (sessions, size) = (config.group_share_max_share_sessions, config.group_share_max_size);
+        if sessions < size {
+            let reason = format!("is {sessions}, which is less than group.share.max.size ({size})");
+            return Err(Invalid { name: "group.share.max.share.sessions".into(), reason }.into());
+        }
+        group::check_defaults(self)?;
         TopicOverrides::default().check_with(self).map_err(StartupError::from)
     }
 }

@@ -4,13 +4,20 @@
 //! - [`topic`]: settings of a topic. The broker settings that are their defaults, such as
 //!   `log.retention.ms`, are derived from these rows.
 //! - [`broker`]: settings of a broker.
+//! - [`group`]: settings of a group. They name the broker settings that are their defaults and
+//!   bounds.
+//! - [`subscription`]: settings of a telemetry subscription.
 //! - [`accepted`]: settings that Kafka's tools set and read, but that have no effect here.
 
 pub mod accepted;
 pub mod broker;
+pub mod group;
+pub mod subscription;
 pub mod topic;
 
 pub use broker::BrokerConfig;
+pub use group::GroupConfig;
+pub use subscription::SubscriptionConfig;
 pub use topic::TopicConfig;
 
 /// Generates a row of `$rows` and a field of `$view` from each block.

@@ -3,7 +3,9 @@
 use ailurus_model::TimestampType;
 
 use crate::setting::Kind;
-use crate::value::{AddressLimit, CleanupPolicy, Endpoint, IoBackend, list};
+use crate::value::{
+    AddressLimit, CleanupPolicy, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset, list,
+};
 
 /// A type that the value of a setting can have.
 pub(crate) trait Typed: Sized {
@@ -111,5 +113,37 @@ impl Typed for Vec<Endpoint> {
 
     fn read(_: &str, text: Option<String>) -> Self {
         Endpoint::parse_all(&text.unwrap_or_default()).expect("listeners were checked")
+    }
+}
+
+impl Typed for MigrationPolicy {
+    const KIND: Kind = Kind::String;
+
+    fn read(_: &str, text: Option<String>) -> Self {
+        match text.unwrap_or_default().to_ascii_lowercase().as_str() {
+            "upgrade" => MigrationPolicy::Upgrade,
+            "downgrade" => MigrationPolicy::Downgrade,
+            "disabled" => MigrationPolicy::Disabled,
+            _ => MigrationPolicy::Bidirectional,
+        }
+    }
+}
+
+impl Typed for IsolationLevel {
+    const KIND: Kind = Kind::String;
+
+    fn read(_: &str, text: Option<String>) -> Self {
+        match text.as_deref() {
+            Some("read_committed") => IsolationLevel::ReadCommitted,
+            _ => IsolationLevel::ReadUncommitted,
+        }
+    }
+}
+
+impl Typed for OffsetReset {
+    const KIND: Kind = Kind::String;
+
+    fn read(_: &str, text: Option<String>) -> Self {
+        OffsetReset::parse(&text.unwrap_or_default()).expect("the position was checked")
     }
 }

@@ -1,6 +1,7 @@
 //! The types of values that are more than a number or a text.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 /// Returns the elements of a list.
 pub(crate) fn list(text: &str) -> impl Iterator<Item = &str> {
@@ -26,6 +27,83 @@ pub enum IoBackend {
     Uring,
     /// epoll.
     Epoll,
+}
+
+/// The directions in which a group with members may change between the classic protocol and the
+/// consumer protocol (KIP-848).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum MigrationPolicy {
+    /// Both directions.
+    Bidirectional,
+    /// Only from the classic protocol to the consumer protocol.
+    Upgrade,
+    /// Only from the consumer protocol to the classic protocol.
+    Downgrade,
+    /// Neither direction.
+    Disabled,
+}
+
+/// The records of transactions that a share group receives.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum IsolationLevel {
+    /// All records.
+    ReadUncommitted,
+    /// Only the records of committed transactions.
+    ReadCommitted,
+}
+
+/// The position at which a share group begins to read a partition.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum OffsetReset {
+    /// The start of the log.
+    Earliest,
+    /// The end of the log.
+    Latest,
+    /// The first record that is at most this old.
+    ByDuration(Duration),
+}
+
+impl OffsetReset {
+    /// Parses `earliest`, `latest`, or `by_duration:` followed by a duration of ISO 8601.
+    pub fn parse(text: &str) -> Option<OffsetReset> {
+        match text {
+            "earliest" => Some(OffsetReset::Earliest),
+            "latest" => Some(OffsetReset::Latest),
+            _ => iso_duration(text.strip_prefix("by_duration:")?).map(OffsetReset::ByDuration),
+        }
+    }
+}
+
+/// Parses a duration of the form `PnDTnHnMn.nS`. Parts may be left out. Weeks, months, years and
+/// signs are refused. The result fits an `i64` of milliseconds.
+fn iso_duration(text: &str) -> Option<Duration> {
+    let text = text.to_ascii_uppercase();
+    let parts = text.strip_prefix('P').filter(|parts| !parts.is_empty() && !parts.ends_with('T'))?;
+    let (mut date, mut time) = parts.split_once('T').unwrap_or((parts, ""));
+    let days = take_part(&mut date, 'D', 86_400)?;
+    let hours = take_part(&mut time, 'H', 3600)?;
+    let minutes = take_part(&mut time, 'M', 60)?;
+    let seconds = if time.is_empty() { Duration::ZERO } else { seconds(time.strip_suffix('S')?)? };
+    let total = days.checked_add(hours)?.checked_add(minutes)?.checked_add(seconds)?;
+    (date.is_empty() && i64::try_from(total.as_millis()).is_ok()).then_some(total)
+}
+
+/// Removes a number and its `letter` from the start of `text`. A missing part counts as zero.
+fn take_part(text: &mut &str, letter: char, unit_seconds: u64) -> Option<Duration> {
+    let Some((number, rest)) = text.split_once(letter) else { return Some(Duration::ZERO) };
+    *text = rest;
+    digits(number)?.checked_mul(unit_seconds).map(Duration::from_secs)
+}
+
+/// Parses seconds with up to nine decimal places.
+fn seconds(text: &str) -> Option<Duration> {
+    let (whole, fraction) = text.split_once(['.', ',']).unwrap_or((text, ""));
+    let nanos = digits(&format!("{fraction:0<9}")).filter(|_| fraction.len() <= 9)?;
+    Some(Duration::new(digits(whole)?, nanos as u32))
+}
+
+fn digits(text: &str) -> Option<u64> {
+    text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 /// An address on which the broker listens, or which it advertises: `PLAINTEXT://127.0.0.1:9092`.

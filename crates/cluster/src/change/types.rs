@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::brokers::{Address, BrokerRegistration, Endpoint, KnownBroker};
 use crate::moves::{Plan, PlanChange};
+use crate::named::NamedConfig;
 
 /// All changes of one command. Readers see the state before or after a delta, never in between.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -95,6 +96,8 @@ pub enum Change {
     Plan(PlanChange),
     /// A decommissioned broker has left the cluster. It had no replicas of partitions.
     BrokerRemoved(NodeId),
+    /// The settings of a group or of a telemetry subscription were replaced.
+    NamedConfigSet(NamedConfig),
 }
 
 /// A broker as it registered last.
@@ -162,6 +165,8 @@ pub struct Snapshot {
     pub next_producer_id: i64,
     /// The moves, and the wishes of operators.
     pub plan: Plan,
+    /// The settings of groups, then those of telemetry subscriptions, each ordered by name.
+    pub named_configs: Vec<NamedConfig>,
 }
 
 /// A topic in a [`Snapshot`].

@@ -97,6 +97,7 @@ impl From<SnapshotV1> for Snapshot {
             last_replica_id: snapshot.next_replica_id.saturating_sub(1),
             next_producer_id: snapshot.next_producer_id,
             plan: Default::default(),
+            named_configs: Vec::new(),
         }
     }
 }

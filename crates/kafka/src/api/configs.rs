@@ -2,6 +2,7 @@
 //! `settings` crate defines the settings and checks changes. The controller stores the changes.
 
 use ailurus_cluster::command::{Command, ConfigChange, ConfigRefusal, ConfigResource, HowToAlter, Reply};
+use ailurus_cluster::named::NamedKind;
 use ailurus_cluster::plan::check_name;
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
@@ -30,6 +31,10 @@ const BROKER_LOGGER: i8 = 8;
 const CLIENT_METRICS: i8 = 16;
 const GROUP: i8 = 32;
 
+/// Maximum length of a group id or of the name of a subscription: the longest text that all
+/// versions of the messages can carry.
+const NAME_BYTES_MAX: usize = i16::MAX as usize;
+
 /// Returns the resource to which a request refers.
 fn resource(shard: &KafkaShard, kind: i8, name: &str) -> Result<ConfigResource, Explained> {
     let cluster = shard.cluster();
@@ -45,10 +50,12 @@ fn resource(shard: &KafkaShard, kind: i8, name: &str) -> Result<ConfigResource, 
             Some(_) => Err(ask_other(shard, name)),
             None => Err((ErrorCode::InvalidRequest, format!("'{name}' is no broker id"))),
         },
-        BROKER_LOGGER | CLIENT_METRICS | GROUP => Err((
-            ErrorCode::InvalidConfig,
-            format!("{} have no settings that can be changed yet", without_settings(kind)),
-        )),
+        CLIENT_METRICS | GROUP if name.is_empty() || name.len() > NAME_BYTES_MAX => {
+            Err((ErrorCode::InvalidRequest, format!("the name must have 1 to {NAME_BYTES_MAX} bytes")))
+        }
+        CLIENT_METRICS => Ok(ConfigResource::Named(NamedKind::Subscription, name.to_owned())),
+        GROUP => Ok(ConfigResource::Named(NamedKind::Group, name.to_owned())),
+        BROKER_LOGGER => Err((ErrorCode::InvalidConfig, "loggers have no settings that can be changed yet".into())),
         _ => Err((ErrorCode::InvalidRequest, format!("unknown resource type {kind}"))),
     }
 }
@@ -67,16 +74,6 @@ fn ask_other(shard: &KafkaShard, name: &str) -> Explained {
     (ErrorCode::InvalidRequest, format!("this is broker {this}; only broker {name} can answer this request"))
 }
 
-/// Returns a name, for error messages, of a resource type that has settings in Kafka but not in
-/// this broker.
-fn without_settings(kind: i8) -> &'static str {
-    match kind {
-        BROKER_LOGGER => "loggers",
-        CLIENT_METRICS => "subscriptions to client metrics",
-        _ => "groups",
-    }
-}
-
 /// Parses a node id. Only one spelling of each number is accepted, so `+1` and `01` are refused.
 /// Each resource is described once per name, so other spellings would allow a request to have the
 /// same broker described any number of times.
@@ -88,8 +85,8 @@ pub(crate) async fn describe_configs(request: &mut Request, body: DescribeConfig
     let shard = request.shard().clone();
     let describe = |wanted: DescribeConfigsResource| {
         let described = match wanted.resource_type {
-            // As in Kafka, such a resource is described whether it exists or not.
-            BROKER_LOGGER | CLIENT_METRICS | GROUP if !wanted.resource_name.is_empty() => Ok(Vec::new()),
+            // As in Kafka, a logger is described whether it exists or not.
+            BROKER_LOGGER if !wanted.resource_name.is_empty() => Ok(Vec::new()),
             kind => describable(&shard, kind, &wanted.resource_name)
                 .map(|resource| entries(&shard, &resource, &wanted.resource_name, &wanted.configuration_keys)),
         };
@@ -120,15 +117,18 @@ pub(crate) async fn list_config_resources(
 ) -> ListConfigResourcesResponse {
     let types = match request.version() {
         0 => vec![CLIENT_METRICS],
-        _ if body.resource_types.is_empty() => vec![TOPIC, BROKER],
+        _ if body.resource_types.is_empty() => vec![TOPIC, BROKER, CLIENT_METRICS, GROUP],
         _ => once(body.resource_types, |kind| *kind),
     };
+    let named = |kind| request.cluster().state().named_configs(kind).iter().map(|(name, _)| Str::from(name)).collect();
     let mut response = ListConfigResourcesResponse::default();
     for resource_type in types {
         let names: Vec<Str> = match resource_type {
             TOPIC => request.cluster().state().topics().map(|topic| Str::from(&*topic.name)).collect(),
             BROKER => request.brokers().nodes().into_iter().map(|node| node.id.to_string().into()).collect(),
-            BROKER_LOGGER | CLIENT_METRICS | GROUP => Vec::new(),
+            CLIENT_METRICS => named(NamedKind::Subscription),
+            GROUP => named(NamedKind::Group),
+            BROKER_LOGGER => Vec::new(),
             _ => {
                 return ListConfigResourcesResponse { error_code: ErrorCode::UnsupportedVersion, ..Default::default() };
             }
@@ -155,6 +155,14 @@ fn entries(shard: &KafkaShard, resource: &ConfigResource, name: &str, keys: &Opt
             ailurus_settings::describe_broker(&of_node(shard.nodes(), &layers, id), names)
         }
         ConfigResource::Broker(None) => ailurus_settings::describe_cluster(&layers, names),
+        ConfigResource::Named(kind, name) => {
+            let state = shard.cluster().state();
+            let texts = state.named_configs(*kind).get(name);
+            match kind {
+                NamedKind::Group => ailurus_settings::describe_group(texts, &layers, names),
+                NamedKind::Subscription => ailurus_settings::describe_subscription(texts, names),
+            }
+        }
     }
 }
 

@@ -164,7 +164,7 @@ fn resources_with_settings_are_listed_by_type() {
 }
 
 #[test]
-fn resources_without_settings_are_described_as_empty() {
+fn resources_without_settings_are_described_with_their_defaults() {
     on_shards(1, |broker| async move {
         let describe = async |resource_type, name: &str| {
             let resource = DescribeConfigsResource { resource_type, resource_name: name.into(), ..Default::default() };
@@ -172,9 +172,10 @@ fn resources_without_settings_are_described_as_empty() {
             let result = broker.call(4, &request).await.results.remove(0);
             (result.error_code, result.configs.len())
         };
-        for (resource_type, name) in [(8, "1"), (16, "subscription"), (32, "group")] {
-            assert_eq!(describe(resource_type, name).await, (ErrorCode::None, 0));
-        }
+        assert_eq!(describe(8, "1").await, (ErrorCode::None, 0));
+        assert_eq!(describe(16, "subscription").await, (ErrorCode::None, 3));
+        assert_eq!(describe(32, "group").await, (ErrorCode::None, 21));
+        assert_eq!(describe(32, "").await, (ErrorCode::InvalidRequest, 0));
         assert_eq!(describe(99, "x").await, (ErrorCode::InvalidRequest, 0));
     });
 }

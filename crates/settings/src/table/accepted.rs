@@ -5,7 +5,9 @@ use crate::Setting;
 use crate::setting::{Kind::*, Scope, Unit::*, Valid::*};
 
 const TOPIC_ROW: Setting = Setting { active: false, ..Setting::blank(Scope::Topic) };
-const LEGACY_ROW: Setting = Setting { active: false, legacy: true, ..Setting::blank(Scope::Topic) };
+const LEGACY_ROW: Setting = Setting { active: false, unlisted: true, ..Setting::blank(Scope::Topic) };
+const GROUP_ROW: Setting = Setting { active: false, ..Setting::blank(Scope::Group) };
+const INTERNAL_ROW: Setting = Setting { unlisted: true, ..GROUP_ROW };
 const LIVE_ROW: Setting = Setting { active: false, ..Setting::blank(Scope::BrokerDynamic) };
 const FIXED_ROW: Setting = Setting { active: false, ..Setting::blank(Scope::BrokerStatic) };
 
@@ -13,6 +15,7 @@ const NOT_TIERED: &str = "Tiered storage is not supported yet; the value is stor
 const TIERED_OFF: &str = "Tiered storage is not supported yet: only false is accepted.";
 const AS_PRODUCED: &str =
     "Batches are stored as their producers compressed them; the value is stored and has no effect.";
+const NO_DEAD_LETTERS: &str = "Dead-letter queues are not supported yet: only the default is accepted.";
 const THROTTLE: &str = "Limits the bandwidth of replication in Kafka; the value is stored and has no effect.";
 
 /// Topic settings without effect.
@@ -210,7 +213,7 @@ pub const TOPIC_ACCEPTED: &[Setting] = &[
         default: Some("false"),
         valid: OneOf(&["false"]),
         example: "false",
-        doc: "Share groups are not supported yet: only false is accepted.",
+        doc: NO_DEAD_LETTERS,
         ..TOPIC_ROW
     },
     Setting {
@@ -240,8 +243,14 @@ pub const TOPIC_ACCEPTED: &[Setting] = &[
 
 const FOR_TOOLS: &str = "Tools read this setting. It cannot be changed.";
 const THREADS: &str = "Work runs on shards, not on thread pools; the value is stored and has no effect.";
-const TRANSACTIONS: &str = "Transactions are not supported yet: the value has no effect.";
+const AT_ONCE: &str = "Assignments are computed at once, on the group's shard; the value has no effect.";
+const STREAMS: &str = "Streams groups (KIP-1071) are not supported yet; the value has no effect.";
 const KERBEROS: &str = "Kerberos is not supported; the value is stored and has no effect.";
+
+/// Returns the row of a broker setting in milliseconds.
+const fn fixed_ms(name: &'static str, default: &'static str, min: i64, doc: &'static str) -> Setting {
+    Setting { name, kind: Int, unit: Milliseconds, default: Some(default), valid: AtLeast(min), doc, ..FIXED_ROW }
+}
 
 /// Broker settings without effect. The dynamic ones can be altered, because tools and the tests of
 /// clients do so.
@@ -272,50 +281,59 @@ pub const BROKER_ACCEPTED: &[Setting] = &[
         ..FIXED_ROW
     },
     Setting {
-        name: "transaction.max.timeout.ms",
-        kind: Int,
-        unit: Milliseconds,
-        default: Some("900000"),
-        valid: AtLeast(1),
-        example: "900000",
-        doc: TRANSACTIONS,
-        ..FIXED_ROW
-    },
-    Setting {
-        name: "transaction.state.log.num.partitions",
-        kind: Int,
-        default: Some("50"),
-        valid: AtLeast(1),
-        example: "50",
-        doc: TRANSACTIONS,
-        ..FIXED_ROW
-    },
-    Setting {
-        name: "transaction.state.log.replication.factor",
-        kind: Short,
-        default: Some("3"),
-        valid: AtLeast(1),
-        example: "3",
-        doc: TRANSACTIONS,
-        ..FIXED_ROW
-    },
-    Setting {
         name: "transaction.state.log.min.isr",
         kind: Int,
         default: Some("2"),
         valid: AtLeast(1),
         example: "2",
-        doc: TRANSACTIONS,
+        doc: "The state of transactions is always written to a majority of its replicas; the value has no effect.",
         ..FIXED_ROW
     },
     Setting {
-        name: "transactional.id.expiration.ms",
+        name: "transaction.two.phase.commit.enable",
+        kind: Boolean,
+        default: Some("false"),
+        valid: OneOf(&["false"]),
+        example: "false",
+        doc: "Two-phase commit (KIP-939) is not supported: only false is accepted.",
+        ..FIXED_ROW
+    },
+    fixed_ms(
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms",
+        "10000",
+        1,
+        "Each transaction is aborted at its own timeout; the value has no effect.",
+    ),
+    fixed_ms("group.consumer.assignment.interval.ms", "1000", 0, AT_ONCE),
+    fixed_ms("group.consumer.min.assignment.interval.ms", "0", 0, AT_ONCE),
+    fixed_ms("group.consumer.max.assignment.interval.ms", "15000", 0, AT_ONCE),
+    fixed_ms("group.share.assignment.interval.ms", "1000", 0, AT_ONCE),
+    fixed_ms("group.share.min.assignment.interval.ms", "0", 0, AT_ONCE),
+    fixed_ms("group.share.max.assignment.interval.ms", "15000", 0, AT_ONCE),
+    fixed_ms("group.streams.assignment.interval.ms", "1000", 0, STREAMS),
+    fixed_ms("group.streams.min.assignment.interval.ms", "0", 0, STREAMS),
+    fixed_ms("group.streams.max.assignment.interval.ms", "15000", 0, STREAMS),
+    fixed_ms("group.streams.session.timeout.ms", "45000", 1, STREAMS),
+    fixed_ms("group.streams.min.session.timeout.ms", "45000", 1, STREAMS),
+    fixed_ms("group.streams.max.session.timeout.ms", "60000", 1, STREAMS),
+    fixed_ms("group.streams.heartbeat.interval.ms", "5000", 1, STREAMS),
+    fixed_ms("group.streams.min.heartbeat.interval.ms", "5000", 1, STREAMS),
+    fixed_ms("group.streams.max.heartbeat.interval.ms", "15000", 1, STREAMS),
+    fixed_ms("group.streams.initial.rebalance.delay.ms", "3000", 0, STREAMS),
+    Setting {
+        name: "group.streams.num.standby.replicas",
         kind: Int,
-        unit: Milliseconds,
-        default: Some("604800000"),
-        valid: AtLeast(1),
-        example: "604800000",
-        doc: TRANSACTIONS,
+        default: Some("0"),
+        valid: AtLeast(0),
+        doc: STREAMS,
+        ..FIXED_ROW
+    },
+    Setting {
+        name: "group.streams.max.standby.replicas",
+        kind: Int,
+        default: Some("2"),
+        valid: AtLeast(0),
+        doc: STREAMS,
         ..FIXED_ROW
     },
     Setting {
@@ -407,5 +425,112 @@ pub const BROKER_ACCEPTED: &[Setting] = &[
         example: "/usr/bin/kinit",
         doc: KERBEROS,
         ..LIVE_ROW
+    },
+];
+
+/// Group settings without effect.
+pub const GROUP_ACCEPTED: &[Setting] = &[
+    Setting {
+        name: "consumer.assignment.interval.ms",
+        kind: Int,
+        unit: Milliseconds,
+        valid: AtLeast(0),
+        broker: &[("group.consumer.assignment.interval.ms", 1)],
+        min: Some("group.consumer.min.assignment.interval.ms"),
+        max: Some("group.consumer.max.assignment.interval.ms"),
+        doc: AT_ONCE,
+        ..GROUP_ROW
+    },
+    Setting {
+        name: "share.assignment.interval.ms",
+        kind: Int,
+        unit: Milliseconds,
+        valid: AtLeast(0),
+        broker: &[("group.share.assignment.interval.ms", 1)],
+        min: Some("group.share.min.assignment.interval.ms"),
+        max: Some("group.share.max.assignment.interval.ms"),
+        doc: AT_ONCE,
+        ..GROUP_ROW
+    },
+    Setting {
+        name: "streams.assignment.interval.ms",
+        kind: Int,
+        unit: Milliseconds,
+        valid: AtLeast(0),
+        broker: &[("group.streams.assignment.interval.ms", 1)],
+        min: Some("group.streams.min.assignment.interval.ms"),
+        max: Some("group.streams.max.assignment.interval.ms"),
+        doc: STREAMS,
+        ..GROUP_ROW
+    },
+    Setting {
+        name: "streams.session.timeout.ms",
+        kind: Int,
+        unit: Milliseconds,
+        valid: AtLeast(1),
+        broker: &[("group.streams.session.timeout.ms", 1)],
+        min: Some("group.streams.min.session.timeout.ms"),
+        max: Some("group.streams.max.session.timeout.ms"),
+        doc: STREAMS,
+        ..GROUP_ROW
+    },
+    Setting {
+        name: "streams.heartbeat.interval.ms",
+        kind: Int,
+        unit: Milliseconds,
+        valid: AtLeast(1),
+        broker: &[("group.streams.heartbeat.interval.ms", 1)],
+        min: Some("group.streams.min.heartbeat.interval.ms"),
+        max: Some("group.streams.max.heartbeat.interval.ms"),
+        doc: STREAMS,
+        ..GROUP_ROW
+    },
+    Setting {
+        name: "streams.initial.rebalance.delay.ms",
+        kind: Int,
+        unit: Milliseconds,
+        valid: AtLeast(0),
+        broker: &[("group.streams.initial.rebalance.delay.ms", 1)],
+        doc: STREAMS,
+        ..GROUP_ROW
+    },
+    Setting {
+        name: "streams.num.standby.replicas",
+        kind: Int,
+        valid: AtLeast(0),
+        broker: &[("group.streams.num.standby.replicas", 1)],
+        max: Some("group.streams.max.standby.replicas"),
+        doc: STREAMS,
+        ..GROUP_ROW
+    },
+    Setting { name: "streams.assignor.name", valid: OneOf(&["sticky"]), doc: STREAMS, ..GROUP_ROW },
+    Setting { name: "streams.rack.aware.assignment.tags", kind: List, default: Some(""), doc: STREAMS, ..GROUP_ROW },
+    Setting {
+        name: "errors.deadletterqueue.topic.name",
+        default: Some(""),
+        valid: OneOf(&[""]),
+        doc: NO_DEAD_LETTERS,
+        ..GROUP_ROW
+    },
+    Setting {
+        name: "errors.deadletterqueue.copy.record.enable",
+        kind: Boolean,
+        default: Some("false"),
+        valid: OneOf(&["false"]),
+        doc: NO_DEAD_LETTERS,
+        ..GROUP_ROW
+    },
+    Setting { name: "consumer.assignor.offload.enable", kind: Boolean, doc: AT_ONCE, ..INTERNAL_ROW },
+    Setting { name: "share.assignor.offload.enable", kind: Boolean, doc: AT_ONCE, ..INTERNAL_ROW },
+    Setting { name: "streams.assignor.offload.enable", kind: Boolean, doc: STREAMS, ..INTERNAL_ROW },
+    Setting { name: "streams.acceptable.recovery.lag", kind: Long, valid: AtLeast(0), doc: STREAMS, ..INTERNAL_ROW },
+    Setting { name: "streams.num.warmup.replicas", kind: Int, valid: AtLeast(0), doc: STREAMS, ..INTERNAL_ROW },
+    Setting {
+        name: "streams.task.offset.interval.ms",
+        kind: Int,
+        unit: Milliseconds,
+        valid: AtLeast(1),
+        doc: STREAMS,
+        ..INTERNAL_ROW
     },
 ];

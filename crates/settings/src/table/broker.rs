@@ -2,7 +2,7 @@
 
 use super::settings;
 use crate::setting::{Scope, Unit::*, Valid::*};
-use crate::value::{AddressLimit, Endpoint, IoBackend};
+use crate::value::{AddressLimit, Endpoint, IoBackend, MigrationPolicy};
 
 const LIVE: Scope = Scope::BrokerDynamic;
 
@@ -138,6 +138,60 @@ settings! {
     "Maximum number of members of a group. The members of all groups share a part of `memory.bytes`; when it is used up, new members are refused as if the group were full."
     group_max_size: i32 = "group.max.size" { default: Some("2147483647"), valid: AtLeast(1), example: "1000" }
 
+    "Time without a heartbeat after which a member of a group with `group.protocol=consumer` is removed. A group can have its own `consumer.session.timeout.ms`."
+    group_consumer_session_timeout_ms: i32 = "group.consumer.session.timeout.ms" { unit: Milliseconds, default: Some("45000"), valid: AtLeast(1), example: "60000" }
+    "Lowest allowed value of `group.consumer.session.timeout.ms` and `consumer.session.timeout.ms`."
+    group_consumer_min_session_timeout_ms: i32 = "group.consumer.min.session.timeout.ms" { unit: Milliseconds, default: Some("45000"), valid: AtLeast(1), example: "6000" }
+    "Highest allowed value of `group.consumer.session.timeout.ms` and `consumer.session.timeout.ms`."
+    group_consumer_max_session_timeout_ms: i32 = "group.consumer.max.session.timeout.ms" { unit: Milliseconds, default: Some("60000"), valid: AtLeast(1), example: "300000" }
+    "Interval at which the members of a group with `group.protocol=consumer` send heartbeats. It must be shorter than the session timeout. A group can have its own `consumer.heartbeat.interval.ms`."
+    group_consumer_heartbeat_interval_ms: i32 = "group.consumer.heartbeat.interval.ms" { unit: Milliseconds, default: Some("5000"), valid: AtLeast(1), example: "10000" }
+    "Lowest allowed value of `group.consumer.heartbeat.interval.ms` and `consumer.heartbeat.interval.ms`."
+    group_consumer_min_heartbeat_interval_ms: i32 = "group.consumer.min.heartbeat.interval.ms" { unit: Milliseconds, default: Some("5000"), valid: AtLeast(1), example: "500" }
+    "Highest allowed value of `group.consumer.heartbeat.interval.ms` and `consumer.heartbeat.interval.ms`."
+    group_consumer_max_heartbeat_interval_ms: i32 = "group.consumer.max.heartbeat.interval.ms" { unit: Milliseconds, default: Some("15000"), valid: AtLeast(1), example: "30000" }
+    "Maximum number of members of a group with `group.protocol=consumer`."
+    group_consumer_max_size: i32 = "group.consumer.max.size" { default: Some("2147483647"), valid: AtLeast(1), example: "1000" }
+    "The assignors that members can choose with `group.remote.assignor`. The first one is the default."
+    group_consumer_assignors: Vec<String> = "group.consumer.assignors" { default: Some("uniform,range"), valid: OneOf(&["uniform", "range"]), example: "range" }
+    "The directions in which a group with members can change its protocol: `upgrade` is from `classic` to `consumer`, and `downgrade` is back."
+    group_consumer_migration_policy: MigrationPolicy = "group.consumer.migration.policy" { default: Some("bidirectional"), valid: OneOfAnyCase(&["bidirectional", "upgrade", "downgrade", "disabled"]), example: "disabled" }
+
+    "Time without a heartbeat after which a member of a share group is removed. A group can have its own `share.session.timeout.ms`."
+    group_share_session_timeout_ms: i32 = "group.share.session.timeout.ms" { unit: Milliseconds, default: Some("45000"), valid: AtLeast(1), example: "60000" }
+    "Lowest allowed value of `group.share.session.timeout.ms` and `share.session.timeout.ms`."
+    group_share_min_session_timeout_ms: i32 = "group.share.min.session.timeout.ms" { unit: Milliseconds, default: Some("45000"), valid: AtLeast(1), example: "6000" }
+    "Highest allowed value of `group.share.session.timeout.ms` and `share.session.timeout.ms`."
+    group_share_max_session_timeout_ms: i32 = "group.share.max.session.timeout.ms" { unit: Milliseconds, default: Some("60000"), valid: AtLeast(1), example: "300000" }
+    "Interval at which the members of a share group send heartbeats. It must be shorter than the session timeout. A group can have its own `share.heartbeat.interval.ms`."
+    group_share_heartbeat_interval_ms: i32 = "group.share.heartbeat.interval.ms" { unit: Milliseconds, default: Some("5000"), valid: AtLeast(1), example: "10000" }
+    "Lowest allowed value of `group.share.heartbeat.interval.ms` and `share.heartbeat.interval.ms`."
+    group_share_min_heartbeat_interval_ms: i32 = "group.share.min.heartbeat.interval.ms" { unit: Milliseconds, default: Some("5000"), valid: AtLeast(1), example: "500" }
+    "Highest allowed value of `group.share.heartbeat.interval.ms` and `share.heartbeat.interval.ms`."
+    group_share_max_heartbeat_interval_ms: i32 = "group.share.max.heartbeat.interval.ms" { unit: Milliseconds, default: Some("15000"), valid: AtLeast(1), example: "30000" }
+    "Time for which a member of a share group holds a record before the record is delivered again. A group can have its own `share.record.lock.duration.ms`."
+    group_share_record_lock_duration_ms: i32 = "group.share.record.lock.duration.ms" { unit: Milliseconds, default: Some("30000"), valid: Between(1000, 3_600_000), example: "60000" }
+    "Lowest allowed value of `group.share.record.lock.duration.ms` and `share.record.lock.duration.ms`."
+    group_share_min_record_lock_duration_ms: i32 = "group.share.min.record.lock.duration.ms" { unit: Milliseconds, default: Some("15000"), valid: Between(1000, 30_000), example: "1000" }
+    "Highest allowed value of `group.share.record.lock.duration.ms` and `share.record.lock.duration.ms`."
+    group_share_max_record_lock_duration_ms: i32 = "group.share.max.record.lock.duration.ms" { unit: Milliseconds, default: Some("60000"), valid: Between(30_000, 3_600_000), example: "600000" }
+    "Number of times that a share group delivers a record before it gives the record up. A group can have its own `share.delivery.count.limit`."
+    group_share_delivery_count_limit: i32 = "group.share.delivery.count.limit" { default: Some("5"), valid: Between(2, 10), example: "3" }
+    "Lowest allowed value of `group.share.delivery.count.limit` and `share.delivery.count.limit`."
+    group_share_min_delivery_count_limit: i32 = "group.share.min.delivery.count.limit" { default: Some("2"), valid: Between(2, 5), example: "3" }
+    "Highest allowed value of `group.share.delivery.count.limit` and `share.delivery.count.limit`."
+    group_share_max_delivery_count_limit: i32 = "group.share.max.delivery.count.limit" { default: Some("10"), valid: Between(5, 25), example: "25" }
+    "Maximum number of records of one partition that a share group has in delivery. A group can have its own `share.partition.max.record.locks`."
+    group_share_partition_max_record_locks: i32 = "group.share.partition.max.record.locks" { default: Some("2000"), valid: Between(100, 10_000), example: "500" }
+    "Lowest allowed value of `group.share.partition.max.record.locks` and `share.partition.max.record.locks`."
+    group_share_min_partition_max_record_locks: i32 = "group.share.min.partition.max.record.locks" { default: Some("100"), valid: Between(100, 2000), example: "500" }
+    "Highest allowed value of `group.share.partition.max.record.locks` and `share.partition.max.record.locks`."
+    group_share_max_partition_max_record_locks: i32 = "group.share.max.partition.max.record.locks" { default: Some("4000"), valid: Between(2000, 10_000), example: "10000" }
+    "Maximum number of members of a share group."
+    group_share_max_size: i32 = "group.share.max.size" { default: Some("200"), valid: Between(1, 1000), example: "1000" }
+    "Maximum number of share sessions on one broker. It must be at least `group.share.max.size`."
+    group_share_max_share_sessions: i32 = "group.share.max.share.sessions" { default: Some("2000"), valid: AtLeast(1), example: "10000" }
+
     "Number of partitions of `__consumer_offsets`. It cannot change after the topic was created. The maximum is the number of partitions that one request may create."
     offsets_topic_num_partitions: i32 = "offsets.topic.num.partitions" { default: Some("50"), valid: Between(1, 10_000), example: "16" }
     "Number of replicas of `__consumer_offsets` when it is created. If there are fewer brokers, each has one replica."
@@ -153,4 +207,24 @@ settings! {
 
     "Time that the state of an idempotent producer is kept after its last batch."
     producer_id_expiration_ms: i32 = "producer.id.expiration.ms" { unit: Milliseconds, scope: LIVE, default: Some("86400000"), valid: AtLeast(1), example: "3600000" }
+
+    "Longest timeout that a producer can choose for its transactions."
+    transaction_max_timeout_ms: i32 = "transaction.max.timeout.ms" { unit: Milliseconds, default: Some("900000"), valid: AtLeast(1), example: "3600000" }
+    "Time without a transaction after which a transactional id is forgotten."
+    transactional_id_expiration_ms: i32 = "transactional.id.expiration.ms" { unit: Milliseconds, default: Some("604800000"), valid: AtLeast(1), example: "86400000" }
+    "Interval at which expired transactional ids are deleted."
+    transaction_remove_expired_transaction_cleanup_interval_ms: i32 = "transaction.remove.expired.transaction.cleanup.interval.ms" { unit: Milliseconds, default: Some("3600000"), valid: AtLeast(1), example: "60000" }
+    "Number of partitions of `__transaction_state`. It cannot change after the topic was created."
+    transaction_state_log_num_partitions: i32 = "transaction.state.log.num.partitions" { default: Some("50"), valid: Between(1, 10_000), example: "16" }
+    "Number of replicas of `__transaction_state` when it is created. If there are fewer brokers, each has one replica."
+    transaction_state_log_replication_factor: i16 = "transaction.state.log.replication.factor" { default: Some("3"), valid: AtLeast(1), example: "1" }
+    "Segment size of `__transaction_state`. Small segments make compaction and loading fast."
+    transaction_state_log_segment_bytes: i32 = "transaction.state.log.segment.bytes" { unit: Bytes, default: Some("104857600"), valid: AtLeast(14), example: "16777216" }
+    "The level of the feature `transaction.version` that clients are told. With 2, each transaction of a client that supports this has an epoch of its own (KIP-890). Use the same value on all brokers. Kafka sets the level with `kafka-features` instead."
+    transaction_version: i16 = "transaction.version" { default: Some("2"), valid: Between(1, 2), example: "1" }
+
+    "Whether clients are asked for their metrics (KIP-714), which then appear in `/metrics`. Subscriptions select the clients and the metrics; `kafka-client-metrics` creates them. Kafka has no such setting, and needs a plugin instead."
+    telemetry_enable: bool = "telemetry.enable" { default: Some("false"), example: "true" }
+    "Maximum size of the metrics that a client sends at a time, before and after decompression."
+    telemetry_max_bytes: i32 = "telemetry.max.bytes" { unit: Bytes, default: Some("1048576"), valid: Between(1, 16 << 20), example: "262144" }
 }

@@ -2,6 +2,7 @@
 
 mod alter;
 mod describe;
+mod named;
 mod properties;
 mod rows;
 mod startup;

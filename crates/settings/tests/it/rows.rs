@@ -1,6 +1,6 @@
 //! Checks that every row is consistent and matches Kafka.
 
-use ailurus_settings::registry::{broker_settings, topic, topic_settings};
+use ailurus_settings::registry::{broker_settings, group_settings, subscription_settings, topic, topic_settings};
 use ailurus_settings::{
     BrokerSettings, Kind, Profile, Setting, TopicOverrides, describe_broker, describe_topic, reference,
 };
@@ -10,6 +10,10 @@ const TOPICS: &str = include_str!("../../testdata/kafka-4-topic-configs.txt");
 const BROKERS: &str = include_str!("../../testdata/kafka-4-broker-configs.txt");
 /// Topic settings that Kafka does not have.
 const OURS: [&str; 3] = ["write.caching", "replication.factor", "preferred.leader.racks"];
+
+fn all_rows() -> impl Iterator<Item = &'static Setting> {
+    topic_settings().chain(broker_settings()).chain(group_settings()).chain(subscription_settings())
+}
 
 fn lines(text: &str) -> impl Iterator<Item = Vec<&str>> {
     text.lines().filter(|line| !line.starts_with('#')).map(|line| line.split_whitespace().collect())
@@ -46,7 +50,7 @@ fn brokers_have_kafkas_types_and_defaults() {
 
 #[test]
 fn every_row_is_consistent() {
-    for row in topic_settings().chain(broker_settings()) {
+    for row in all_rows() {
         let name = row.name;
         assert!(
             name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '.'),
@@ -89,7 +93,7 @@ fn the_reference_page_is_up_to_date() {
 }
 
 fn any_row() -> impl Strategy<Value = &'static Setting> {
-    prop::sample::select(topic_settings().chain(broker_settings()).collect::<Vec<_>>())
+    prop::sample::select(all_rows().collect::<Vec<_>>())
 }
 
 proptest! {

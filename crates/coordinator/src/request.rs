@@ -208,6 +208,8 @@ pub struct CommitRequest {
     pub member_id: String,
     /// `group.instance.id` (v7+).
     pub instance_id: Option<String>,
+    /// Whether a producer commits the offsets as part of a transaction.
+    pub transactional: bool,
     /// Retention time in milliseconds, which replaces `offsets.retention.minutes` (v2-4). `None` is
     /// encoded as -1.
     pub retention_ms: Option<i64>,

@@ -212,8 +212,8 @@ impl Slice {
         };
         let topics = request.topics.iter().map(|(topic, partitions)| (topic.as_str(), partitions.len()));
         let more = match self.groups.get(request.group_id.as_str()) {
-            Some(slot) => slot.group.commit_bytes_added(&request),
-            None => group_bytes(&request.group_id) + Group::new(Rc::from("")).commit_bytes_added(&request),
+            Some(slot) => slot.group.offsets().commit_bytes_added(&request),
+            None => group_bytes(&request.group_id) + Group::new(Rc::from("")).offsets().commit_bytes_added(&request),
         };
         let storable = is_storable(&request.group_id, topics) && self.has_space(more);
         let checked = checked.and(if storable { Ok(()) } else { Err(GroupError::InvalidCommitOffsetSize) });
@@ -242,9 +242,9 @@ impl Slice {
         there: impl Fn(&str, TopicId) -> bool,
     ) -> Result<FetchedTopics, GroupError> {
         match self.groups.get(request.group_id.as_str()) {
-            Some(slot) => Ok(slot.group.fetch(request, there)),
+            Some(slot) => Ok(slot.group.offsets().fetch(request, there)),
             None if request.member_epoch >= 0 => Err(GroupError::GroupIdNotFound),
-            None => Ok(Group::new(Rc::from("")).fetch(request, there)),
+            None => Ok(Group::new(Rc::from("")).offsets().fetch(request, there)),
         }
     }
 
@@ -336,13 +336,13 @@ impl Slice {
         effects: &mut Effects,
     ) {
         if self.groups.contains_key(group_id) {
-            self.with_group(now, group_id, effects, |group, cx| group.forget_topics(cx, deleted, before));
+            self.with_group(now, group_id, effects, |group, cx| group.offsets().forget_topics(cx, deleted, before));
         }
     }
 
     /// Returns whether the group has an offset of a topic for which `topics` returns true.
     pub(crate) fn has_offsets_of(&self, group_id: &str, topics: impl Fn(&str, TopicId) -> bool) -> bool {
-        self.groups.get(group_id).is_some_and(|slot| slot.group.has_offsets_of(topics))
+        self.groups.get(group_id).is_some_and(|slot| slot.group.offsets().has_offsets_of(topics))
     }
 
     /// Processes the deadlines that have passed, once for each group. Deadlines that this call sets

@@ -1,8 +1,6 @@
 //! Events of a group that are written to the broker's log output: the start of a rebalance with its
 //! reason, and its end.
 
-use crate::group::member::Member;
-
 /// An event of a group. The driver writes it to the broker's log output.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupEvent {
@@ -77,20 +75,5 @@ impl Why {
             Why::NotSynced => "member did not fetch its assignment within the rebalance timeout",
             Why::TooLarge => "more members than group.max.size",
         }
-    }
-}
-
-impl Cause {
-    /// Creates the cause that `members` have in common. Returns `None` if there are no members.
-    pub(crate) fn of<'a>(why: Why, members: impl IntoIterator<Item = &'a Member>) -> Option<Cause> {
-        let mut members = members.into_iter();
-        let first = members.next()?;
-        Some(Cause {
-            why,
-            count: 1 + members.count(),
-            member_id: first.id.clone(),
-            client_id: first.client_id.clone(),
-            client_host: first.client_host.clone(),
-        })
     }
 }

@@ -1,168 +1,34 @@
-//! A classic consumer group: its members, its generation, and its committed offsets.
+//! A group: its committed offsets and its members.
 //!
-//! ```text
-//!            first join                all joined, or deadline             leader's assignment is in the log
-//!   Empty ───────────────▶ Preparing ─────────────────────────▶ Completing ─────────────────────────▶ Stable
-//!     ▲                     ▲   │  ▲                                │                                     │
-//!     └── no member left ───┼───┘  └──── member gone or changed ────┴─────────────────────────────────────┘
-//! ```
-//!
-//! A group has two kinds of state:
-//!
-//! - *Stored* state: the last generation that reached Stable or Empty, with its members and
-//!   assignments, and the offsets. Only `replay.rs` changes it, from a record that is in the log,
-//!   both live and during recovery. An operation that needs such a change adds the record to
-//!   [`Effects`] and leaves the stored state as it is.
-//! - *Transient* state: the members that have joined the next generation, parked requests, and
-//!   deadlines. It is never stored and ends with the process. Clients then join again. Operations
-//!   change it directly.
-//!
-//! Invariants:
-//!
-//! - Every token is answered exactly once.
-//! - A member with a parked request has no session deadline, except during the first join of a new
-//!   member.
-//! - Preparing and Completing have a deadline, so no request is parked forever.
-//!
-//! Reading order: `member`; the operations `join`, `sync` and `presence` (heartbeat, leave,
-//! expiry); `rebalance`, which they trigger; `replay` for the stored state; `offsets`; `event` for
-//! the events in the broker's log output.
+//! Reading order: `effects` and `event` for the results of decisions; `offsets`; `classic`.
 
+mod classic;
+mod effects;
 mod event;
-mod join;
-mod member;
 mod offsets;
-mod presence;
-mod rebalance;
-mod replay;
-mod sync;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use crate::catalog::Catalog;
-use crate::clock::{Now, Tick};
-use crate::config::GroupConfig;
+use crate::clock::Tick;
 use crate::error::GroupError;
-use crate::format::{CommittedOffset, GroupMetadata, MemberMetadata, Record};
+use crate::format::{CommittedOffset, GroupMetadata};
+use crate::group::classic::ClassicGroup;
+pub(crate) use crate::group::classic::Joining;
+pub(crate) use crate::group::effects::Cx;
+pub use crate::group::effects::{Answer, Effects};
 pub use crate::group::event::{Cause, EventKind, GroupEvent, Why};
-pub(crate) use crate::group::join::Joining;
-use crate::group::member::{Member, Members};
-use crate::request::{DescribedGroup, DescribedMember, GroupState, JoinReply, Refuse, SyncReply, Token};
-use crate::subscription;
+use crate::group::offsets::Offsets;
+use crate::lag::{GroupLag, Readable};
+use crate::request::{
+    CommitRequest, DescribedGroup, GroupState, HeartbeatRequest, JoinRequest, LeavingMember, OffsetDeleteRequest,
+    PartitionErrors, SyncRequest, Token,
+};
 
-/// The answer to a request that can be parked.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Answer {
-    /// The reply to a JoinGroup request.
-    Join(JoinReply),
-    /// The reply to a SyncGroup request.
-    Sync(SyncReply),
-}
-
-impl Refuse for Answer {
-    fn refuse(&mut self, error: GroupError) {
-        match self {
-            Answer::Join(reply) => *reply = JoinReply::refused(std::mem::take(&mut reply.member_id), error),
-            Answer::Sync(reply) => *reply = SyncReply::refused(error),
-        }
-    }
-}
-
-/// The results of a decision, to be processed by the driver.
-///
-/// The driver appends the records to the log, unchanged and in order. Then it replays each record,
-/// or calls `append_failed` if the append failed. It sends the answers once everything appended so
-/// far is committed.
-#[derive(Default, Debug)]
-pub struct Effects {
-    /// Records to append and then to replay.
-    pub records: Vec<Record>,
-    /// Answers to send.
-    pub answers: Vec<(Token, Answer)>,
-    /// Events to write to the broker's log output.
-    pub events: Vec<GroupEvent>,
-}
-
-impl Effects {
-    pub(crate) fn join(&mut self, token: Token, reply: JoinReply) {
-        self.answers.push((token, Answer::Join(reply)));
-    }
-
-    pub(crate) fn sync(&mut self, token: Token, reply: SyncReply) {
-        self.answers.push((token, Answer::Sync(reply)));
-    }
-}
-
-/// The context of an operation.
-pub(crate) struct Cx<'a> {
-    pub(crate) now: Now,
-    pub(crate) config: &'a GroupConfig,
-    #[allow(dead_code, reason = "for consumer groups")]
-    pub(crate) catalog: &'a dyn Catalog,
-    pub(crate) effects: &'a mut Effects,
-}
-
-/// The state of the group, with its deadline.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Phase {
-    Empty,
-    /// Members are joining. Those that have not joined by the deadline are removed.
-    Preparing {
-        deadline: Tick,
-        initial: Option<Initial>,
-    },
-    /// The leader computes the assignment. Members that have not synced by the deadline are
-    /// removed.
-    Completing {
-        deadline: Tick,
-    },
-    /// The members have a generation. `deadline` is that of Completing, while some members have not
-    /// synced yet.
-    Stable {
-        deadline: Option<Tick>,
-    },
-}
-
-/// The first rebalance of an empty group. It waits for a delay, which is repeated as long as new
-/// members join during it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Initial {
-    /// Time by which the deadline may still be extended, in milliseconds.
-    remaining_ms: u64,
-    /// Whether a member has joined since the deadline was set.
-    grew: bool,
-}
-
-/// A classic consumer group, as described in the [module documentation](self).
+/// A group, as described in the [module documentation](self).
 pub(crate) struct Group {
     id: Rc<str>,
-    phase: Phase,
-    /// The current generation. It is 0 for a new group, because Kafka's clients take -1 for "no
-    /// generation".
-    generation: i32,
-    protocol_type: Option<String>,
-    protocol: Option<String>,
-    leader: Option<String>,
-    /// Time at which the group became Stable or Empty, in milliseconds since 1970. `None` for a
-    /// group that never had members.
-    state_since: Option<i64>,
-    members: Members,
-    /// Member ids that were given out (KIP-394) but have not joined yet, with the time at which
-    /// they expire.
-    pending: BTreeMap<String, Tick>,
-    /// Whether the log has a record of the group, so that its removal needs a tombstone.
-    stored: bool,
-    offsets: BTreeMap<String, BTreeMap<i32, Kept>>,
-    /// Memory used by the offsets, in bytes.
-    offset_bytes: u64,
-}
-
-/// A committed offset in memory.
-struct Kept {
-    stored: CommittedOffset,
-    /// Sequence number of the offset within the slice, in the order of commits.
-    place: u64,
+    offsets: Offsets,
+    classic: ClassicGroup,
 }
 
 /// Returns the memory that a group without members and offsets uses, in bytes: about twice the size
@@ -173,167 +39,159 @@ pub(crate) fn group_bytes(id: &str) -> u64 {
 
 impl Group {
     pub(crate) fn new(id: Rc<str>) -> Self {
-        Group {
-            id,
-            phase: Phase::Empty,
-            generation: 0,
-            protocol_type: None,
-            protocol: None,
-            leader: None,
-            state_since: None,
-            members: Members::default(),
-            pending: BTreeMap::new(),
-            stored: false,
-            offsets: BTreeMap::new(),
-            offset_bytes: 0,
-        }
+        Group { offsets: Offsets::new(id.clone()), classic: ClassicGroup::new(id.clone()), id }
     }
 
     pub(crate) fn id(&self) -> &Rc<str> {
         &self.id
     }
 
+    pub(crate) fn offsets(&self) -> &Offsets {
+        &self.offsets
+    }
+
     pub(crate) fn state(&self) -> GroupState {
-        match self.phase {
-            Phase::Empty => GroupState::Empty,
-            Phase::Preparing { .. } => GroupState::PreparingRebalance,
-            Phase::Completing { .. } => GroupState::CompletingRebalance,
-            Phase::Stable { .. } => GroupState::Stable,
-        }
+        self.classic.state()
     }
 
     pub(crate) fn protocol_type(&self) -> &str {
-        self.protocol_type.as_deref().unwrap_or_default()
+        self.classic.protocol_type()
     }
 
     /// Returns true if the group can be removed from memory without loss, because it is empty and
     /// the log has no record of it.
     pub(crate) fn is_forgettable(&self) -> bool {
-        self.phase == Phase::Empty && !self.stored && self.pending.is_empty() && self.offsets.is_empty()
+        self.classic.is_forgettable() && self.offsets.is_empty()
     }
 
     /// Returns the earliest of all deadlines of the group.
     pub(crate) fn next_deadline(&self) -> Option<Tick> {
-        let phase = match self.phase {
-            Phase::Empty => None,
-            Phase::Preparing { deadline, .. } | Phase::Completing { deadline } => Some(deadline),
-            Phase::Stable { deadline } => deadline,
-        };
-        let sessions = self.members.iter().filter_map(|member| member.session_ends);
-        sessions.chain(self.pending.values().copied()).chain(phase).min()
+        self.classic.next_deadline()
     }
 
     /// Returns the memory that the group uses, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
-        group_bytes(&self.id) + self.members_bytes() + self.offset_bytes
+        group_bytes(&self.id) + self.classic.bytes() + self.offsets.bytes()
     }
 
-    /// Returns the memory used by members and by member ids that have not joined yet, in bytes.
-    fn members_bytes(&self) -> u64 {
-        let pending = self.pending.keys().map(|id| (member::MEMBER_BYTES + id.len()) as u64);
-        self.members.iter().map(Member::bytes).sum::<u64>() + pending.sum::<u64>()
+    /// Returns the memory that this join adds, in bytes.
+    pub(crate) fn bytes_added(&self, request: &JoinRequest) -> u64 {
+        self.classic.bytes_added(request)
     }
 
-    /// Refuses all parked requests, because another broker now coordinates the group.
-    pub(crate) fn abandon(&mut self, effects: &mut Effects, error: GroupError) {
-        for member in self.members.iter_mut() {
-            if let Some(token) = member.join.take() {
-                effects.join(token, JoinReply::refused(member.id.clone(), error));
-            }
-            if let Some(token) = member.sync.take() {
-                effects.sync(token, SyncReply::refused(error));
-            }
+    /// Returns the memory that these assignments add, in bytes.
+    pub(crate) fn assignment_bytes_added(&self, request: &SyncRequest) -> u64 {
+        self.classic.assignment_bytes_added(request)
+    }
+
+    pub(crate) fn join(&mut self, cx: &mut Cx<'_>, joining: Joining) {
+        self.classic.join(cx, joining);
+    }
+
+    pub(crate) fn sync(&mut self, cx: &mut Cx<'_>, token: Token, request: SyncRequest) {
+        self.classic.sync(cx, token, request);
+    }
+
+    pub(crate) fn heartbeat(&mut self, cx: &mut Cx<'_>, request: &HeartbeatRequest) -> Result<(), GroupError> {
+        self.classic.heartbeat(cx, request)
+    }
+
+    pub(crate) fn leave(
+        &mut self,
+        cx: &mut Cx<'_>,
+        leaving: Vec<LeavingMember>,
+    ) -> Vec<(LeavingMember, Option<GroupError>)> {
+        self.classic.leave(cx, leaving)
+    }
+
+    /// Checks whether this commit is allowed.
+    ///
+    /// Members commit with their id and generation. Clients without group membership (tools,
+    /// consumers that assign partitions to themselves) commit without them, as long as the group
+    /// has no members. Old producers cannot name a member, so a transaction may always do without.
+    pub(crate) fn check_commit(&self, request: &CommitRequest) -> Result<(), GroupError> {
+        let names_member = request.generation >= 0 || !request.member_id.is_empty() || request.instance_id.is_some();
+        if request.generation < 0 && self.state() == GroupState::Empty {
+            return Ok(());
+        }
+        if !names_member {
+            return if request.transactional { Ok(()) } else { Err(GroupError::UnknownMemberId) };
+        }
+        self.classic.check_commit(request)
+    }
+
+    /// Creates the records of those offsets that can be stored. The request must have passed
+    /// [`Group::check_commit`].
+    pub(crate) fn commit(&mut self, cx: &mut Cx<'_>, request: CommitRequest) -> PartitionErrors {
+        self.classic.heard_of(cx, &request.member_id);
+        self.offsets.commit(cx, request)
+    }
+
+    /// Handles OffsetDelete. Offsets of topics that members consume are kept.
+    pub(crate) fn delete_offsets(
+        &self,
+        cx: &mut Cx<'_>,
+        request: OffsetDeleteRequest,
+    ) -> Result<PartitionErrors, GroupError> {
+        Ok(self.offsets.delete(cx, request, &self.classic.undeletable()?))
+    }
+
+    /// Handles DeleteGroups, by writing tombstones for all records of the group.
+    pub(crate) fn delete(&mut self, cx: &mut Cx<'_>) -> Result<(), GroupError> {
+        if self.state() != GroupState::Empty {
+            return Err(GroupError::NonEmptyGroup);
+        }
+        self.offsets.delete_all(cx);
+        self.classic.remove(cx);
+        Ok(())
+    }
+
+    /// Writes tombstones for expired offsets, and for the group itself once it has neither members
+    /// nor offsets.
+    pub(crate) fn expire(&mut self, cx: &mut Cx<'_>) {
+        if self.offsets.expire(cx, &self.classic.in_use()) == 0 && self.classic.is_deserted() {
+            self.classic.remove(cx);
         }
     }
 
     /// Returns the description of the group for DescribeGroups.
     pub(crate) fn describe(&self) -> DescribedGroup {
-        let stable = matches!(self.phase, Phase::Stable { .. });
-        let protocol = if stable { self.protocol.clone().unwrap_or_default() } else { String::new() };
-        let describe = |member: &Member| DescribedMember {
-            member_id: member.id.clone(),
-            instance_id: member.instance_id.clone(),
-            client_id: member.client_id.clone(),
-            client_host: member.client_host.clone(),
-            metadata: if stable { member.metadata(&protocol) } else { Default::default() },
-            assignment: if stable { member.assignment.clone() } else { Default::default() },
-        };
-        DescribedGroup {
-            error: None,
-            group_id: self.id.to_string(),
-            state: self.state(),
-            protocol_type: self.protocol_type().to_owned(),
-            members: self.members.iter().map(describe).collect(),
-            protocol,
-        }
+        self.classic.describe()
     }
 
-    /// Checks that the member exists and, if `instance_id` is given, that it is the current member
-    /// with this instance id.
-    fn check_member(&self, member_id: &str, instance_id: Option<&str>) -> Result<(), GroupError> {
-        if let Some(instance) = instance_id {
-            let known = self.members.instance(instance).ok_or(GroupError::UnknownMemberId)?;
-            if known.id != member_id {
-                return Err(GroupError::FencedInstanceId);
-            }
-        }
-        self.members.get(member_id).map(|_| ()).ok_or(GroupError::UnknownMemberId)
+    /// Compares the committed offsets with the offsets that consumers can read.
+    pub(crate) fn lag(&self, readable: &Readable) -> GroupLag {
+        let members = self.classic.members_count();
+        GroupLag { group: self.id.to_string(), members, topics: self.offsets.lag(readable) }
     }
 
-    fn check_generation(&self, generation: i32) -> Result<(), GroupError> {
-        if generation == self.generation { Ok(()) } else { Err(GroupError::IllegalGeneration) }
+    /// Processes all deadlines that have passed.
+    pub(crate) fn on_time(&mut self, cx: &mut Cx<'_>) {
+        self.classic.on_time(cx);
     }
 
-    fn event(&self, cx: &mut Cx<'_>, kind: EventKind) {
-        cx.effects.events.push(GroupEvent { group: self.id.to_string(), members: self.members.len(), kind });
+    /// Applies the record of a classic group.
+    pub(crate) fn replay_group(&mut self, cx: &mut Cx<'_>, stored: Option<&GroupMetadata>) {
+        self.classic.replay_group(cx, stored);
     }
 
-    fn is_leader(&self, member_id: &str) -> bool {
-        self.leader.as_deref() == Some(member_id)
+    /// See [`Offsets::replay`].
+    pub(crate) fn replay_offset(&mut self, topic: &str, partition: i32, stored: Option<&CommittedOffset>, place: u64) {
+        self.offsets.replay(topic, partition, stored, place);
     }
 
-    /// Returns the time that a rebalance waits, in milliseconds: the longest rebalance timeout of
-    /// all members. It is at least 1 even if requests or records have lower values, so that a
-    /// deadline is always in the future.
-    fn rebalance_timeout_ms(&self) -> u64 {
-        self.members.iter().map(|member| member.rebalance_timeout_ms.max(1) as u64).max().unwrap_or(1)
+    /// Completes loading after all records have been applied.
+    pub(crate) fn loaded(&mut self, cx: &mut Cx<'_>) {
+        self.classic.loaded(cx);
     }
 
-    /// Returns the topics to which the members have subscribed. Returns `None` if the members are
-    /// not consumers, or if the metadata of one of them cannot be parsed.
-    fn subscribed_topics(&self) -> Option<BTreeSet<String>> {
-        if self.protocol_type() != subscription::CONSUMER {
-            return None;
-        }
-        let mut topics = BTreeSet::new();
-        for member in self.members.iter() {
-            let protocol = self.protocol.as_deref()?;
-            topics.append(&mut subscription::topics(&member.metadata(protocol))?);
-        }
-        Some(topics)
+    /// Handles a failed append of a record that this group requested.
+    pub(crate) fn append_failed(&mut self, cx: &mut Cx<'_>, error: GroupError) {
+        self.classic.append_failed(cx, error);
     }
 
-    /// Creates a record of the group's current state. `assignment` returns the assignment of each
-    /// member.
-    fn snapshot(&self, now: Now, assignment: impl Fn(&Member) -> bytes::Bytes) -> GroupMetadata {
-        let protocol = self.protocol.as_deref().unwrap_or_default();
-        let member = |member: &Member| MemberMetadata {
-            member_id: member.id.clone(),
-            instance_id: member.instance_id.clone(),
-            client_id: member.client_id.clone(),
-            client_host: member.client_host.clone(),
-            rebalance_timeout_ms: member.rebalance_timeout_ms,
-            session_timeout_ms: member.session_timeout_ms,
-            subscription: member.metadata(protocol),
-            assignment: assignment(member),
-        };
-        GroupMetadata {
-            protocol_type: self.protocol_type().to_owned(),
-            generation: self.generation,
-            protocol: self.protocol.clone(),
-            leader: self.leader.clone(),
-            current_state_timestamp: Some(now.unix_ms),
-            members: self.members.iter().map(member).collect(),
-        }
+    /// Refuses all parked requests, because another broker now coordinates the group.
+    pub(crate) fn abandon(&mut self, effects: &mut Effects, error: GroupError) {
+        self.classic.abandon(effects, error);
     }
 }

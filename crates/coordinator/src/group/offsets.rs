@@ -1,32 +1,117 @@
-//! Committed offsets: checks commits, and returns, deletes and expires offsets.
+//! The committed offsets of a group: stores, returns, deletes and expires them. The members of the
+//! group decide who may commit, and which offsets are in use.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use ailurus_model::TopicId;
 
 use crate::error::GroupError;
 use crate::format::{CommittedOffset, Record, string_fits};
-use crate::group::{Cx, Group, Kept, Phase};
-use crate::lag::{GroupLag, Readable, TopicLag};
+use crate::group::effects::Cx;
+use crate::lag::{Readable, TopicLag};
 use crate::request::{CommitPartition, CommitRequest, FetchRequest, FetchedPartition, FetchedTopics};
 use crate::request::{OffsetDeleteRequest, PartitionErrors};
-use crate::subscription;
+
+/// The committed offsets of a group.
+pub(crate) struct Offsets {
+    group_id: Rc<str>,
+    topics: BTreeMap<String, BTreeMap<i32, Kept>>,
+    /// Memory used by the offsets, in bytes.
+    bytes: u64,
+}
+
+/// A committed offset in memory.
+struct Kept {
+    stored: CommittedOffset,
+    /// Sequence number of the offset within the slice, in the order of commits.
+    place: u64,
+}
+
+/// The offsets that the members of a group use. These neither expire nor can be deleted.
+pub(crate) enum InUse {
+    /// The group has no members.
+    Nothing {
+        /// Time at which the last member left, in milliseconds since 1970, if there was one.
+        since: Option<i64>,
+    },
+    /// The offsets of the topics to which the members have subscribed.
+    Topics(BTreeSet<String>),
+    /// All offsets, because the subscriptions are not known.
+    Everything,
+}
+
+impl InUse {
+    fn contains(&self, topic: &str) -> bool {
+        match self {
+            InUse::Nothing { .. } => false,
+            InUse::Topics(topics) => topics.contains(topic),
+            InUse::Everything => true,
+        }
+    }
+}
 
 /// Returns the memory used for a topic in addition to its offsets, in bytes. The map of a topic has
 /// space for eleven offsets from the start.
-pub(crate) fn topic_bytes(topic: &str) -> u64 {
+fn topic_bytes(topic: &str) -> u64 {
     1024 + topic.len() as u64
 }
 
 /// Returns the memory used for a committed offset, in bytes: an entry of a map that may be half
 /// empty, and the client's text.
-pub(crate) fn offset_bytes(metadata: &str) -> u64 {
+fn offset_bytes(metadata: &str) -> u64 {
     160 + metadata.len() as u64
 }
 
-impl Group {
+impl Offsets {
+    pub(crate) fn new(group_id: Rc<str>) -> Self {
+        Offsets { group_id, topics: BTreeMap::new(), bytes: 0 }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.topics.is_empty()
+    }
+
+    /// Returns the memory that the offsets use, in bytes.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Applies a committed offset, or the removal of one (`None`). `place` is its sequence number,
+    /// which increases with each call.
+    pub(crate) fn replay(&mut self, topic: &str, partition: i32, stored: Option<&CommittedOffset>, place: u64) {
+        match stored {
+            Some(offset) => {
+                // Looks up the topic twice in order to copy its name only for a new topic.
+                let partitions = match self.topics.get_mut(topic) {
+                    Some(partitions) => partitions,
+                    None => {
+                        self.bytes += topic_bytes(topic);
+                        self.topics.entry(topic.to_owned()).or_default()
+                    }
+                };
+                self.bytes += offset_bytes(&offset.metadata);
+                if let Some(before) = partitions.insert(partition, Kept { stored: offset.clone(), place }) {
+                    self.bytes -= offset_bytes(&before.stored.metadata);
+                }
+            }
+            None => {
+                let Some(partitions) = self.topics.get_mut(topic) else { return };
+                if let Some(before) = partitions.remove(&partition) {
+                    self.bytes -= offset_bytes(&before.stored.metadata);
+                }
+                if partitions.is_empty() {
+                    self.topics.remove(topic);
+                    self.bytes -= topic_bytes(topic);
+                }
+            }
+        }
+    }
+
     /// Returns the memory that the offsets in this request add to the group, in bytes.
     pub(crate) fn commit_bytes_added(&self, request: &CommitRequest) -> u64 {
         let topic = |(topic, partitions): &(String, Vec<CommitPartition>)| {
-            let known = self.offsets.get(topic);
+            let known = self.topics.get(topic);
             let added = |commit: &CommitPartition| {
                 let before = known.and_then(|known| known.get(&commit.partition));
                 let before = before.map_or(0, |kept| offset_bytes(&kept.stored.metadata));
@@ -38,32 +123,8 @@ impl Group {
         request.topics.iter().map(topic).sum()
     }
 
-    /// Checks whether this commit is allowed.
-    ///
-    /// Members commit with their id and generation. Clients without group membership (tools,
-    /// consumers that assign partitions to themselves) commit without them, as long as the group
-    /// has no members. Commits are allowed in Preparing, because members commit before they release
-    /// their partitions. In Completing, the partitions may already belong to other members.
-    pub(crate) fn check_commit(&self, request: &CommitRequest) -> Result<(), GroupError> {
-        if request.generation < 0 && self.phase == Phase::Empty {
-            return Ok(());
-        }
-        let names_member = request.generation >= 0 || !request.member_id.is_empty() || request.instance_id.is_some();
-        if !names_member {
-            return Err(GroupError::UnknownMemberId);
-        }
-        self.check_member(&request.member_id, request.instance_id.as_deref())?;
-        self.check_generation(request.generation)?;
-        if let Phase::Completing { .. } = self.phase {
-            return Err(GroupError::RebalanceInProgress);
-        }
-        Ok(())
-    }
-
-    /// Creates the records of those offsets that can be stored. The request must have passed
-    /// [`Group::check_commit`].
-    pub(crate) fn commit(&mut self, cx: &mut Cx<'_>, request: CommitRequest) -> PartitionErrors {
-        self.heard_of(cx, &request.member_id);
+    /// Creates the records of those offsets that can be stored.
+    pub(crate) fn commit(&self, cx: &mut Cx<'_>, request: CommitRequest) -> PartitionErrors {
         let expire_timestamp = request.retention_ms.map(|keep| cx.now.unix_ms.saturating_add(keep));
         let mut answer = PartitionErrors::with_capacity(request.topics.len());
         for (topic, partitions) in request.topics {
@@ -101,7 +162,7 @@ impl Group {
     }
 
     fn offset_record(&self, topic: &str, partition: i32, value: Option<CommittedOffset>) -> Record {
-        Record::Offset { group: self.id.to_string(), topic: topic.to_owned(), partition, value }
+        Record::Offset { group: self.group_id.to_string(), topic: topic.to_owned(), partition, value }
     }
 
     /// Returns the committed offsets, and -1 for partitions without one. Offsets count only if
@@ -119,46 +180,34 @@ impl Group {
                 topics.iter().map(fetch).collect()
             }
             None => {
-                let all = |(topic, partitions): (&String, &std::collections::BTreeMap<i32, Kept>)| {
+                let all = |(topic, partitions): (&String, &BTreeMap<i32, Kept>)| {
                     let current = partitions.iter().filter(|(_, kept)| there(topic, kept.stored.topic_id));
                     let fetched: Vec<_> = current.map(|(partition, kept)| fetched(*partition, &kept.stored)).collect();
                     (!fetched.is_empty()).then(|| (topic.clone(), fetched))
                 };
-                self.offsets.iter().filter_map(all).collect()
+                self.topics.iter().filter_map(all).collect()
             }
         }
     }
 
     /// Compares the committed offsets with the offsets that consumers can read.
-    pub(crate) fn lag(&self, readable: &Readable) -> GroupLag {
-        let topics = self.offsets.iter().filter_map(|(topic, partitions)| {
+    pub(crate) fn lag(&self, readable: &Readable) -> Vec<TopicLag> {
+        let topics = self.topics.iter().filter_map(|(topic, partitions)| {
             let offsets = partitions.iter().map(|(partition, kept)| (*partition, kept.stored.offset));
             TopicLag::of(topic, offsets, readable.get(topic)?)
         });
-        GroupLag { group: self.id.to_string(), members: self.members.len(), topics: topics.collect() }
+        topics.collect()
     }
 
     fn offset(&self, topic: &str, partition: i32) -> Option<&CommittedOffset> {
-        self.offsets.get(topic)?.get(&partition).map(|kept| &kept.stored)
+        self.topics.get(topic)?.get(&partition).map(|kept| &kept.stored)
     }
 
     /// Handles OffsetDelete. Offsets of topics that members consume are kept.
-    pub(crate) fn delete_offsets(
-        &self,
-        cx: &mut Cx<'_>,
-        request: OffsetDeleteRequest,
-    ) -> Result<PartitionErrors, GroupError> {
-        let consumers = self.protocol_type() == subscription::CONSUMER;
-        if self.phase != Phase::Empty && !consumers {
-            return Err(GroupError::NonEmptyGroup);
-        }
-        let subscribed = self.subscribed_topics();
-        // If the subscriptions cannot be parsed, the members may consume any topic.
-        let is_read =
-            |topic: &str| self.phase != Phase::Empty && subscribed.as_ref().is_none_or(|topics| topics.contains(topic));
+    pub(crate) fn delete(&self, cx: &mut Cx<'_>, request: OffsetDeleteRequest, in_use: &InUse) -> PartitionErrors {
         let mut answer = PartitionErrors::with_capacity(request.topics.len());
         for (topic, partitions) in request.topics {
-            let error = is_read(&topic).then_some(GroupError::GroupSubscribedToTopic);
+            let error = in_use.contains(&topic).then_some(GroupError::GroupSubscribedToTopic);
             for partition in
                 partitions.iter().filter(|partition| error.is_none() && self.offset(&topic, **partition).is_some())
             {
@@ -166,24 +215,17 @@ impl Group {
             }
             answer.push((topic, partitions.into_iter().map(|partition| (partition, error)).collect()));
         }
-        Ok(answer)
+        answer
     }
 
-    /// Handles DeleteGroups, by writing tombstones for all records of the group.
-    pub(crate) fn delete(&self, cx: &mut Cx<'_>) -> Result<(), GroupError> {
-        if self.phase != Phase::Empty {
-            return Err(GroupError::NonEmptyGroup);
-        }
+    /// Writes tombstones for all offsets.
+    pub(crate) fn delete_all(&self, cx: &mut Cx<'_>) {
         self.remove_offsets(cx, |_, _| true);
-        if self.stored {
-            cx.effects.records.push(Record::Group { group: self.id.to_string(), value: None });
-        }
-        Ok(())
     }
 
     /// Returns whether there is an offset of a topic for which `topics` returns true.
     pub(crate) fn has_offsets_of(&self, topics: impl Fn(&str, TopicId) -> bool) -> bool {
-        self.offsets.iter().any(|(topic, kept)| kept.values().any(|kept| topics(topic, kept.stored.topic_id)))
+        self.topics.iter().any(|(topic, kept)| kept.values().any(|kept| topics(topic, kept.stored.topic_id)))
     }
 
     /// Writes tombstones for the offsets of topics that were `deleted`. Offsets without a topic id
@@ -196,49 +238,29 @@ impl Group {
         });
     }
 
-    /// Writes tombstones for offsets that have not been used for `offsets.retention.minutes`, and
-    /// for the group itself once it is empty and has no offsets left.
+    /// Writes tombstones for offsets that have not been used for `offsets.retention.minutes`.
+    /// Returns the number of remaining offsets.
     ///
-    /// The retention time of an offset starts:
-    ///
-    /// - in a group without members: when the last member left, or at the commit if that was later;
-    /// - for clients without group membership: at the commit;
-    /// - for consumers in a stable group: at the commit, but only for topics to which they are no
-    ///   longer subscribed.
-    ///
-    /// All other offsets are in use and do not expire. An unused offset with its own expiry time
-    /// expires at that time instead.
-    pub(crate) fn expire(&self, cx: &mut Cx<'_>) {
-        let subscribed = matches!(self.phase, Phase::Stable { .. }).then(|| self.subscribed_topics()).flatten();
+    /// The retention time starts at the commit, or when the last member left if that was later. An
+    /// unused offset with its own expiry time expires at that time instead.
+    pub(crate) fn expire(&self, cx: &mut Cx<'_>, in_use: &InUse) -> usize {
         let (now, retention) = (cx.now.unix_ms, cx.config.offsets_retention_ms);
-        let is_old = |topic: &str, stored: &CommittedOffset| {
-            let since = match (self.phase, &self.protocol_type) {
-                (_, None) => stored.commit_timestamp,
-                (Phase::Empty, Some(_)) => {
-                    self.state_since.unwrap_or(stored.commit_timestamp).max(stored.commit_timestamp)
-                }
-                (Phase::Stable { .. }, Some(_)) => match &subscribed {
-                    Some(topics) if !topics.contains(topic) => stored.commit_timestamp,
-                    _ => return false,
-                },
-                (Phase::Preparing { .. } | Phase::Completing { .. }, Some(_)) => return false,
-            };
-            match stored.expire_timestamp {
-                Some(expires) => now >= expires,
-                None => now.saturating_sub(since) >= retention,
-            }
+        let empty_since = match in_use {
+            InUse::Nothing { since: Some(since) } => *since,
+            _ => i64::MIN,
         };
-        let kept = self.remove_offsets(cx, |topic, kept| is_old(topic, &kept.stored));
-        if kept == 0 && self.phase == Phase::Empty && self.stored && self.pending.is_empty() {
-            cx.effects.records.push(Record::Group { group: self.id.to_string(), value: None });
-        }
+        let is_old = |stored: &CommittedOffset| match stored.expire_timestamp {
+            Some(expires) => now >= expires,
+            None => now.saturating_sub(stored.commit_timestamp.max(empty_since)) >= retention,
+        };
+        self.remove_offsets(cx, |topic, kept| !in_use.contains(topic) && is_old(&kept.stored))
     }
 
     /// Writes tombstones for the offsets for which `gone` returns true. Returns the number of
     /// remaining offsets.
     fn remove_offsets(&self, cx: &mut Cx<'_>, gone: impl Fn(&str, &Kept) -> bool) -> usize {
         let mut kept = 0;
-        for (topic, partitions) in &self.offsets {
+        for (topic, partitions) in &self.topics {
             for (partition, kept_here) in partitions {
                 if gone(topic, kept_here) {
                     cx.effects.records.push(self.offset_record(topic, *partition, None));

@@ -4,10 +4,11 @@ use ailurus_base::HashMap;
 
 use crate::error::GroupError;
 use crate::format::Record;
-use crate::group::{Cx, Group, Phase};
+use crate::group::classic::{ClassicGroup, Phase};
+use crate::group::effects::Cx;
 use crate::request::{SyncReply, SyncRequest, Token};
 
-impl Group {
+impl ClassicGroup {
     pub(crate) fn sync(&mut self, cx: &mut Cx<'_>, token: Token, request: SyncRequest) {
         if let Err(error) = self.check_sync(&request) {
             cx.effects.sync(token, SyncReply::refused(error));

@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 use crate::clock::Tick;
 use crate::format::MemberMetadata;
+use crate::group::event::{Cause, Why};
 use crate::request::{JoinRequest, Protocol, Token};
 
 /// A member of a group, with its metadata, its assignment and its parked requests.
@@ -140,6 +141,21 @@ impl Member {
     /// Returns the protocol in `candidates` that the member prefers.
     pub(crate) fn vote<'a>(&'a self, candidates: &BTreeSet<&str>) -> Option<&'a str> {
         self.protocols.iter().map(|offered| offered.name.as_str()).find(|name| candidates.contains(name))
+    }
+}
+
+impl Cause {
+    /// Creates the cause that `members` have in common. Returns `None` if there are no members.
+    pub(crate) fn of<'a>(why: Why, members: impl IntoIterator<Item = &'a Member>) -> Option<Cause> {
+        let mut members = members.into_iter();
+        let first = members.next()?;
+        Some(Cause {
+            why,
+            count: 1 + members.count(),
+            member_id: first.id.clone(),
+            client_id: first.client_id.clone(),
+            client_host: first.client_host.clone(),
+        })
     }
 }
 

@@ -1,12 +1,13 @@
 //! Replay: the only code that changes the stored state of a group, always from a record in the log.
 
 use crate::error::GroupError;
-use crate::format::{CommittedOffset, GroupMetadata};
-use crate::group::member::Member;
-use crate::group::offsets::{offset_bytes, topic_bytes};
-use crate::group::{Cause, Cx, EventKind, Group, Kept, Phase, Why};
+use crate::format::GroupMetadata;
+use crate::group::classic::member::Member;
+use crate::group::classic::{ClassicGroup, Phase};
+use crate::group::effects::Cx;
+use crate::group::event::{Cause, EventKind, Why};
 
-impl Group {
+impl ClassicGroup {
     /// Applies the record of a new generation, or the removal of the group (`None`).
     ///
     /// Live, the record completes an operation, and the present members keep their connections,
@@ -71,40 +72,8 @@ impl Group {
         for id in self.members.ids(|_| true) {
             self.remove_member(cx, &id, GroupError::UnknownMemberId);
         }
-        let (offsets, offset_bytes) = (std::mem::take(&mut self.offsets), self.offset_bytes);
         let pending = std::mem::take(&mut self.pending);
-        *self = Group { offsets, offset_bytes, pending, ..Group::new(self.id.clone()) };
-    }
-
-    /// Applies a committed offset, or the removal of one (`None`). `place` is its sequence number,
-    /// which increases with each call.
-    pub(crate) fn replay_offset(&mut self, topic: &str, partition: i32, stored: Option<&CommittedOffset>, place: u64) {
-        match stored {
-            Some(offset) => {
-                // Looks up the topic twice in order to copy its name only for a new topic.
-                let partitions = match self.offsets.get_mut(topic) {
-                    Some(partitions) => partitions,
-                    None => {
-                        self.offset_bytes += topic_bytes(topic);
-                        self.offsets.entry(topic.to_owned()).or_default()
-                    }
-                };
-                self.offset_bytes += offset_bytes(&offset.metadata);
-                if let Some(before) = partitions.insert(partition, Kept { stored: offset.clone(), place }) {
-                    self.offset_bytes -= offset_bytes(&before.stored.metadata);
-                }
-            }
-            None => {
-                let Some(partitions) = self.offsets.get_mut(topic) else { return };
-                if let Some(before) = partitions.remove(&partition) {
-                    self.offset_bytes -= offset_bytes(&before.stored.metadata);
-                }
-                if partitions.is_empty() {
-                    self.offsets.remove(topic);
-                    self.offset_bytes -= topic_bytes(topic);
-                }
-            }
-        }
+        *self = ClassicGroup { pending, ..ClassicGroup::new(self.id.clone()) };
     }
 
     /// Completes loading after all records have been applied: starts the members' sessions, and

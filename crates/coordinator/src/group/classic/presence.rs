@@ -1,11 +1,13 @@
 //! Presence of members: heartbeats, leaving, and deadlines of members that stopped responding.
 
 use crate::error::GroupError;
-use crate::group::member::Member;
-use crate::group::{Cause, Cx, EventKind, Group, Phase, Why};
+use crate::group::classic::member::Member;
+use crate::group::classic::{ClassicGroup, Phase};
+use crate::group::effects::Cx;
+use crate::group::event::{Cause, EventKind, Why};
 use crate::request::{HeartbeatRequest, JoinReply, LeavingMember, SyncReply};
 
-impl Group {
+impl ClassicGroup {
     pub(crate) fn heartbeat(&mut self, cx: &mut Cx<'_>, request: &HeartbeatRequest) -> Result<(), GroupError> {
         self.check_member(&request.member_id, request.instance_id.as_deref())?;
         self.check_generation(request.generation)?;
@@ -19,7 +21,7 @@ impl Group {
     }
 
     /// Restarts the member's session timeout.
-    pub(super) fn heard_of(&mut self, cx: &Cx<'_>, member_id: &str) {
+    pub(crate) fn heard_of(&mut self, cx: &Cx<'_>, member_id: &str) {
         if let Some(member) = self.members.get_mut(member_id) {
             member.heard_of(cx.now.tick);
         }
@@ -62,7 +64,7 @@ impl Group {
     }
 
     /// Removes a member, refuses its parked requests, and returns it. The caller must call
-    /// [`Group::after_removal`] once all removals are done.
+    /// [`ClassicGroup::after_removal`] once all removals are done.
     pub(super) fn remove_member(&mut self, cx: &mut Cx<'_>, member_id: &str, error: GroupError) -> Option<Member> {
         self.release(cx, member_id, error);
         let removed = self.members.remove(member_id);

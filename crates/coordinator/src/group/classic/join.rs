@@ -2,8 +2,10 @@
 
 use crate::error::GroupError;
 use crate::format::Record;
-use crate::group::member::{MEMBER_BYTES, Member, protocol_bytes};
-use crate::group::{Cause, Cx, Group, Phase, Why};
+use crate::group::classic::member::{MEMBER_BYTES, Member, protocol_bytes};
+use crate::group::classic::{ClassicGroup, Phase};
+use crate::group::effects::Cx;
+use crate::group::event::{Cause, Why};
 use crate::request::{JoinReply, JoinRequest, JoinedMember, Token};
 use crate::subscription;
 
@@ -15,7 +17,7 @@ pub(crate) struct Joining {
     pub(crate) request: JoinRequest,
 }
 
-impl Group {
+impl ClassicGroup {
     pub(crate) fn join(&mut self, cx: &mut Cx<'_>, joining: Joining) {
         let Joining { token, fresh_id, request } = joining;
         let member_id = request.member_id.clone();

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use crate::error::GroupError;
 use crate::format::{GroupMetadata, Record};
-use crate::group::{Cause, Cx, EventKind, Group, Initial, Phase, Why};
+use crate::group::classic::{ClassicGroup, Initial, Phase};
+use crate::group::effects::Cx;
+use crate::group::event::{Cause, EventKind, Why};
 use crate::request::{JoinReply, SyncReply};
 
-impl Group {
+impl ClassicGroup {
     /// Starts a rebalance unless one is in progress, and completes the join phase if no member is
     /// missing.
     pub(super) fn rebalance(&mut self, cx: &mut Cx<'_>, cause: Option<Cause>) {

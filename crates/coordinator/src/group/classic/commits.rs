@@ -1,0 +1,60 @@
+//! The rules of a classic group for its offsets: who may commit, and which offsets are in use.
+
+use crate::error::GroupError;
+use crate::format::Record;
+use crate::group::classic::{ClassicGroup, Phase};
+use crate::group::effects::Cx;
+use crate::group::offsets::InUse;
+use crate::request::CommitRequest;
+use crate::subscription;
+
+impl ClassicGroup {
+    /// Checks the commit of a member.
+    ///
+    /// Commits are allowed in Preparing, because members commit before they release their
+    /// partitions. In Completing, the partitions may already belong to other members. A producer
+    /// cannot retry in the next generation, so its commit is accepted in Completing as well.
+    pub(crate) fn check_commit(&self, request: &CommitRequest) -> Result<(), GroupError> {
+        self.check_member(&request.member_id, request.instance_id.as_deref())?;
+        self.check_generation(request.generation)?;
+        match self.phase {
+            Phase::Completing { .. } if !request.transactional => Err(GroupError::RebalanceInProgress),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the offsets that must not expire. During a rebalance, the subscriptions may change.
+    pub(crate) fn in_use(&self) -> InUse {
+        match self.phase {
+            Phase::Empty => InUse::Nothing { since: self.protocol_type.as_ref().and(self.state_since) },
+            Phase::Stable { .. } => self.subscribed(),
+            Phase::Preparing { .. } | Phase::Completing { .. } => InUse::Everything,
+        }
+    }
+
+    /// Returns the offsets that OffsetDelete must not delete.
+    pub(crate) fn undeletable(&self) -> Result<InUse, GroupError> {
+        match self.phase {
+            Phase::Empty => Ok(self.in_use()),
+            _ if self.protocol_type() == subscription::CONSUMER => Ok(self.subscribed()),
+            _ => Err(GroupError::NonEmptyGroup),
+        }
+    }
+
+    /// If the subscriptions cannot be parsed, the members may consume any topic.
+    fn subscribed(&self) -> InUse {
+        self.subscribed_topics().map_or(InUse::Everything, InUse::Topics)
+    }
+
+    /// Returns true if the group has no members, and no member ids that may still join.
+    pub(crate) fn is_deserted(&self) -> bool {
+        self.phase == Phase::Empty && self.pending.is_empty()
+    }
+
+    /// Writes the tombstone of the group, if the log has a record of it.
+    pub(crate) fn remove(&self, cx: &mut Cx<'_>) {
+        if self.stored {
+            cx.effects.records.push(Record::Group { group: self.id.to_string(), value: None });
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! The context of a decision, and its results: records, answers and events.
+
+use crate::catalog::Catalog;
+use crate::clock::Now;
+use crate::config::GroupConfig;
+use crate::error::GroupError;
+use crate::format::Record;
+use crate::group::event::GroupEvent;
+use crate::request::{JoinReply, Refuse, SyncReply, Token};
+
+/// The answer to a request that can be parked.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Answer {
+    /// The reply to a JoinGroup request.
+    Join(JoinReply),
+    /// The reply to a SyncGroup request.
+    Sync(SyncReply),
+}
+
+impl Refuse for Answer {
+    fn refuse(&mut self, error: GroupError) {
+        match self {
+            Answer::Join(reply) => *reply = JoinReply::refused(std::mem::take(&mut reply.member_id), error),
+            Answer::Sync(reply) => *reply = SyncReply::refused(error),
+        }
+    }
+}
+
+/// The results of a decision, to be processed by the driver.
+///
+/// The driver appends the records to the log, unchanged and in order. Then it replays each record,
+/// or calls `append_failed` if the append failed. It sends the answers once everything appended so
+/// far is committed.
+#[derive(Default, Debug)]
+pub struct Effects {
+    /// Records to append and then to replay.
+    pub records: Vec<Record>,
+    /// Answers to send.
+    pub answers: Vec<(Token, Answer)>,
+    /// Events to write to the broker's log output.
+    pub events: Vec<GroupEvent>,
+}
+
+impl Effects {
+    pub(crate) fn join(&mut self, token: Token, reply: JoinReply) {
+        self.answers.push((token, Answer::Join(reply)));
+    }
+
+    pub(crate) fn sync(&mut self, token: Token, reply: SyncReply) {
+        self.answers.push((token, Answer::Sync(reply)));
+    }
+}
+
+/// The context of an operation.
+pub(crate) struct Cx<'a> {
+    pub(crate) now: Now,
+    pub(crate) config: &'a GroupConfig,
+    #[allow(dead_code, reason = "for consumer groups")]
+    pub(crate) catalog: &'a dyn Catalog,
+    pub(crate) effects: &'a mut Effects,
+}

@@ -216,10 +216,14 @@ fn batches(records: &[impl LogRecord], unix_ms: i64) -> impl Iterator<Item = (us
 fn error(refusal: &Refusal) -> GroupError {
     match refusal {
         Refusal::NotLeader | Refusal::MayOvertake => GroupError::NotCoordinator,
-        Refusal::DiskFull | Refusal::Offline | Refusal::Stalled => GroupError::CoordinatorNotAvailable,
+        Refusal::DiskFull | Refusal::Offline | Refusal::Stalled | Refusal::TooManyTransactions => {
+            GroupError::CoordinatorNotAvailable
+        }
         Refusal::TooLarge { .. }
         | Refusal::InvalidRecord(_)
-        | Refusal::Transactional
+        | Refusal::Unverified(_)
+        | Refusal::TransactionOpen
+        | Refusal::CoordinatorFenced { .. }
         | Refusal::KeyMissing { .. }
         | Refusal::InvalidTimestamp { .. }
         | Refusal::OutOfOrderSequence { .. }

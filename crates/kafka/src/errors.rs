@@ -62,7 +62,20 @@ pub(crate) fn of_append(refusal: &Refusal) -> (ErrorCode, Option<String>) {
             (ErrorCode::MessageTooLarge, format!("the batch has {size} bytes, the topic's max.message.bytes is {max}"))
         }
         Refusal::InvalidRecord(reason) => (ErrorCode::InvalidRecord, (*reason).into()),
-        Refusal::Transactional => (ErrorCode::InvalidTxnState, "transactions are not served yet".into()),
+        Refusal::Unverified(_) => {
+            (ErrorCode::InvalidTxnState, "the coordinator has not confirmed that the transaction is open".into())
+        }
+        Refusal::TransactionOpen => (
+            ErrorCode::InvalidTxnState,
+            "the batch is not transactional, but its producer has an open transaction".into(),
+        ),
+        Refusal::TooManyTransactions => (
+            ErrorCode::NotEnoughReplicas,
+            "the broker has no memory for a further open transaction until others have ended".into(),
+        ),
+        Refusal::CoordinatorFenced { current } => {
+            (ErrorCode::TransactionCoordinatorFenced, format!("the current epoch of the coordinator is {current}"))
+        }
         Refusal::KeyMissing { .. } => {
             (ErrorCode::InvalidRecord, "a compacted topic needs a key in every record".into())
         }

@@ -9,13 +9,14 @@ use ailurus_storage::{Entry, StorageError};
 
 use crate::Partition;
 use crate::producers::{ProducerBatch, SequenceCheck, is_ahead};
+use crate::transactions::{Guard, Verified};
 
 /// The origin of an append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Origin {
     /// A producer that is connected over the network.
     Client,
-    /// A coordinator of this broker, which writes its own state.
+    /// A coordinator of this broker, which writes its own state. Its sequence numbers are ignored.
     Coordinator,
 }
 
@@ -53,8 +54,18 @@ pub enum Refusal {
     },
     /// INVALID_RECORD, with a description of the reason.
     InvalidRecord(&'static str),
-    /// INVALID_TXN_STATE: transactions are not supported yet.
-    Transactional,
+    /// The batch would open a transaction. The caller asks the coordinator, and then passes the
+    /// guard to [`Partition::append_verified`].
+    Unverified(Guard),
+    /// INVALID_TXN_STATE: the batch is not transactional, but its producer has an open transaction.
+    TransactionOpen,
+    /// NOT_ENOUGH_REPLICAS: there is no memory for a further open transaction until others end.
+    TooManyTransactions,
+    /// TRANSACTION_COORDINATOR_FENCED: a newer coordinator has sent a marker for this producer.
+    CoordinatorFenced {
+        /// The epoch of the newer coordinator.
+        current: i32,
+    },
     /// INVALID_RECORD: a compacted topic needs records with keys.
     KeyMissing {
         /// Index in the batch of the first record without a key.
@@ -101,6 +112,49 @@ impl Partition {
     /// The CRC and the structure of the batch have already been verified
     /// ([`ailurus_record::verify`]).
     pub fn append(&self, batch: &VerifiedBatch, origin: Origin, now_ms: i64) -> AppendOutcome {
+        self.check_and_append(batch, origin, now_ms, None)
+    }
+
+    /// Like [`Partition::append`], for a batch whose transaction the coordinator has confirmed.
+    ///
+    /// The batch is [`Refusal::Unverified`] again if the guard is no longer valid, or if a
+    /// transaction of an older epoch still waits for its marker.
+    pub fn append_verified(
+        &self,
+        batch: &VerifiedBatch,
+        origin: Origin,
+        now_ms: i64,
+        verified: Verified,
+    ) -> AppendOutcome {
+        assert!(batch.header.is_transactional(), "only transactional batches are verified");
+        self.check_and_append(batch, origin, now_ms, Some(&verified))
+    }
+
+    /// Returns a guard, unless the producer has an open transaction here in this epoch.
+    pub fn transaction_guard(&self, producer_id: i64, epoch: i16) -> Option<Guard> {
+        let is_open = self.producers().transactions().of(producer_id).is_some_and(|open| open.epoch == epoch);
+        (!is_open).then(|| self.guard())
+    }
+
+    /// Returns whether this replica has led since the guard was made, and has appended no marker of
+    /// the producer.
+    pub fn is_valid(&self, producer_id: i64, guard: Guard) -> bool {
+        self.is_leader()
+            && guard.term == self.leader_epoch()
+            && self.producers().unmarked_from(producer_id) <= guard.end
+    }
+
+    fn guard(&self) -> Guard {
+        Guard { term: self.leader_epoch(), end: self.replica().next_offset() }
+    }
+
+    fn check_and_append(
+        &self,
+        batch: &VerifiedBatch,
+        origin: Origin,
+        now_ms: i64,
+        verified: Option<&Verified>,
+    ) -> AppendOutcome {
         if !self.is_leader() {
             return AppendOutcome::Refused(Refusal::NotLeader);
         }
@@ -108,43 +162,92 @@ impl Partition {
         if let Err(refusal) = admissible(batch, origin, &config, now_ms) {
             return AppendOutcome::Refused(refusal);
         }
-        let producer = ProducerBatch::of(&batch.header);
-        if let Some(producer) = &producer {
-            let check = self.producers().check(producer);
-            match check {
-                SequenceCheck::Next => {}
-                SequenceCheck::Duplicate { .. } if ailurus_rt::planted!("store a repeated batch again") => {}
-                SequenceCheck::Duplicate { base, last, timestamp } => {
-                    ailurus_rt::rare!("partition: a producer repeats a batch");
-                    assert!(base <= last && last < self.replica().next_offset(), "a remembered batch is in the log");
-                    return AppendOutcome::Duplicate(Appended {
-                        receipt: self.replica().receipt_of(base, last),
-                        log_append_time: stamp_time(&config, timestamp),
-                    });
-                }
-                SequenceCheck::MayOvertake => {
-                    ailurus_rt::rare!("partition: a batch would overtake a refused one");
+        if let Some(producer) = &ProducerBatch::of(&batch.header) {
+            let is_transactional = batch.header.is_transactional();
+            if origin == Origin::Client
+                && let Some(outcome) = self.check_sequence(producer, is_transactional, now_ms)
+            {
+                return outcome;
+            }
+            if let Err(refusal) = self.check_transaction(producer, is_transactional, verified) {
+                if origin == Origin::Client && matches!(refusal, Refusal::Unverified(_) | Refusal::TooManyTransactions)
+                {
+                    // Later batches of the producer must not be appended before this one.
                     self.note_refused(producer, now_ms);
-                    return AppendOutcome::Refused(Refusal::MayOvertake);
                 }
-                SequenceCheck::OutOfOrder { expected } => {
-                    let got = producer.first_sequence;
-                    if is_ahead(got, expected) && self.awaits_resends() {
-                        return AppendOutcome::Refused(Refusal::MayOvertake);
-                    }
-                    return AppendOutcome::Refused(Refusal::OutOfOrderSequence { expected, got });
-                }
-                SequenceCheck::Fenced { current } => {
-                    return AppendOutcome::Refused(Refusal::ProducerFenced { current });
-                }
+                return AppendOutcome::Refused(refusal);
             }
         }
-        match self.enqueue(batch, producer, stamp_time(&config, now_ms), now_ms) {
-            Ok(appended) => AppendOutcome::Appended(appended),
+        match self.enqueue(batch, stamp_time(&config, now_ms), now_ms) {
+            Ok(appended) => {
+                if let Some(verified) = verified {
+                    self.producers_mut().confirm_transaction(batch.header.producer_id, verified.opened_at);
+                }
+                AppendOutcome::Appended(appended)
+            }
             Err(refusal) => {
                 self.refused(batch, now_ms);
                 AppendOutcome::Refused(refusal)
             }
+        }
+    }
+
+    /// Returns the answer to a batch, unless it is the next one of its producer.
+    fn check_sequence(&self, batch: &ProducerBatch, is_transactional: bool, now_ms: i64) -> Option<AppendOutcome> {
+        let check = self.producers().check(batch);
+        let refusal = match check {
+            SequenceCheck::Next => return None,
+            SequenceCheck::Duplicate { .. } if ailurus_rt::planted!("store a repeated batch again") => return None,
+            SequenceCheck::Duplicate { base, last, timestamp } => {
+                ailurus_rt::rare!("partition: a producer repeats a batch");
+                assert!(base <= last && last < self.replica().next_offset(), "a remembered batch is in the log");
+                return Some(AppendOutcome::Duplicate(Appended {
+                    receipt: self.replica().receipt_of(base, last),
+                    log_append_time: stamp_time(&self.config(), timestamp),
+                }));
+            }
+            SequenceCheck::MayOvertake => {
+                ailurus_rt::rare!("partition: a batch would overtake a refused one");
+                self.note_refused(batch, now_ms);
+                Refusal::MayOvertake
+            }
+            SequenceCheck::OutOfOrder { expected } => {
+                let got = batch.first_sequence;
+                let follows_unverified = is_transactional && self.producers().awaits_older(batch);
+                if is_ahead(got, expected) && (follows_unverified || self.awaits_resends()) {
+                    Refusal::MayOvertake
+                } else {
+                    Refusal::OutOfOrderSequence { expected, got }
+                }
+            }
+            SequenceCheck::Fenced { current } => Refusal::ProducerFenced { current },
+        };
+        Some(AppendOutcome::Refused(refusal))
+    }
+
+    /// Checks that a batch joins the open transaction of its producer, or may open one, or neither
+    /// is nor has a transaction.
+    fn check_transaction(
+        &self,
+        batch: &ProducerBatch,
+        is_transactional: bool,
+        verified: Option<&Verified>,
+    ) -> Result<(), Refusal> {
+        let (producers, id) = (self.producers(), batch.producer_id);
+        let open = producers.transactions().of(id);
+        if !is_transactional {
+            return if open.is_some() { Err(Refusal::TransactionOpen) } else { Ok(()) };
+        }
+        if let Some(current) = producers.epoch_of(id).filter(|current| batch.producer_epoch < *current) {
+            return Err(Refusal::ProducerFenced { current });
+        }
+        let is_valid = verified.map(|verified| self.is_valid(id, verified.guard));
+        match (open, is_valid) {
+            (Some(open), None | Some(true)) if open.epoch == batch.producer_epoch => Ok(()),
+            (None, _) if !self.admits_transaction() => Err(Refusal::TooManyTransactions),
+            (None, Some(true)) => Ok(()),
+            (None, _) if ailurus_rt::planted!("accept a transactional batch without verification") => Ok(()),
+            _ => Err(Refusal::Unverified(self.guard())),
         }
     }
 
@@ -162,13 +265,7 @@ impl Partition {
         self.producers_changed();
     }
 
-    fn enqueue(
-        &self,
-        batch: &VerifiedBatch,
-        producer: Option<ProducerBatch>,
-        log_append_time: Option<i64>,
-        now_ms: i64,
-    ) -> Result<Appended, Refusal> {
+    fn enqueue(&self, batch: &VerifiedBatch, log_append_time: Option<i64>, now_ms: i64) -> Result<Appended, Refusal> {
         let replica = self.replica();
         let base = replica.next_offset();
         let last = base.plus(i64::from(batch.header.last_offset_delta));
@@ -177,12 +274,11 @@ impl Partition {
         let entry = Entry::Batch { header, bytes: batch.bytes.clone() };
         let receipt = replica.propose(base, last, entry).map_err(refusal)?;
         assert_eq!(replica.next_offset(), last.plus(1), "the log ends with the appended batch");
-        if let Some(mut producer) = producer {
-            producer.max_timestamp = log_append_time.unwrap_or(producer.max_timestamp);
-            self.producers_mut().replay(&producer, last, replica.committed_end(), now_ms);
+        if header.has_producer() {
+            self.producers_mut().observe(&header, &batch.bytes, replica.committed_end(), now_ms);
             self.producers_changed();
         }
-        self.count_append(batch);
+        self.count_append(&header);
         Ok(Appended { receipt, log_append_time })
     }
 
@@ -199,9 +295,9 @@ fn admissible(batch: &VerifiedBatch, origin: Origin, config: &TopicConfig, now_m
         if header.base_offset != 0 {
             return Err(Refusal::InvalidRecord("the base offset of a batch that is produced must be 0"));
         }
-        if header.is_transactional() {
-            return Err(Refusal::Transactional);
-        }
+    }
+    if header.is_transactional() && (!header.has_producer() || header.producer_epoch < 0) {
+        return Err(Refusal::InvalidRecord("a transactional batch needs the id and the epoch of a producer"));
     }
     let (size, max) = (header.size_in_bytes(), config.max_message_bytes as usize);
     if origin == Origin::Client && size > max {
@@ -236,7 +332,7 @@ fn stamp_time(config: &TopicConfig, time: i64) -> Option<i64> {
     (config.message_timestamp_type == TimestampType::LogAppendTime).then_some(time)
 }
 
-fn refusal(refused: Refused) -> Refusal {
+pub(crate) fn refusal(refused: Refused) -> Refusal {
     match refused {
         Refused::NotLeader => Refusal::NotLeader,
         Refused::Log(StorageError::Full) => Refusal::DiskFull,

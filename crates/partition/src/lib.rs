@@ -1,25 +1,30 @@
-//! A Kafka partition on the shard that owns it: idempotent appends, reads up to the high watermark,
-//! offsets by timestamp and leader epoch, and DeleteRecords.
+//! A Kafka partition on the shard that owns it: idempotent and transactional appends, reads up to
+//! the high watermark or the last stable offset, offsets by timestamp and leader epoch, and
+//! DeleteRecords.
 //!
 //! Invariants:
 //! - An append is checked and enqueued in one step without waiting, so the order of the calls to
 //!   [`Partition::append`] is the order of the log.
 //! - Records after the high watermark are never read. A follower reads only committed records.
+//! - A transaction is opened only after its coordinator has confirmed it.
 //! - The producer state is derived from the log, except for the time at which producers are
 //!   forgotten.
 //!
 //! This crate does not know connections, topic names or clients: the `kafka` crate translates
 //! requests, and the `cluster` crate decides which partitions exist and on which shards.
 //!
-//! Reading order: [`Partition`], [`append`], [`read`], [`producers`], [`ProducerBudget`],
-//! `backlog`.
+//! Reading order: [`Partition`], [`append`], [`read`], [`producers`], [`transactions`], `marker`,
+//! [`ProducerBudget`], `backlog`.
 
 pub mod append;
 mod backlog;
+mod fields;
+mod marker;
 mod partition;
 mod producer_budget;
 pub mod producers;
 pub mod read;
+pub mod transactions;
 
 pub use ailurus_replica::{LeadError, Refused, Registration, Waiter};
 pub use ailurus_storage::{Background, Damage};
@@ -27,4 +32,5 @@ pub use append::{AppendOutcome, Appended, Refusal};
 pub use backlog::BacklogSlot;
 pub use partition::{COPIES_INTERVAL, EpochMismatch, OpenError, Partition, PartitionInTransit, Traffic};
 pub use producer_budget::ProducerBudget;
-pub use read::{OffsetAt, Read, ReadError};
+pub use read::{AbortedTransaction, CommittedRead, OffsetAt, Read, ReadError};
+pub use transactions::{Guard, Marker, Outcome, Verified};

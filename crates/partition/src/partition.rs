@@ -5,17 +5,19 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_model::{Index, NodeId, Offset, Term, TopicIdPartition, Voter};
-use ailurus_record::{BatchHeader, VerifiedBatch};
+use ailurus_record::BatchHeader;
 use ailurus_replica::{
     AckOutcome, Host, LeadError, Observer, Receipt, Refused, Registration, Replica, ReplicaInTransit, Role, Waiter,
 };
 use ailurus_rt as rt;
 use ailurus_settings::TopicConfig;
-use ailurus_storage::{Log, StorageError};
+use ailurus_storage::segment::Body;
+use ailurus_storage::{Log, Lookahead, StorageError};
 
 use crate::backlog::{Backlog, BacklogSlot};
 use crate::producer_budget::{ProducerBudget, Share};
-use crate::producers::{self, ProducerBatch, ProducerView, Producers};
+use crate::producers::{self, ProducerView, Producers};
+use crate::transactions::OPEN_TRANSACTIONS_MAX;
 
 /// The interval at which a leader checks whether more than a majority of the replicas has a batch.
 pub const COPIES_INTERVAL: Duration = Duration::from_millis(1);
@@ -75,6 +77,8 @@ pub struct Partition {
     state: Rc<LogObserver>,
     backlog: Rc<Backlog>,
     stats: Cell<PartitionStats>,
+    /// The markers that the last consumer of old records has found ahead of its position.
+    pub(crate) lookahead: Cell<Option<Box<Lookahead>>>,
 }
 
 /// The producers and the traffic of a partition. They follow the log on leaders and on followers.
@@ -126,16 +130,17 @@ impl LogObserver {
 }
 
 impl Observer for LogObserver {
-    fn on_replicated(&self, header: &BatchHeader, committed: Offset) {
+    fn on_replicated(&self, header: &BatchHeader, batch: &[u8], committed: Offset) {
         self.count(header.size_in_bytes() as u64, 0);
-        if let Some(batch) = ProducerBatch::of(header) {
-            self.producers.borrow_mut().replay(&batch, header.last_offset(), committed, rt::unix_ms());
+        if header.has_producer() {
+            self.producers.borrow_mut().observe(header, batch, committed, rt::unix_ms());
             self.changed();
         }
     }
 
     fn on_truncated(&self, end: Offset) {
         self.producers.borrow_mut().truncate(end);
+        self.changed();
     }
 
     fn on_elected(&self, may_have_lost: bool) {
@@ -179,7 +184,15 @@ impl Partition {
         stats: PartitionStats,
     ) -> Rc<Self> {
         let (id, config) = (replica.log().id().topic, RefCell::new(config));
-        Rc::new(Partition { id, replica, config, state, backlog: Rc::default(), stats: Cell::new(stats) })
+        Rc::new(Partition {
+            id,
+            replica,
+            config,
+            state,
+            backlog: Rc::default(),
+            stats: Cell::new(stats),
+            lookahead: Cell::new(None),
+        })
     }
 
     /// Like [`Replica::leave`]. The batches in the backlog are appended first.
@@ -333,7 +346,9 @@ impl Partition {
         let mut producers = self.producers_mut();
         producers.expire(now_ms, expiration_ms);
         producers.trim(self.replica.committed_end());
+        producers.truncate_prefix(self.log_start());
         drop(producers);
+        self.lookahead.set(None);
         self.producers_changed();
     }
 
@@ -345,6 +360,18 @@ impl Partition {
     /// Updates the budget after the number of producers may have changed.
     pub(crate) fn producers_changed(&self) {
         self.state.changed();
+    }
+
+    /// Returns whether there is memory for a further open transaction.
+    pub(crate) fn admits_transaction(&self) -> bool {
+        let open = self.producers().transactions().open().len();
+        let has_budget = self.state.share.get().is_none_or(|share| share.admits_transaction());
+        open == 0 || (open < OPEN_TRANSACTIONS_MAX && has_budget)
+    }
+
+    /// Returns when the oldest open transaction began, in milliseconds since 1970.
+    pub fn oldest_transaction_ms(&self) -> Option<i64> {
+        self.producers().transactions().oldest().map(|open| open.since_ms)
     }
 
     /// Begins to delete the records before `offset` on all replicas.
@@ -365,7 +392,7 @@ impl Partition {
     /// # Errors
     /// The log is offline, or the partition no longer leads.
     pub async fn records_deleted(&self, deletion: Receipt) -> Result<Offset, Refused> {
-        match self.replica.until_deleted(deletion).await {
+        match self.replica.until_flushed_by_majority(deletion).await {
             AckOutcome::Acked => Ok(self.log_start()),
             _ if self.replica.log().failed() => Err(Refused::Log(StorageError::Offline)),
             AckOutcome::Truncated | AckOutcome::Unknown => Err(Refused::NotLeader),
@@ -414,13 +441,13 @@ impl Partition {
         self.state.producers.borrow_mut()
     }
 
-    pub(crate) fn count_append(&self, batch: &VerifiedBatch) {
+    pub(crate) fn count_append(&self, header: &BatchHeader) {
         let mut stats = self.stats.get();
         stats.batches_in += 1;
-        stats.records_in += batch.header.records_count as u64;
-        stats.bytes_in += batch.header.size_in_bytes() as u64;
+        stats.records_in += header.records_count as u64;
+        stats.bytes_in += header.size_in_bytes() as u64;
         self.stats.set(stats);
-        let (bytes, followers) = (batch.header.size_in_bytes() as u64, self.replica.voters_count() as u64 - 1);
+        let (bytes, followers) = (header.size_in_bytes() as u64, self.replica.voters_count() as u64 - 1);
         self.state.count(bytes, followers * bytes);
     }
 
@@ -439,9 +466,12 @@ async fn rebuild(log: &Rc<Log>) -> Result<(Producers, bool), ailurus_storage::Re
     // the tail, unless the storage has drained or dropped them since it was opened.
     let lacks_deleted = !producers.is_empty() && from < log.log_start().index.min(log.drained().index);
     let (committed, now_ms) = (log.offset_after(log.last_committed()), rt::unix_ms());
-    let mut replay = |header: &BatchHeader| {
-        if let Some(batch) = ProducerBatch::of(header) {
-            producers.replay(&batch, header.last_offset(), committed, now_ms);
+    if lacks_deleted {
+        producers.forget_transactions();
+    }
+    let mut replay = |header: &BatchHeader, batch: &[u8]| {
+        if header.has_producer() {
+            producers.observe(header, batch, committed, now_ms);
         }
     };
     replay_deleted(log, from, &mut replay);
@@ -453,12 +483,12 @@ async fn rebuild(log: &Rc<Log>) -> Result<(Producers, bool), ailurus_storage::Re
 }
 
 /// Calls `visit` with each batch of the tail that lies between `from` and the log start.
-fn replay_deleted(log: &Log, from: Index, mut visit: impl FnMut(&BatchHeader)) {
+fn replay_deleted(log: &Log, from: Index, mut visit: impl FnMut(&BatchHeader, &[u8])) {
     let start = log.log_start().offset;
     log.visit_tail(from.plus(-1), |frame, end| {
         let is_deleted = end.offset <= start;
-        if let Some(header) = frame.header().batch.filter(|_| is_deleted) {
-            visit(&header);
+        if let (Some(header), Body::Batch(batch)) = (frame.header().batch.filter(|_| is_deleted), &frame.body) {
+            visit(&header, batch);
         }
         is_deleted
     });

@@ -3,6 +3,9 @@
 //! Every partition reports how many producers it remembers. When all partitions together exceed the
 //! limit, those with the most producers forget their least recently active ones. The most recent
 //! producer of each partition is always kept and does not count towards the limit.
+//!
+//! Producers with an open transaction cannot be forgotten. They may take half of the budget, and
+//! further transactions are refused. One open transaction of each partition does not count.
 
 use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
@@ -17,6 +20,8 @@ const FORGOTTEN_PART: usize = 8;
 pub struct ProducerBudget {
     most: usize,
     known: Cell<usize>,
+    /// The part of `known` that has an open transaction.
+    open: Cell<usize>,
     shares: RefCell<Vec<Weak<Share>>>,
 }
 
@@ -24,14 +29,17 @@ pub struct ProducerBudget {
 pub(crate) struct Share {
     budget: Rc<ProducerBudget>,
     producers: Rc<RefCell<Producers>>,
+    /// Number of producers that may be forgotten.
     known: Cell<usize>,
+    /// Number of producers with an open transaction, without the first one.
+    open: Cell<usize>,
 }
 
 impl ProducerBudget {
     /// Creates a budget of `bytes` bytes.
     pub fn new(bytes: u64) -> Rc<ProducerBudget> {
         let most = usize::try_from(bytes / PRODUCER_BYTES).unwrap_or(usize::MAX);
-        Rc::new(ProducerBudget { most, known: Cell::new(0), shares: RefCell::default() })
+        Rc::new(ProducerBudget { most, known: Cell::new(0), open: Cell::new(0), shares: RefCell::default() })
     }
 
     /// Returns the number of remembered producers in all partitions, without the most recent one of
@@ -42,7 +50,12 @@ impl ProducerBudget {
 
     /// Counts `producers` in the budget until the returned share is dropped.
     pub(crate) fn share(self: &Rc<Self>, producers: &Rc<RefCell<Producers>>) -> Rc<Share> {
-        let share = Rc::new(Share { budget: self.clone(), producers: producers.clone(), known: Cell::new(0) });
+        let share = Rc::new(Share {
+            budget: self.clone(),
+            producers: producers.clone(),
+            known: Cell::new(0),
+            open: Cell::new(0),
+        });
         self.add(&share);
         share.update();
         share
@@ -60,7 +73,7 @@ impl ProducerBudget {
     fn forget_some(&self) {
         self.shares.borrow_mut().retain(|share| share.strong_count() > 0);
         let shares: Vec<Rc<Share>> = self.shares.borrow().iter().filter_map(Weak::upgrade).collect();
-        let wanted = self.most - self.most / FORGOTTEN_PART;
+        let wanted = (self.most - self.most / FORGOTTEN_PART).saturating_sub(self.open.get());
         let kept_with = |each: usize| shares.iter().map(|share| share.known.get().min(each)).sum::<usize>();
         // Find the highest limit per partition with which all partitions together are within the
         // budget.
@@ -80,23 +93,33 @@ impl Share {
     /// Updates the budget after the partition may have added producers. Forgets producers if the
     /// limit is exceeded.
     pub(crate) fn update(&self) {
-        let before = self.known.get();
+        let before = self.budget.known.get();
         self.count();
-        if self.known.get() > before && self.budget.known.get() > self.budget.most {
+        if self.budget.known.get() > before.max(self.budget.most) {
             self.budget.forget_some();
         }
     }
 
+    /// Returns whether the shard has memory for a further open transaction.
+    pub(crate) fn admits_transaction(&self) -> bool {
+        self.budget.open.get() < self.budget.most / 2
+    }
+
     fn count(&self) {
-        let now = self.producers.borrow().count_beside_last();
-        let before = self.known.replace(now);
-        self.budget.known.set(self.budget.known.get() + now - before);
+        let producers = self.producers.borrow();
+        self.set(producers.count_beside_last(), producers.transactions().open().len().saturating_sub(1));
+    }
+
+    fn set(&self, known: usize, open: usize) {
+        let (known_before, open_before) = (self.known.replace(known), self.open.replace(open));
+        self.budget.known.update(|all| all + known + open - known_before - open_before);
+        self.budget.open.update(|all| all + open - open_before);
     }
 }
 
 impl Drop for Share {
     fn drop(&mut self) {
-        self.budget.known.set(self.budget.known.get() - self.known.get());
+        self.set(0, 0);
     }
 }
 

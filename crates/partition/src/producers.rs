@@ -26,16 +26,34 @@
 //! when enough later ones are committed, and checkpoints contain the state at the end of the
 //! committed records.
 //!
-//! Invariants: at most [`PRODUCERS_LIMIT`] producers are known. Each has at least one batch, oldest
-//! first: the last [`BATCHES_KEPT`] committed ones, as far as they are known, and all later ones.
-//! Their epochs never decrease. Within an epoch, their sequence numbers follow each other, except
-//! where the log lost batches or compaction removed one.
+//! # Transactions
+//!
+//! A marker counts as a batch of its producer that takes no sequence numbers. So the epochs that it
+//! raises are truncated, stored and expired like all others. A producer with an open transaction is
+//! never forgotten.
+//!
+//! Invariants: at most [`PRODUCERS_LIMIT`] producers without an open transaction are known. Each
+//! producer has at least one batch, oldest first: the last [`BATCHES_KEPT`] committed ones, as far
+//! as they are known, and all later ones. Their epochs never decrease. Within an epoch, their
+//! sequence numbers follow each other, except where the log lost batches or compaction removed one,
+//! and in the logs of coordinators.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use ailurus_model::Offset;
-use ailurus_record::BatchHeader;
 use ailurus_record::header::sequence_plus;
+use ailurus_record::{BatchHeader, MarkerRecord};
+
+use crate::fields::take;
+use crate::transactions::{Transaction, Transactions};
+
+/// The first sequence number of a marker, and the last one before the first batch of an epoch.
+const NO_SEQUENCE: i32 = -1;
+/// The last sequence number of a marker whose producer was not known. The producer may have been
+/// forgotten, and may continue with any sequence number.
+const UNKNOWN_SEQUENCE: i32 = -2;
+/// The coordinator epoch of a producer without markers.
+const NO_COORDINATOR: i32 = -1;
 
 /// Number of batches per producer among which duplicates are recognized. It is five, as in Kafka,
 /// because clients have at most five requests in flight.
@@ -125,6 +143,8 @@ struct KeptBatch {
     timestamp: i64,
     first_sequence: i32,
     last_sequence: i32,
+    /// The highest coordinator epoch in the producer's markers up to this batch.
+    coordinator_epoch: i32,
     epoch: i16,
 }
 
@@ -159,15 +179,23 @@ pub struct ProducerView {
     pub last_sequence: i32,
     /// Largest timestamp of its last batch; -1 if unknown.
     pub last_timestamp: i64,
+    /// The highest coordinator epoch in its markers; -1 if there was none.
+    pub coordinator_epoch: i32,
+    /// The first offset of its open transaction, if it has one.
+    pub transaction_start: Option<Offset>,
 }
 
 /// All producers of one partition.
 #[derive(Default, Clone, PartialEq, Eq, Debug)]
 pub struct Producers {
     by_id: BTreeMap<i64, Producer>,
-    /// For the last batch of each producer, the batch's last offset and the producer's id. Gives
-    /// the order in which producers are forgotten.
+    /// For the last batch of each producer without an open transaction, the batch's last offset and
+    /// the producer's id. Gives the order in which producers are forgotten.
     by_last: BTreeMap<Offset, i64>,
+    /// The batches of forgotten producers are before this offset. Not stored in checkpoints,
+    /// because it matters only to guards, which end with their term.
+    forgotten_below: Offset,
+    transactions: Transactions,
     /// Whether the log may lack batches that were acknowledged.
     incomplete: bool,
     /// By producer id. Not stored in checkpoints, because the producers send these batches again.
@@ -202,9 +230,9 @@ impl Producers {
     }
 
     /// Returns the number of remembered producers without the most recent one. A producer of which
-    /// only a refused batch is remembered counts, too.
+    /// only a refused batch is remembered counts, too; one with an open transaction does not.
     pub(crate) fn count_beside_last(&self) -> usize {
-        self.by_id.len().saturating_sub(1) + self.refused.len()
+        self.by_last.len().saturating_sub(1) + self.refused.len()
     }
 
     /// Forgets all producers except the `count + 1` most recent ones. Refused batches are forgotten
@@ -214,9 +242,50 @@ impl Producers {
             self.refused.clear();
         }
         while self.by_last.len() > count + 1 {
-            let (_, producer) = self.by_last.pop_first().expect("there is more than one producer");
-            self.by_id.remove(&producer);
+            self.forget_oldest();
         }
+    }
+
+    fn forget_oldest(&mut self) {
+        let (last, producer) = self.by_last.pop_first().expect("there is a producer to forget");
+        self.by_id.remove(&producer);
+        self.forgotten_below = self.forgotten_below.max(last.next());
+    }
+
+    pub(crate) fn transactions(&self) -> &Transactions {
+        &self.transactions
+    }
+
+    /// See [`Transactions::confirm`].
+    pub(crate) fn confirm_transaction(&mut self, producer_id: i64, opened_at: Offset) {
+        self.transactions.confirm(producer_id, opened_at);
+    }
+
+    /// Returns the current epoch of a producer, if it is known.
+    pub(crate) fn epoch_of(&self, producer_id: i64) -> Option<i16> {
+        let of_transaction = self.transactions.of(producer_id).map(|open| open.epoch);
+        self.by_id.get(&producer_id).map(|producer| producer.last().epoch).max(of_transaction)
+    }
+
+    /// Returns the highest coordinator epoch in the markers of a producer; -1 if there was none.
+    pub(crate) fn coordinator_epoch_of(&self, producer_id: i64) -> i32 {
+        self.by_id.get(&producer_id).map_or(NO_COORDINATOR, |producer| producer.last().coordinator_epoch)
+    }
+
+    /// Returns an offset from which on the log has no marker of a producer.
+    pub(crate) fn unmarked_from(&self, producer_id: i64) -> Offset {
+        match (self.transactions.of(producer_id), self.by_id.get(&producer_id)) {
+            (Some(open), _) => open.unmarked_from,
+            (None, Some(producer)) => producer.last().last.next(),
+            (None, None) => self.forgotten_below,
+        }
+    }
+
+    /// Returns whether an older batch of this producer and epoch was refused and has not been
+    /// appended since.
+    pub(crate) fn awaits_older(&self, batch: &ProducerBatch) -> bool {
+        let oldest = self.refused.get(&batch.producer_id).filter(|oldest| oldest.epoch == batch.producer_epoch);
+        oldest.is_some_and(|oldest| is_ahead(batch.first_sequence, oldest.first_sequence))
     }
 
     /// Decides what to do with a batch. Must be called in the order of the appends. Changes
@@ -225,9 +294,7 @@ impl Producers {
     /// An unknown producer may start with any sequence number, because its state may have expired
     /// (KIP-360). The module documentation describes how such a batch is handled.
     pub fn check(&self, batch: &ProducerBatch) -> SequenceCheck {
-        let Some(producer) = self.by_id.get(&batch.producer_id) else {
-            return if batch.first_sequence == 0 { SequenceCheck::Next } else { self.check_repeated(batch) };
-        };
+        let Some(producer) = self.by_id.get(&batch.producer_id) else { return self.check_unknown(batch) };
         let last = producer.last();
         if batch.producer_epoch < last.epoch {
             return SequenceCheck::Fenced { current: last.epoch };
@@ -242,12 +309,19 @@ impl Producers {
         if let Some(kept) = producer.find(batch) {
             return SequenceCheck::Duplicate { base: kept.base(), last: kept.last, timestamp: kept.timestamp };
         }
+        if last.last_sequence == UNKNOWN_SEQUENCE {
+            return self.check_unknown(batch);
+        }
         let expected = sequence_plus(last.last_sequence, 1);
         match batch.first_sequence {
             next if next == expected => SequenceCheck::Next,
             later if self.incomplete && is_ahead(later, expected) => self.check_repeated(batch),
             _ => SequenceCheck::OutOfOrder { expected },
         }
+    }
+
+    fn check_unknown(&self, batch: &ProducerBatch) -> SequenceCheck {
+        if batch.first_sequence == 0 { SequenceCheck::Next } else { self.check_repeated(batch) }
     }
 
     /// Checks the first batch after a gap. It is accepted if the producer was asked to send its
@@ -282,13 +356,54 @@ impl Producers {
             Some(oldest) if oldest.is_older_than(&refused) => {}
             Some(oldest) => *oldest = refused,
             None => {
-                let longest_ago = self.refused.iter().min_by_key(|(_, refused)| refused.refused_ms).map(|(id, _)| *id);
-                if let Some(id) = longest_ago.filter(|_| self.refused.len() == REFUSED_MAX) {
+                if self.refused.len() == REFUSED_MAX
+                    && let Some((&id, _)) = self.refused.iter().min_by_key(|(_, refused)| refused.refused_ms)
+                {
                     self.refused.remove(&id);
                 }
                 self.refused.insert(batch.producer_id, refused);
             }
         }
+    }
+
+    /// Updates the state with any batch of the log. All records before the offset `committed` are
+    /// committed.
+    pub(crate) fn observe(&mut self, header: &BatchHeader, batch: &[u8], committed: Offset, now_ms: i64) {
+        if let Some(producer) = ProducerBatch::of(header) {
+            if header.is_transactional() {
+                self.join_transaction(header, now_ms);
+            }
+            self.replay(&producer, header.last_offset(), committed, now_ms);
+        } else if let Some(marker) = MarkerRecord::of(batch) {
+            self.replay_marker(header, marker, committed, now_ms);
+        }
+    }
+
+    fn join_transaction(&mut self, header: &BatchHeader, now_ms: i64) {
+        let transaction = Transaction::new(Offset(header.base_offset), header.producer_epoch, now_ms);
+        let unmarked_from = self.unmarked_from(header.producer_id);
+        self.transactions.begin(header.producer_id, Transaction { unmarked_from, ..transaction });
+    }
+
+    /// Like [`Producers::replay`], for a marker.
+    pub(crate) fn replay_marker(&mut self, header: &BatchHeader, marker: MarkerRecord, committed: Offset, now_ms: i64) {
+        let (producer_id, offset) = (header.producer_id, header.last_offset());
+        self.transactions.end(producer_id, offset, marker.outcome);
+        self.transactions.settle(committed);
+        let last_sequence = match self.by_id.get(&producer_id).map(Producer::last) {
+            Some(last) if last.epoch == header.producer_epoch => last.last_sequence,
+            Some(_) => NO_SEQUENCE,
+            None => UNKNOWN_SEQUENCE,
+        };
+        let appended = KeptBatch {
+            last: offset,
+            timestamp: header.max_timestamp,
+            first_sequence: NO_SEQUENCE,
+            last_sequence,
+            coordinator_epoch: marker.coordinator_epoch,
+            epoch: header.producer_epoch,
+        };
+        self.push(producer_id, appended, committed, now_ms);
     }
 
     /// Updates the state with a batch that was appended and ends at the offset `last`. All records
@@ -299,28 +414,35 @@ impl Producers {
             timestamp: batch.max_timestamp,
             first_sequence: batch.first_sequence,
             last_sequence: batch.last_sequence,
+            coordinator_epoch: NO_COORDINATOR,
             epoch: batch.producer_epoch,
         };
+        self.refused.remove(&batch.producer_id);
+        self.push(batch.producer_id, appended, committed, now_ms);
+    }
+
+    fn push(&mut self, producer_id: i64, mut appended: KeptBatch, committed: Offset, now_ms: i64) {
+        let last = appended.last;
         let producer = self
             .by_id
-            .entry(batch.producer_id)
+            .entry(producer_id)
             .or_insert_with(|| Producer { last_append_ms: now_ms, batches: VecDeque::new() });
         producer.last_append_ms = now_ms;
-        self.refused.remove(&batch.producer_id);
         if let Some(before) = producer.batches.back() {
             assert!(before.last < last, "a batch that ends at {last} follows one that ends at {}", before.last);
             self.by_last.remove(&before.last);
+            appended.coordinator_epoch = appended.coordinator_epoch.max(before.coordinator_epoch);
         }
         producer.trim(committed);
         producer.batches.push_back(appended);
-        self.by_last.insert(last, batch.producer_id);
-        while self.by_id.len() > PRODUCERS_MAX
-            && let Some((last, oldest)) = self.by_last.first_key_value()
-            && (self.is_silent(*oldest, now_ms) || self.by_id.len() > PRODUCERS_LIMIT)
+        if self.transactions.of(producer_id).is_none() {
+            self.by_last.insert(last, producer_id);
+        }
+        while self.by_last.len() > PRODUCERS_MAX
+            && let Some((_, oldest)) = self.by_last.first_key_value()
+            && (self.is_silent(*oldest, now_ms) || self.by_last.len() > PRODUCERS_LIMIT)
         {
-            let (last, oldest) = (*last, *oldest);
-            self.by_last.remove(&last);
-            self.by_id.remove(&oldest);
+            self.forget_oldest();
         }
     }
 
@@ -338,7 +460,26 @@ impl Producers {
             producer.batches.truncate(kept);
         }
         self.by_id.retain(|_, producer| !producer.batches.is_empty());
-        self.by_last = self.by_id.iter().map(|(id, producer)| (producer.last().last, *id)).collect();
+        self.transactions.truncate(end);
+        self.forgotten_below = self.forgotten_below.min(end);
+        self.order_by_last();
+    }
+
+    /// Forgets the open transactions, because the log was deleted up to an offset after their last
+    /// known record, and the deleted part may have had their markers.
+    pub(crate) fn forget_transactions(&mut self) {
+        self.transactions = Transactions::default();
+        self.order_by_last();
+    }
+
+    /// Forgets the aborted transactions whose marker is before the log start.
+    pub(crate) fn truncate_prefix(&mut self, start: Offset) {
+        self.transactions.truncate_prefix(start);
+    }
+
+    fn order_by_last(&mut self) {
+        let without_transaction = self.by_id.iter().filter(|(id, _)| self.transactions.of(**id).is_none());
+        self.by_last = without_transaction.map(|(id, producer)| (producer.last().last, *id)).collect();
     }
 
     /// Forgets which batches were refused. Called at the start of a term, because another leader
@@ -353,14 +494,18 @@ impl Producers {
         for producer in self.by_id.values_mut() {
             producer.trim(committed);
         }
+        self.transactions.settle(committed);
     }
 
     /// Forgets producers that have appended nothing for `expiration_ms` (Kafka's
-    /// `producer.id.expiration.ms`).
+    /// `producer.id.expiration.ms`), unless they have an open transaction.
     pub fn expire(&mut self, now_ms: i64, expiration_ms: i64) {
-        self.by_id.retain(|_, producer| now_ms - producer.last_append_ms < expiration_ms);
-        let known = &self.by_id;
-        self.by_last.retain(|_, id| known.contains_key(id));
+        let is_expired = |id: &i64| now_ms - self.by_id[id].last_append_ms >= expiration_ms;
+        let expired: Vec<(Offset, i64)> = self.by_last.extract_if(.., |_, id| is_expired(id)).collect();
+        for (last, id) in expired {
+            self.by_id.remove(&id);
+            self.forgotten_below = self.forgotten_below.max(last.next());
+        }
         self.refused.retain(|_, refused| now_ms - refused.refused_ms < SILENCE_MS);
     }
 
@@ -378,11 +523,25 @@ impl Producers {
             ProducerView {
                 producer_id: *id,
                 producer_epoch: last.epoch,
-                last_sequence: last.last_sequence,
+                last_sequence: last.last_sequence.max(NO_SEQUENCE),
                 last_timestamp: last.timestamp,
+                coordinator_epoch: last.coordinator_epoch,
+                transaction_start: self.transactions.of(*id).map(|open| open.first),
             }
         };
-        self.by_id.iter().map(view).collect()
+        // A truncation may have reopened the transaction of a producer that was forgotten.
+        let forgotten = self.transactions.open().filter(|(id, _)| !self.by_id.contains_key(id));
+        let forgotten = forgotten.map(|(id, open)| ProducerView {
+            producer_id: *id,
+            producer_epoch: open.epoch,
+            last_sequence: NO_SEQUENCE,
+            last_timestamp: -1,
+            coordinator_epoch: NO_COORDINATOR,
+            transaction_start: Some(open.first),
+        });
+        let mut views: Vec<ProducerView> = self.by_id.iter().map(view).chain(forgotten).collect();
+        views.sort_by_key(|view| view.producer_id);
+        views
     }
 }
 
@@ -441,6 +600,9 @@ impl Producer {
 impl KeptBatch {
     /// Returns the offset of the first record. Each record has one offset and one sequence number.
     fn base(&self) -> Offset {
+        if self.first_sequence == NO_SEQUENCE {
+            return self.last;
+        }
         let count = i64::from(self.last_sequence) - i64::from(self.first_sequence);
         Offset(self.last.0 - count.rem_euclid(i64::from(i32::MAX) + 1))
     }
@@ -451,12 +613,18 @@ const COMPLETE: u8 = 1;
 /// Version for a log that may lack acknowledged batches. Only the version number differs from
 /// [`COMPLETE`].
 const INCOMPLETE: u8 = 2;
+/// Added to the version if the state has transactions or coordinator epochs. Other partitions keep
+/// the shorter format, which older brokers can read.
+const TRANSACTIONAL: u8 = 2;
 
 /// Encodes the state for a checkpoint, so that recovery need not read the log from its start. This
 /// is the state at the end of the committed records, the offset `committed`, because later records
 /// may be truncated.
 pub fn encode(producers: &Producers, committed: Offset) -> Vec<u8> {
-    let mut out = vec![if producers.incomplete { INCOMPLETE } else { COMPLETE }];
+    let has_markers = producers.by_id.values().any(|producer| producer.last().coordinator_epoch != NO_COORDINATOR);
+    let is_transactional = has_markers || !producers.transactions.is_empty();
+    let version = if producers.incomplete { INCOMPLETE } else { COMPLETE };
+    let mut out = vec![if is_transactional { version + TRANSACTIONAL } else { version }];
     let known = || producers.by_id.iter().filter(|(_, producer)| producer.count_before(committed) > 0);
     out.extend((known().count() as u32).to_le_bytes());
     for (id, producer) in known() {
@@ -471,7 +639,13 @@ pub fn encode(producers: &Producers, committed: Offset) -> Vec<u8> {
             out.extend(batch.base().0.to_le_bytes());
             out.extend(batch.last.0.to_le_bytes());
             out.extend(batch.timestamp.to_le_bytes());
+            if is_transactional {
+                out.extend(batch.coordinator_epoch.to_le_bytes());
+            }
         }
+    }
+    if is_transactional {
+        producers.transactions.encode(committed, &mut out);
     }
     out
 }
@@ -480,9 +654,11 @@ pub fn encode(producers: &Producers, committed: Offset) -> Vec<u8> {
 /// rebuilds the state from the log.
 pub fn decode(bytes: &[u8]) -> Option<Producers> {
     let mut rest = bytes;
-    let incomplete = match take::<1>(&mut rest)? {
-        [COMPLETE] => false,
-        [INCOMPLETE] => true,
+    let [version] = take(&mut rest)?;
+    let is_transactional = version > INCOMPLETE;
+    let incomplete = match if is_transactional { version - TRANSACTIONAL } else { version } {
+        COMPLETE => false,
+        INCOMPLETE => true,
         _ => return None,
     };
     let count = u32::from_le_bytes(take(&mut rest)?);
@@ -499,268 +675,18 @@ pub fn decode(bytes: &[u8]) -> Option<Producers> {
             let _base: [u8; 8] = take(&mut rest)?;
             let last = Offset(i64::from_le_bytes(take(&mut rest)?));
             let timestamp = i64::from_le_bytes(take(&mut rest)?);
-            batches.push_back(KeptBatch { last, timestamp, first_sequence, last_sequence, epoch });
+            let coordinator_epoch =
+                if is_transactional { i32::from_le_bytes(take(&mut rest)?) } else { NO_COORDINATOR };
+            batches.push_back(KeptBatch { last, timestamp, first_sequence, last_sequence, coordinator_epoch, epoch });
         }
-        producers.by_last.insert(batches.back()?.last, id);
-        producers.by_id.insert(id, Producer { last_append_ms, batches });
+        producers.by_id.insert(id, (kept > 0).then_some(Producer { last_append_ms, batches })?);
     }
+    if is_transactional {
+        producers.transactions = Transactions::decode(&mut rest)?;
+    }
+    producers.order_by_last();
     rest.is_empty().then_some(producers)
 }
 
-fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
-    let (head, tail) = bytes.split_first_chunk::<N>()?;
-    *bytes = tail;
-    Some(*head)
-}
-
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const END: Offset = Offset(i64::MAX);
-
-    /// Returns the state as it is after a restart, with all records committed.
-    fn restored(producers: &Producers) -> Producers {
-        decode(&encode(producers, END)).expect("it was just encoded")
-    }
-
-    /// Returns the state without the batches that are no longer needed once all records are
-    /// committed, and without refused ones.
-    fn committed(producers: &Producers) -> Producers {
-        let mut producers = producers.clone();
-        producers.forget_refused();
-        producers.trim(END);
-        producers
-    }
-
-    fn batch(producer_epoch: i16, first_sequence: i32, last_sequence: i32) -> ProducerBatch {
-        ProducerBatch { producer_id: 7, producer_epoch, first_sequence, last_sequence, max_timestamp: 1 }
-    }
-
-    /// Checks and appends batches, given as (epoch, first, last), and returns each decision. Each
-    /// record takes one offset.
-    fn story(batches: &[(i16, i32, i32)]) -> Vec<String> {
-        let mut producers = Producers::default();
-        let mut end = Offset::ZERO;
-        let mut told = Vec::new();
-        for &(epoch, first, last) in batches {
-            let batch = batch(epoch, first, last);
-            told.push(match producers.check(&batch) {
-                SequenceCheck::Next => {
-                    let count = (i64::from(last) - i64::from(first)).rem_euclid(1 << 31) + 1;
-                    let base = end;
-                    end = end.plus(count);
-                    producers.replay(&batch, Offset(end.0 - 1), base, 0);
-                    format!("at {base}")
-                }
-                SequenceCheck::Duplicate { base, .. } => format!("duplicate of {base}"),
-                SequenceCheck::MayOvertake => {
-                    let mut told = producers.clone();
-                    told.refused(&batch, 0);
-                    assert_eq!(told.check(&batch), SequenceCheck::Next, "when it comes again");
-                    "sends again".to_owned()
-                }
-                SequenceCheck::OutOfOrder { expected } => format!("wants {expected}"),
-                SequenceCheck::Fenced { current } => format!("fenced by {current}"),
-            });
-            assert_eq!(restored(&producers), committed(&producers));
-        }
-        told
-    }
-
-    #[test]
-    fn sequences_must_be_consecutive() {
-        assert_eq!(story(&[(0, 0, 4), (0, 5, 5), (0, 7, 7), (0, 6, 6)]), ["at 0", "at 5", "wants 6", "at 6"]);
-    }
-
-    #[test]
-    fn a_repeat_among_the_last_five_is_answered_with_its_first_offset() {
-        let mut batches: Vec<_> = (0..6).map(|n| (0, n, n)).collect();
-        batches.extend([(0, 5, 5), (0, 1, 1), (0, 0, 0)]);
-        assert_eq!(story(&batches)[6..], ["duplicate of 5", "duplicate of 1", "wants 6"]);
-    }
-
-    #[test]
-    fn a_part_of_a_remembered_batch_is_not_a_duplicate() {
-        assert_eq!(story(&[(0, 0, 4), (0, 0, 3)]), ["at 0", "wants 5"]);
-    }
-
-    #[test]
-    fn a_new_epoch_starts_at_zero_and_fences_the_old() {
-        assert_eq!(story(&[(0, 0, 0), (1, 3, 3), (1, 0, 0), (0, 1, 1)]), ["at 0", "wants 0", "at 1", "fenced by 1"]);
-    }
-
-    #[test]
-    fn an_unknown_producer_may_start_anywhere() {
-        assert_eq!(story(&[(3, 42, 42), (3, 0, 0)]), ["sends again", "at 0"]);
-    }
-
-    #[test]
-    fn sequences_wrap_to_zero() {
-        let top = i32::MAX;
-        let mut producers = Producers::default();
-        producers.replay(&batch(0, top, 1), Offset(2), Offset(0), 0);
-        assert_eq!(producers.check(&batch(0, 2, 2)), SequenceCheck::Next);
-        assert!(matches!(producers.check(&batch(0, top, 1)), SequenceCheck::Duplicate { base: Offset(0), .. }));
-    }
-
-    /// Returns the producers of a log that lost batches. The last remaining batch has epoch 2 and
-    /// sequence number 2.
-    fn after_loss() -> Producers {
-        let mut producers = Producers::default();
-        (0..3).for_each(|n| producers.replay(&batch(2, n, n), Offset(i64::from(n)), Offset(0), 0));
-        assert_eq!(producers.check(&batch(2, 9, 9)), SequenceCheck::OutOfOrder { expected: 3 }, "nothing was lost");
-        producers.note_loss();
-        assert_eq!(restored(&producers), producers, "a checkpoint keeps it");
-        producers
-    }
-
-    /// Sends batches of one record with epoch 2 and the given sequence numbers. Returns those that
-    /// were accepted.
-    fn send(producers: &mut Producers, sequences: impl IntoIterator<Item = i32>, now_ms: i64) -> Vec<i32> {
-        let mut accepted = Vec::new();
-        for sequence in sequences {
-            let batch = batch(2, sequence, sequence);
-            if producers.check(&batch) == SequenceCheck::Next {
-                producers.replay(&batch, Offset(100 + i64::from(sequence)), Offset(0), now_ms);
-                accepted.push(sequence);
-            } else {
-                producers.refused(&batch, now_ms);
-            }
-        }
-        accepted
-    }
-
-    #[test]
-    fn a_producer_continues_after_lost_batches() {
-        let mut producers = after_loss();
-        assert_eq!(producers.check(&batch(3, 4, 4)), SequenceCheck::MayOvertake, "its first batches may be lost");
-        assert!(matches!(producers.check(&batch(2, 2, 2)), SequenceCheck::Duplicate { base: Offset(2), .. }));
-        assert_eq!(producers.check(&batch(2, 1, 2)), SequenceCheck::OutOfOrder { expected: 3 }, "it is behind");
-        assert!(matches!(producers.check(&batch(1, 3, 3)), SequenceCheck::Fenced { current: 2 }));
-        assert_eq!(send(&mut producers, 9..14, 0), [0; 0]);
-        assert_eq!(send(&mut producers, 9..14, 0), [9, 10, 11, 12, 13]);
-        assert!(matches!(producers.check(&batch(2, 9, 9)), SequenceCheck::Duplicate { base: Offset(109), .. }));
-    }
-
-    #[test]
-    fn a_batch_is_never_appended_before_an_older_one() {
-        // The first batch was refused before the partition was open, so the partition does not know
-        // of it.
-        let mut producers = after_loss();
-        assert_eq!(send(&mut producers, 10..14, 0), [0; 0]);
-        assert_eq!(send(&mut producers, 9..14, 0), [9, 10, 11, 12, 13]);
-
-        // The first batch is refused again because the disk is full, and the others are not.
-        let mut producers = after_loss();
-        assert_eq!(send(&mut producers, 10..14, 0), [0; 0]);
-        producers.refused(&batch(2, 9, 9), 0);
-        assert_eq!(send(&mut producers, 10..14, 0), [0; 0]);
-        assert_eq!(send(&mut producers, 9..14, 0), [9, 10, 11, 12, 13]);
-
-        // An unknown producer must also send its oldest refused batch first.
-        let mut producers = Producers::default();
-        producers.refused(&batch(2, 0, 0), 0);
-        assert_eq!(send(&mut producers, 1..5, 0), [0; 0]);
-        assert_eq!(send(&mut producers, 1..5, 0), [0; 0]);
-        assert_eq!(send(&mut producers, 0..5, 0), [0, 1, 2, 3, 4]);
-    }
-
-    #[test]
-    fn a_refused_batch_that_is_not_repeated_is_forgotten() {
-        let mut producers = after_loss();
-        assert_eq!(send(&mut producers, 9..11, 0), [0; 0]);
-        assert_eq!(send(&mut producers, 20..22, SILENCE_MS - 1), [0; 0]);
-        assert_eq!(send(&mut producers, 20..22, SILENCE_MS - 1), [0; 0]);
-        assert_eq!(send(&mut producers, 20..22, SILENCE_MS), [0; 0]);
-        assert_eq!(send(&mut producers, 20..22, SILENCE_MS), [20, 21]);
-        for id in 0..REFUSED_MAX as i64 + 10 {
-            producers.refused(&ProducerBatch { producer_id: 100 + id, ..batch(0, 1, 1) }, id);
-        }
-        assert_eq!(producers.refused.len(), REFUSED_MAX);
-        assert_eq!(producers.refused.keys().next(), Some(&110), "the oldest one was forgotten");
-        producers.expire(SILENCE_MS + 20, i64::MAX);
-        assert_eq!(producers.refused.keys().next(), Some(&121));
-    }
-
-    #[test]
-    fn a_sequence_is_ahead_by_less_than_half_of_the_range() {
-        assert!(is_ahead(1, 0) && is_ahead(i32::MAX / 2, 0) && is_ahead(0, i32::MAX) && is_ahead(5, i32::MAX - 5));
-        assert!(!is_ahead(0, 0) && !is_ahead(0, 1) && !is_ahead(i32::MAX, 0) && !is_ahead(i32::MAX - 5, 5));
-    }
-
-    #[test]
-    fn a_truncation_restores_epoch_and_sequence() {
-        let mut producers = Producers::default();
-        // The first two batches are committed. Then come more than are remembered, in a new epoch.
-        (0..2).for_each(|n| producers.replay(&batch(0, n, n), Offset(i64::from(n)), Offset(0), 0));
-        (0..7).for_each(|n| producers.replay(&batch(1, n, n), Offset(i64::from(n) + 2), Offset(2), 0));
-        assert_eq!(producers.check(&batch(0, 2, 2)), SequenceCheck::Fenced { current: 1 });
-        producers.truncate(Offset(2));
-        assert_eq!(producers.check(&batch(0, 2, 2)), SequenceCheck::Next);
-        assert_eq!(producers.check(&batch(0, 9, 9)), SequenceCheck::OutOfOrder { expected: 2 });
-        assert!(matches!(producers.check(&batch(0, 0, 0)), SequenceCheck::Duplicate { base: Offset(0), .. }));
-        producers.truncate(Offset(0));
-        assert!(producers.is_empty(), "the producer had not written anything there");
-    }
-
-    /// Appends one batch of a producer at this offset and time.
-    fn write(producers: &mut Producers, producer_id: i64, offset: usize, now_ms: i64) {
-        let batch = ProducerBatch { producer_id, ..batch(0, offset as i32, offset as i32) };
-        producers.replay(&batch, Offset(offset as i64), Offset(0), now_ms);
-    }
-
-    #[test]
-    fn beyond_the_limit_the_least_recent_producers_are_forgotten() {
-        let mut producers = Producers::default();
-        let known = |producers: &Producers| producers.by_id.keys().copied().collect::<Vec<_>>();
-        let most = PRODUCERS_MAX as i64;
-        // The larger the id, the older its batch. Producer 0 is the oldest but appends again.
-        (0..PRODUCERS_MAX).for_each(|n| write(&mut producers, (most - n as i64) % most, n, 0));
-        write(&mut producers, 0, PRODUCERS_MAX, 0);
-        let everybody: Vec<i64> = (0..most).collect();
-        assert_eq!(known(&producers), everybody);
-        for n in 1..3 {
-            write(&mut producers, most + n as i64, PRODUCERS_MAX + n, SILENCE_MS);
-        }
-        assert_eq!(known(&producers), [&everybody[..PRODUCERS_MAX - 2], &[most + 1, most + 2]].concat());
-        assert_eq!(producers.by_last.len(), PRODUCERS_MAX);
-        assert_eq!(restored(&producers), committed(&producers), "the order is restored, too");
-        producers.truncate(Offset(most + 2));
-        producers.expire(0, 1);
-        assert_eq!((producers.by_id.len(), producers.by_last.len()), (PRODUCERS_MAX - 1, PRODUCERS_MAX - 1));
-    }
-
-    #[test]
-    fn recently_active_producers_have_a_higher_limit() {
-        let mut producers = Producers::default();
-        (0..PRODUCERS_LIMIT).for_each(|n| write(&mut producers, n as i64, n, SILENCE_MS - 1));
-        assert_eq!(producers.by_id.len(), PRODUCERS_LIMIT, "all producers were active recently");
-        write(&mut producers, -1, PRODUCERS_LIMIT, SILENCE_MS - 1);
-        assert_eq!(producers.by_id.len(), PRODUCERS_LIMIT);
-        assert!(!producers.by_id.contains_key(&0), "the oldest one is forgotten");
-        write(&mut producers, -2, PRODUCERS_LIMIT + 1, 2 * SILENCE_MS);
-        assert_eq!(producers.by_id.len(), PRODUCERS_MAX, "all who had gone silent, but for so many");
-    }
-
-    #[test]
-    fn a_producer_takes_little_memory_once_its_batches_are_committed() {
-        let mut producers = Producers::default();
-        (0..5_000).for_each(|n| write(&mut producers, 7, n, 0));
-        assert_eq!(producers.by_id[&7].batches.len(), 5_000);
-        producers.trim(END);
-        let batches = &producers.by_id[&7].batches;
-        assert_eq!(batches.len(), BATCHES_KEPT);
-        assert!(batches.capacity() <= 4 * BATCHES_KEPT, "{} places", batches.capacity());
-    }
-
-    #[test]
-    fn idle_producers_expire() {
-        let mut producers = Producers::default();
-        producers.replay(&batch(0, 0, 0), Offset(0), Offset(0), 1_000);
-        producers.expire(1_999, 1_000);
-        assert!(!producers.is_empty());
-        producers.expire(2_000, 1_000);
-        assert!(producers.is_empty());
-    }
-}
+mod tests;

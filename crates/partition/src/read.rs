@@ -2,10 +2,14 @@
 
 use ailurus_model::{Offset, Term};
 use ailurus_replica::Role;
-use ailurus_storage::{self as storage, Damage, SegmentError};
+use ailurus_storage::{self as storage, AbortIndex, Damage, SegmentError};
 use bytes::Bytes;
 
 use crate::Partition;
+
+/// Number of markers, about 40 bytes each, up to which a partition keeps the result of a search for
+/// the next fetch.
+const LOOKAHEAD_KEPT_MAX: usize = 4096;
 
 /// Batches, and the positions that a fetch response contains.
 #[derive(Debug)]
@@ -18,6 +22,28 @@ pub struct Read {
     pub high_watermark: Offset,
     /// The first offset that is still retained.
     pub log_start: Offset,
+}
+
+/// The result of a read with `read_committed`.
+#[derive(Debug)]
+pub struct CommittedRead {
+    /// The batches, including markers and the batches of aborted transactions.
+    pub read: Read,
+    /// The last stable offset at the time of the read. All batches are before it.
+    pub last_stable: Offset,
+    /// The aborted transactions among the batches, ordered by their first offset.
+    pub aborted: Vec<AbortedTransaction>,
+}
+
+/// A transaction whose batches a consumer skips: those of its producer from `first_offset` up to
+/// the producer's next marker.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct AbortedTransaction {
+    /// The producer's id.
+    pub producer_id: i64,
+    /// The offset of its first record. For an old transaction that began before the read, this may
+    /// be the offset of its first batch in the read.
+    pub first_offset: Offset,
 }
 
 /// The reason why a read failed.
@@ -59,17 +85,83 @@ impl Partition {
     /// # Errors
     /// [`ReadError`].
     pub async fn read(&self, from: Offset, max_bytes: usize, at_least_one: bool) -> Result<Read, ReadError> {
+        self.read_below(from, Offset(i64::MAX), max_bytes, at_least_one).await
+    }
+
+    /// Like [`Partition::read`], but only up to the last stable offset. Also returns which of the
+    /// batches were aborted.
+    ///
+    /// # Errors
+    /// [`ReadError`].
+    pub async fn read_committed(
+        &self,
+        from: Offset,
+        max_bytes: usize,
+        at_least_one: bool,
+    ) -> Result<CommittedRead, ReadError> {
+        loop {
+            let last_stable = self.fetchable_stable_end().ok_or(ReadError::NotLeader)?;
+            let index = self.producers().transactions().aborts_within(&(from..last_stable));
+            let revision = (!index.is_empty()).then(|| self.replica().log().revision());
+            let read = self.read_below(from, last_stable, max_bytes, at_least_one).await?;
+            if revision.is_none() || ailurus_rt::planted!("leave aborted transactions out of a fetch") {
+                return Ok(CommittedRead { read, last_stable, aborted: Vec::new() });
+            }
+            let aborted = Box::pin(self.aborted_among(&read.batches, &index)).await;
+            // Otherwise compaction may have removed a marker since its batches were read.
+            if revision == Some(self.replica().log().revision()) {
+                return Ok(CommittedRead { read, last_stable, aborted: aborted? });
+            }
+        }
+    }
+
+    async fn aborted_among(&self, batches: &[Bytes], index: &AbortIndex) -> Result<Vec<AbortedTransaction>, ReadError> {
+        let mut lookahead = self.lookahead.take().unwrap_or_default();
+        let aborted = self.replica().log().aborted_among(batches, index, &mut lookahead).await;
+        if lookahead.count() <= LOOKAHEAD_KEPT_MAX {
+            self.lookahead.set(Some(lookahead));
+        }
+        let aborted = aborted.map_err(|error| self.read_error(&error))?.into_iter();
+        Ok(aborted.map(|(producer_id, first_offset)| AbortedTransaction { producer_id, first_offset }).collect())
+    }
+
+    /// Returns the last stable offset: all transactions with records before it have their marker
+    /// before the high watermark. It is never before the log start. `None` if the partition does
+    /// not lead.
+    pub fn last_stable_offset(&self) -> Option<Offset> {
+        self.high_watermark().map(|high_watermark| self.stable_below(high_watermark))
+    }
+
+    /// Returns the last stable offset that belongs to the high watermark of a [`Read`].
+    pub fn stable_below(&self, high_watermark: Offset) -> Offset {
+        let producers = self.producers();
+        let stable = match producers.transactions() {
+            transactions if transactions.is_empty() => return high_watermark,
+            transactions if self.is_leader() => transactions.stable_below(high_watermark),
+            transactions => transactions.known_stable_below(high_watermark),
+        };
+        stable.max(self.log_start()).min(high_watermark)
+    }
+
+    async fn read_below(
+        &self,
+        from: Offset,
+        below: Offset,
+        max_bytes: usize,
+        at_least_one: bool,
+    ) -> Result<Read, ReadError> {
         let (log_start, high_watermark) = (self.log_start(), self.fetchable_end().ok_or(ReadError::NotLeader)?);
+        let below = below.min(high_watermark);
         // Offsets between the high watermark and the log's end are valid, but there is nothing to
         // read yet.
         if from < log_start || from > self.replica().next_offset() {
             return Err(self.read_error(&storage::ReadError::OutOfRange));
         }
         let mut read = Read { batches: Vec::new(), bytes: 0, high_watermark, log_start };
-        if from >= high_watermark || (max_bytes == 0 && !at_least_one) {
+        if from >= below || (max_bytes == 0 && !at_least_one) {
             return Ok(read);
         }
-        let found = self.replica().log().read(from, high_watermark, max_bytes, at_least_one).await;
+        let found = self.replica().log().read(from, below, max_bytes, at_least_one).await;
         read.batches = found.map_err(|error| self.read_error(&error))?.batches;
         read.bytes = read.batches.iter().map(Bytes::len).sum();
         self.count_read(read.bytes);
@@ -107,6 +199,14 @@ impl Partition {
         }
     }
 
+    /// Like [`Partition::readable_bytes`], for [`Partition::read_committed`].
+    pub fn stable_bytes(&self, from: Offset) -> u64 {
+        match self.fetchable_stable_end() {
+            Some(last_stable) if from < last_stable => self.replica().log().bytes_between(from, last_stable),
+            _ => 0,
+        }
+    }
+
     /// Returns the first record whose timestamp is `timestamp` or later, or `None` if there is none
     /// below the high watermark.
     ///
@@ -130,6 +230,10 @@ impl Partition {
     /// no leader has none, because it would present old records as the latest ones.
     fn fetchable_end(&self) -> Option<Offset> {
         self.high_watermark().or_else(|| self.replica().hears_leader().then(|| self.replica().committed_end()))
+    }
+
+    fn fetchable_stable_end(&self) -> Option<Offset> {
+        self.fetchable_end().map(|end| self.stable_below(end))
     }
 
     fn readable_end(&self) -> Result<Offset, ReadError> {

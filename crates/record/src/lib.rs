@@ -30,6 +30,7 @@
 //! - [`verify`](mod@verify): verifies a batch that a client sent.
 //! - [`record`]: the records of a batch, and searches by timestamp.
 //! - `builder`: creates new batches.
+//! - `marker`: the control batch that ends a transaction.
 //! - [`retain`](mod@retain): removes records from a batch, for compaction.
 
 mod batches;
@@ -38,6 +39,7 @@ mod codec;
 pub mod error;
 pub mod header;
 mod layout;
+mod marker;
 pub mod record;
 pub mod retain;
 pub mod stamp;
@@ -51,6 +53,7 @@ pub use builder::BatchBuilder;
 pub use codec::{Codec, Limits};
 pub use error::{ErrorKind, RecordError};
 pub use header::{BatchHeader, HEADER_LEN};
+pub use marker::{MarkerRecord, Outcome};
 pub use record::{
     Record, RecordHeaders, RecordIter, RecordTime, find_by_time, find_max_timestamp, read_records, records,
 };

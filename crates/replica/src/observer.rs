@@ -9,7 +9,7 @@ use ailurus_record::BatchHeader;
 /// Copied segments are not reported here; see [`ailurus_storage::Log::set_state_sink`].
 pub trait Observer {
     /// A batch of the leader was appended. The records before the offset `committed` are committed.
-    fn on_replicated(&self, batch: &BatchHeader, committed: Offset);
+    fn on_replicated(&self, header: &BatchHeader, batch: &[u8], committed: Offset);
 
     /// The log was truncated, and ends at the offset `end` now.
     fn on_truncated(&self, end: Offset);

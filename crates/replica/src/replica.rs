@@ -510,8 +510,8 @@ impl Replica {
     }
 
     /// Begins to delete the records before `offset` on all replicas. Each replica moves its log
-    /// start when it learns that the deletion is committed; [`Replica::until_deleted`] waits for
-    /// this. A log start never moves back.
+    /// start when it learns that the deletion is committed; [`Replica::until_flushed_by_majority`]
+    /// waits for this. A log start never moves back.
     ///
     /// # Errors
     /// [`Refused`]. The log is unchanged then.
@@ -522,9 +522,9 @@ impl Replica {
         Ok(Receipt { base: offset, last: offset, index, term: Some(term) })
     }
 
-    /// Waits until a deletion is committed, also in a log with `write.caching`.
-    pub async fn until_deleted(&self, deletion: Receipt) -> AckOutcome {
-        self.until_outcome(&self.moved, deletion, || self.positions.get().committed().last).await
+    /// Waits until an entry is committed, also in a log with `write.caching`.
+    pub async fn until_flushed_by_majority(&self, receipt: Receipt) -> AckOutcome {
+        self.until_outcome(&self.moved, receipt, || self.positions.get().committed().last).await
     }
 
     /// Waits until the records before `offset` are committed.

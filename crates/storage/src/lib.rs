@@ -18,7 +18,7 @@
 //!
 //! Modules in reading order:
 //! - [`config`], [`entry`], [`position`], [`frontiers`], [`epochs`], `controls`, [`error`],
-//!   `disk_error`: the basic types.
+//!   `disk_error`, `aborts`: the basic types.
 //! - [`journal`]: the journal, into which all entries are written first.
 //! - [`recovery`], `cursor`: how the logs are rebuilt from the journal after a restart, and the
 //!   formats that this needs.
@@ -31,6 +31,7 @@
 //! - `relocation`: how a log changes its shard while it is in use.
 //! - `set_aside`: how a data directory with a damaged journal is emptied.
 
+mod aborts;
 mod background;
 mod config;
 mod controls;
@@ -57,6 +58,7 @@ mod shared;
 mod storage;
 mod tail;
 
+pub use aborts::{ABORTS_LISTED_MAX, Abort, AbortIndex, Unlisted};
 pub use background::Background;
 pub use config::{LogConfig, StorageConfig, WriteCaching};
 pub use datadir::{DataDir, VERSION as DATA_DIR_VERSION};
@@ -65,7 +67,9 @@ pub use epochs::{EpochRow, EpochTable};
 pub use error::{ReadError, StorageError};
 pub use frontiers::Frontiers;
 pub use journal::JournalStats;
-pub use log::{CopiedState, FoundByTime, Log, ProducerSource, Read, SegmentCopy, StateSink, StateSource};
+pub use log::{
+    AbortedRuns, CopiedState, FoundByTime, Log, Lookahead, ProducerSource, Read, SegmentCopy, StateSink, StateSource,
+};
 pub use offline::OfflineLog;
 pub use position::{LogStart, Position};
 pub use relocation::{Arrival, Departed, Departure, FrozenSegments, LogInTransit};

@@ -135,8 +135,9 @@ impl Consensus {
         if let Content::Control { payload, .. } = &frame.body {
             self.note_control(frame.index, &ControlEntry::decode(payload).expect("received entries are checked"));
         }
-        if let (Some(batch), Some(observer)) = (&header.batch, self.observer.get()) {
-            observer.on_replicated(batch, self.log.offset_after(self.log.last_committed()));
+        if let (Some(header), Content::Batch(batch), Some(observer)) = (&header.batch, &frame.body, self.observer.get())
+        {
+            observer.on_replicated(header, batch, self.log.offset_after(self.log.last_committed()));
         }
         Ok(())
     }

@@ -15,13 +15,15 @@
 //! cannot be read; `journal` writes the log's entries to the journal and records their progress;
 //! [`keep`] has the operations of the background tasks; [`retention`] deletes old records; `state`
 //! has the positions; [`spans`] tracks which journal files a log needs; `copy` copies
-//! segments between replicas; [`hold`] keeps entries in the tail for a leader.
+//! segments between replicas; [`hold`] keeps entries in the tail for a leader; `outcomes` finds the
+//! batches of aborted transactions.
 
 mod copy;
 mod damage;
 pub(crate) mod hold;
 mod journal;
 pub(crate) mod keep;
+mod outcomes;
 mod read;
 mod replication;
 mod retention;
@@ -37,6 +39,7 @@ use ailurus_rt as rt;
 use bytes::Bytes;
 
 pub use copy::{CopiedState, SegmentCopy};
+pub use outcomes::{AbortedRuns, Lookahead};
 pub use read::{FoundByTime, Read};
 
 use crate::StorageError;
@@ -161,14 +164,15 @@ impl Log {
     /// [`Frontiers::visible`] itself, in the same step.
     ///
     /// # Errors
-    /// [`StorageError::Full`] and [`StorageError::Stalled`] (only for batches),
-    /// [`StorageError::Offline`], [`StorageError::TooLarge`]. The log is unchanged after an error.
+    /// [`StorageError::Full`] and [`StorageError::Stalled`] (only for batches other than
+    /// transaction markers), [`StorageError::Offline`], [`StorageError::TooLarge`]. The log is
+    /// unchanged after an error.
     ///
     /// # Panics
     /// If the base offset of a batch is not the log's end offset, or the term is lower than the
     /// log's last term.
     pub fn append(self: &Rc<Self>, term: Term, entry: Entry) -> Result<Index, StorageError> {
-        if matches!(entry, Entry::Batch { .. }) {
+        if matches!(&entry, Entry::Batch { header, .. } if !header.is_control()) {
             self.check_open()?;
             self.check_space()?;
             if self.is_stalled() {
@@ -182,8 +186,10 @@ impl Log {
     fn append_regardless(self: &Rc<Self>, term: Term, entry: Entry) -> Result<Index, StorageError> {
         self.check_open()?;
         self.check_size(&entry)?;
+        // A coordinator waits for the flush of a marker, so the flush must not be delayed.
+        let is_marker = matches!(&entry, Entry::Batch { header, .. } if header.is_control());
         let (kind, index, payload, offset) = self.push(term, entry);
-        match (offset, self.write_caching()) {
+        match (offset, self.write_caching().filter(|_| !is_marker)) {
             (Some(offset), _) => _ = self.journal(kind, term, index, &[&offset.0.to_le_bytes(), &payload]),
             (None, None) => _ = self.journal(kind, term, index, &[&payload]),
             (None, Some(caching)) => self.journal_cached(&caching, term, index, &payload),

@@ -162,12 +162,16 @@ impl Log {
         entries.filter_map(|entry| Some((entry.batch()?.clone(), entry.max_timestamp))).collect()
     }
 
-    /// Calls `visit` with the header of every batch, in order, from the one that contains or
+    /// Calls `visit` with every batch and its header, in order, from the one that contains or
     /// follows `from` to the log's end. Returns false if damaged batches were skipped.
     ///
     /// # Errors
     /// As [`Log::read`], but damaged batches are skipped.
-    pub async fn replay(self: &Rc<Self>, from: Index, mut visit: impl FnMut(&BatchHeader)) -> Result<bool, ReadError> {
+    pub async fn replay(
+        self: &Rc<Self>,
+        from: Index,
+        mut visit: impl FnMut(&BatchHeader, &[u8]),
+    ) -> Result<bool, ReadError> {
         /// Maximum size of the batches in memory at a time, in bytes.
         const STEP_BYTES: usize = 1 << 20;
         // There may be nothing to read, but an offline log must not be taken for an empty one.
@@ -184,7 +188,7 @@ impl Log {
                 read => read?,
             };
             for batch in &read.batches {
-                visit(&BatchHeader::parse(batch)?);
+                visit(&BatchHeader::parse(batch)?, batch);
             }
             if read.next == next {
                 break;

@@ -224,7 +224,7 @@ fn only_the_log_with_missing_segments_is_offline() {
         assert!(logs[0].failed() && !logs[1].failed());
         assert!(matches!(logs[0].append(TERM, batch(Offset(30), 10)), Err(StorageError::Offline)));
         let behind = logs[0].frontiers().appended.next();
-        assert!(matches!(logs[0].replay(behind, |_| ()).await, Err(ReadError::Offline)));
+        assert!(matches!(logs[0].replay(behind, |_, _| ()).await, Err(ReadError::Offline)));
         // The other log still works while the journal recycles its files many times.
         for _ in 0..400 {
             storage.until_space().await;

@@ -714,7 +714,7 @@ fn records_are_found_by_time_in_segments_and_in_the_tail() {
             assert_eq!(log.max_timestamp(end).await.expect("it reads"), Some((Offset(34), 34, TERM)));
             assert_eq!(log.max_timestamp(Offset(20)).await.expect("it reads"), Some((Offset(19), 19, TERM)));
             let mut seen = Vec::new();
-            log.replay(Index(28), |header| seen.push(header.base_offset)).await.expect("it reads");
+            log.replay(Index(28), |header, _| seen.push(header.base_offset)).await.expect("it reads");
             assert_eq!(seen, (28..35).collect::<Vec<_>>());
         })
         .finished();

@@ -1,0 +1,82 @@
+//! Ends transactions: appends their markers.
+
+use ailurus_model::TimestampType;
+use ailurus_record::{BatchBuilder, BatchHeader, MarkerRecord};
+use ailurus_replica::{AckOutcome, Receipt};
+use ailurus_storage::Entry;
+
+use crate::Partition;
+use crate::append::{AppendOutcome, Appended, Refusal, refusal};
+use crate::transactions::Marker;
+
+impl Partition {
+    /// Appends a marker, which ends the open transaction of its producer and raises the producer's
+    /// epoch. Never waits. [`Partition::until_committed`] waits until the marker cannot be lost.
+    ///
+    /// A marker that is sent again is appended again, because it invalidates guards. It is a
+    /// [`AppendOutcome::Duplicate`] only if it was decided before the open transaction began.
+    ///
+    /// The limits for clients do not apply: a marker is accepted on a full disk, and in a stalled
+    /// log if it ends a transaction.
+    pub fn append_marker(&self, marker: &Marker, now_ms: i64) -> AppendOutcome {
+        if let Err(refusal) = self.check_marker(marker) {
+            return AppendOutcome::Refused(refusal);
+        }
+        let open = self.producers().transactions().of(marker.producer_id).copied();
+        let opened_at = open.and_then(|open| open.opened_at);
+        if marker.decided_at.zip(opened_at).is_some_and(|(decided_at, opened_at)| decided_at < opened_at) {
+            ailurus_rt::rare!("partition: a marker of an earlier transaction arrives late");
+            let last = self.replica().next_offset().plus(-1);
+            let receipt = self.replica().receipt_of(last, last);
+            return AppendOutcome::Duplicate(Appended { receipt, log_append_time: None });
+        }
+        if open.is_none() && self.replica().log().is_stalled() {
+            // Otherwise the retries of a coordinator would let the log grow without a limit.
+            return AppendOutcome::Refused(Refusal::Stalled);
+        }
+        self.enqueue_marker(marker, now_ms).map_or_else(AppendOutcome::Refused, AppendOutcome::Appended)
+    }
+
+    /// Waits until an entry is flushed on a majority of the replicas, even with `write.caching`.
+    /// The flush of a marker is never delayed.
+    pub async fn until_committed(&self, receipt: Receipt) -> AckOutcome {
+        if self.replica().log().caches() {
+            self.replica().log().flush_soon();
+        }
+        self.replica().until_flushed_by_majority(receipt).await
+    }
+
+    fn check_marker(&self, marker: &Marker) -> Result<(), Refusal> {
+        if !self.is_leader() {
+            return Err(Refusal::NotLeader);
+        }
+        if marker.producer_id < 0 || marker.producer_epoch < 0 {
+            return Err(Refusal::InvalidRecord("a marker needs the id and the epoch of a producer"));
+        }
+        let producers = self.producers();
+        if let Some(current) = producers.epoch_of(marker.producer_id).filter(|epoch| marker.producer_epoch < *epoch) {
+            return Err(Refusal::ProducerFenced { current });
+        }
+        let current = producers.coordinator_epoch_of(marker.producer_id);
+        match marker.coordinator_epoch {
+            epoch if (0..current).contains(&epoch) => Err(Refusal::CoordinatorFenced { current }),
+            _ => Ok(()),
+        }
+    }
+
+    fn enqueue_marker(&self, marker: &Marker, now_ms: i64) -> Result<Appended, Refusal> {
+        let replica = self.replica();
+        let offset = replica.next_offset();
+        let builder = BatchBuilder::new().at(offset, replica.term());
+        let log_append_time = (self.config().message_timestamp_type == TimestampType::LogAppendTime).then_some(now_ms);
+        let builder = if log_append_time.is_some() { builder.log_append_time(now_ms) } else { builder };
+        let record = MarkerRecord { outcome: marker.outcome, coordinator_epoch: marker.coordinator_epoch };
+        let bytes = record.build(builder, marker.producer_id, marker.producer_epoch, now_ms);
+        let header = BatchHeader::parse(&bytes).expect("the batch was just built");
+        let receipt = replica.propose(offset, offset, Entry::Batch { header, bytes }).map_err(refusal)?;
+        self.producers_mut().replay_marker(&header, record, replica.committed_end(), now_ms);
+        self.producers_changed();
+        self.count_append(&header);
+        Ok(Appended { receipt, log_append_time })
+    }
+}

@@ -1,0 +1,181 @@
+//! Finds out which stored batches belong to aborted transactions.
+//!
+//! The outcome of a batch is that of the next marker of its producer. If the [`AbortIndex`] cannot
+//! tell it, the log is read ahead until this marker.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::rc::Rc;
+
+use ailurus_model::Offset;
+use ailurus_record::{BatchHeader, Outcome};
+use bytes::Bytes;
+
+use super::Log;
+use crate::aborts::{Abort, AbortIndex};
+use crate::error::ReadError;
+
+/// Size in bytes of the batches that a search holds in memory at a time.
+const STEP_BYTES: usize = 256 << 10;
+
+/// Number of markers, about 40 bytes each, from which a [`Lookahead`] remembers no further ones.
+const MARKERS_MAX: usize = 1 << 16;
+
+/// The transactions that a consumer with `read_committed` must skip, each as the id of its producer
+/// and the offset from which the batches of this producer are skipped.
+pub type AbortedRuns = Vec<(i64, Offset)>;
+
+/// What earlier searches have learned. A reader that moves forward through the log therefore reads
+/// each part ahead only once.
+#[derive(Default, Debug)]
+pub struct Lookahead {
+    /// The [`Log::revision`] for which the other fields hold.
+    revision: u64,
+    /// The offsets whose markers are all in `markers`.
+    window: Range<Offset>,
+    /// The outcomes by producer and offset of the marker.
+    markers: BTreeMap<(i64, Offset), Outcome>,
+    /// Offsets without a marker of a producer, from searches that went on after the window was
+    /// full.
+    searched: BTreeMap<i64, Range<Offset>>,
+}
+
+impl Log {
+    /// Returns a number that changes whenever stored batches are removed or replaced.
+    pub fn revision(&self) -> u64 {
+        self.segments.revision() + u64::from(self.frontiers().truncations)
+    }
+
+    /// Returns the aborted transactions that have one of `batches`, ordered by offset. The batches
+    /// are the result of one read below the last stable offset. The result is valid only if the
+    /// [`Log::revision`] is the same as before that read.
+    ///
+    /// A transaction of which compaction has left nothing is not returned, because a consumer that
+    /// never sees the marker would skip all later records of the producer.
+    ///
+    /// # Errors
+    /// As [`Log::read`], for the batches between these and a marker.
+    pub async fn aborted_among(
+        self: &Rc<Self>,
+        batches: &[Bytes],
+        index: &AbortIndex,
+        lookahead: &mut Lookahead,
+    ) -> Result<AbortedRuns, ReadError> {
+        let listed = |producer_id, offset| index.find(producer_id, offset).map(|abort: &Abort| abort.first);
+        let (mut aborted, mut undecided, mut end) = (AbortedRuns::new(), BTreeMap::new(), Offset::ZERO);
+        for batch in batches {
+            let header = BatchHeader::parse(batch)?;
+            let (producer_id, base) = (header.producer_id, Offset(header.base_offset));
+            end = header.next_offset();
+            if header.is_control() {
+                let first = undecided.remove(&producer_id);
+                let first = first.into_iter().chain(listed(producer_id, base)).min();
+                let is_abort = |_: &Offset| Outcome::of(batch) == Some(Outcome::Abort);
+                aborted.extend(first.filter(is_abort).map(|first| (producer_id, first)));
+            } else if header.is_transactional() {
+                undecided.entry(producer_id).or_insert(base);
+            }
+        }
+        for (producer_id, first) in undecided {
+            if let Some(first) = listed(producer_id, first) {
+                aborted.push((producer_id, first));
+            } else if lookahead.is_aborted(self, producer_id, end..index.search_end(first)).await? {
+                aborted.push((producer_id, first));
+            }
+        }
+        aborted.sort_unstable_by_key(|(_, first)| *first);
+        Ok(aborted)
+    }
+
+    /// Returns whether a transactional batch below the last stable offset was aborted.
+    pub(super) async fn is_aborted(
+        self: &Rc<Self>,
+        batch: &BatchHeader,
+        index: &AbortIndex,
+        lookahead: &mut Lookahead,
+    ) -> Result<bool, ReadError> {
+        let base = Offset(batch.base_offset);
+        if index.find(batch.producer_id, base).is_some() {
+            return Ok(true);
+        }
+        // The outcome of deleted records does not matter: they can only supersede older ones.
+        let is_deleted = batch.next_offset() <= self.log_start().offset;
+        let range = batch.next_offset()..index.search_end(base);
+        Ok(!is_deleted && lookahead.is_aborted(self, batch.producer_id, range).await?)
+    }
+}
+
+impl Lookahead {
+    /// Returns the number of markers and searches that are remembered.
+    pub fn count(&self) -> usize {
+        self.markers.len() + self.searched.len()
+    }
+
+    /// Returns whether the first marker of a producer in `range` is an abort.
+    async fn is_aborted(&mut self, log: &Rc<Log>, producer_id: i64, range: Range<Offset>) -> Result<bool, ReadError> {
+        if range.is_empty() {
+            return Ok(false);
+        }
+        if self.revision != log.revision() || !(self.window.start..=self.window.end).contains(&range.start) {
+            *self = Lookahead { revision: log.revision(), window: range.start..range.start, ..Lookahead::default() };
+        }
+        let mut known = self.markers.range((producer_id, range.start)..=(producer_id, self.window.end));
+        let outcome = match known.next() {
+            Some((_, outcome)) => Some(*outcome),
+            None => self.search(log, producer_id, range).await?,
+        };
+        Ok(outcome == Some(Outcome::Abort))
+    }
+
+    /// Reads on after the window until the next marker of the producer, or the end of `range`.
+    async fn search(
+        &mut self,
+        log: &Rc<Log>,
+        producer_id: i64,
+        range: Range<Offset>,
+    ) -> Result<Option<Outcome>, ReadError> {
+        let searched = self.searched.get(&producer_id).filter(|searched| searched.contains(&range.start));
+        let mut next = searched.map_or(self.window.end, |searched| searched.end.max(self.window.end));
+        let (committed, mut found) = (log.offset_after(log.last_committed()), None);
+        if next < range.end {
+            ailurus_rt::rare!("storage: a reader searches for the marker of a transaction");
+            self.forget_before(range.start);
+        }
+        while found.is_none() && next < range.end {
+            let read = log.read(next, committed, STEP_BYTES, true).await?;
+            if read.next == next {
+                break;
+            }
+            let markers = markers_among(&read.batches)?;
+            found = markers.iter().find(|((producer, _), _)| *producer == producer_id).copied();
+            if next == self.window.end && self.markers.len() < MARKERS_MAX {
+                self.markers.extend(markers);
+                self.window.end = read.next;
+            }
+            next = found.map_or(read.next, |((_, offset), _)| offset);
+            ailurus_rt::yield_if_needed().await;
+        }
+        if next > self.window.end {
+            self.searched.insert(producer_id, range.start..next);
+        }
+        Ok(found.map(|(_, outcome)| outcome))
+    }
+
+    fn forget_before(&mut self, start: Offset) {
+        self.window.start = start;
+        self.markers.retain(|(_, offset), _| *offset >= start);
+        self.searched.retain(|_, searched| searched.end > start);
+    }
+}
+
+/// A marker's producer and offset, and its outcome.
+type FoundMarker = ((i64, Offset), Outcome);
+
+fn markers_among(batches: &[Bytes]) -> Result<Vec<FoundMarker>, ReadError> {
+    let mut markers = Vec::new();
+    for batch in batches {
+        let header = BatchHeader::parse(batch)?;
+        markers.extend(Outcome::of(batch).map(|outcome| ((header.producer_id, header.last_offset()), outcome)));
+    }
+    Ok(markers)
+}

@@ -15,12 +15,14 @@ use ailurus_wire::offset_for_leader_epoch::{
     OffsetForLeaderTopicResult,
 };
 
+use super::fetch::READ_COMMITTED;
 use crate::entries::repeated;
 use crate::errors;
 use crate::partitions::{self, ask_leaders};
 use crate::request::{Request, enqueued};
 
-/// The end of the log for consumers: the high watermark.
+/// The end of the log for consumers: the high watermark, or the last stable offset with
+/// `read_committed`.
 const LATEST: i64 = -1;
 /// The first offset that is still retained.
 const EARLIEST: i64 = -2;
@@ -35,9 +37,19 @@ const LATEST_TIERED: i64 = -5;
 /// The first offset that is still to be moved to remote storage (KIP-1023). There is none either.
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
+/// What a request asks of one partition.
+#[derive(Clone, Copy)]
+struct Query {
+    timestamp: i64,
+    /// The leader epoch that the client knows.
+    epoch: i32,
+    read_committed: bool,
+}
+
 pub(crate) async fn list_offsets(request: &mut Request, body: ListOffsetsRequest) -> ListOffsetsResponse {
     let cluster = request.cluster().clone();
     let version = request.version();
+    let read_committed = body.isolation_level == READ_COMMITTED;
     let twice = repeated(body.topics.iter().flat_map(|topic| {
         let name = &*topic.name;
         topic.partitions.iter().map(move |wanted| (name, wanted.partition_index))
@@ -51,7 +63,8 @@ pub(crate) async fn list_offsets(request: &mut Request, body: ListOffsetsRequest
                 false => Err(ErrorCode::InvalidRequest),
             };
             let known = target.and_then(|target| check_time(partition.timestamp, version).map(|()| target));
-            wanted.push(known.map(|target| (target, (partition.timestamp, partition.current_leader_epoch))));
+            let query = Query { timestamp: partition.timestamp, epoch: partition.current_leader_epoch, read_committed };
+            wanted.push(known.map(|target| (target, query)));
             rt::yield_if_needed().await;
         }
     }
@@ -105,7 +118,7 @@ fn check_time(timestamp: i64, version: i16) -> Result<(), ErrorCode> {
 /// all partitions of a request share one round trip.
 fn confirm_and_locate(
     partition: Rc<Partition>,
-    wanted: (i64, i32),
+    query: Query,
 ) -> impl Future<Output = Result<Option<OffsetAt>, ErrorCode>> {
     let replica = partition.replica().clone();
     let barrier = (replica.voters_count() > 1)
@@ -114,28 +127,31 @@ fn confirm_and_locate(
         if let Some(barrier) = barrier {
             barrier.await.map_err(|_| ErrorCode::NotLeaderOrFollower)?;
         }
-        locate(partition, wanted).await
+        locate(partition, query).await
     }
 }
 
-/// Runs at the owner: returns the offset for a timestamp. `epoch` is the leader epoch that the
-/// client knows.
-async fn locate(partition: Rc<Partition>, (timestamp, epoch): (i64, i32)) -> Result<Option<OffsetAt>, ErrorCode> {
-    partition.check_epoch(epoch).map_err(errors::of_epoch)?;
+/// Runs at the owner: returns the offset for a timestamp. With `read_committed`, records at or
+/// after the last stable offset are not found.
+async fn locate(partition: Rc<Partition>, query: Query) -> Result<Option<OffsetAt>, ErrorCode> {
+    partition.check_epoch(query.epoch).map_err(errors::of_epoch)?;
+    let readable_end = || {
+        let end = if query.read_committed { partition.last_stable_offset() } else { partition.high_watermark() };
+        end.ok_or(ErrorCode::NotLeaderOrFollower)
+    };
     let end = |offset, epoch| Ok(Some(OffsetAt { offset, timestamp: -1, epoch: Some(epoch) }));
-    match timestamp {
-        LATEST => {
-            let high_watermark = partition.high_watermark().ok_or(ErrorCode::NotLeaderOrFollower)?;
-            end(high_watermark, partition.leader_epoch())
-        }
+    let found = match query.timestamp {
+        LATEST => return end(readable_end()?, partition.leader_epoch()),
         EARLIEST | EARLIEST_LOCAL => {
             let start = partition.log_start();
-            end(start, partition.replica().log().term_of(start))
+            return end(start, partition.replica().log().term_of(start));
         }
-        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Ok(None),
-        MAX_TIMESTAMP => partition.offset_of_max_timestamp().await.map_err(errors::of_read),
-        timestamp => partition.offset_for_time(timestamp).await.map_err(errors::of_read),
-    }
+        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => return Ok(None),
+        MAX_TIMESTAMP => partition.offset_of_max_timestamp().await,
+        timestamp => partition.offset_for_time(timestamp).await,
+    };
+    let (found, readable_end) = (found.map_err(errors::of_read)?, readable_end()?);
+    Ok(found.filter(|found| found.offset < readable_end))
 }
 
 pub(crate) async fn offset_for_leader_epoch(

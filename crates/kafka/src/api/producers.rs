@@ -98,7 +98,8 @@ fn producer(view: ProducerView) -> ProducerState {
         producer_epoch: view.producer_epoch.into(),
         last_sequence: view.last_sequence,
         last_timestamp: view.last_timestamp,
-        coordinator_epoch: -1,
+        coordinator_epoch: view.coordinator_epoch,
+        current_txn_start_offset: view.transaction_start.map_or(-1, |start| start.0),
         ..Default::default()
     }
 }

@@ -43,7 +43,7 @@ use session::{Asked, Fetchable, Key, Told, TopicKey, Wish};
 use waits::Waiting;
 
 /// The value of `isolation_level` for `read_committed`.
-const READ_COMMITTED: i8 = 1;
+pub(crate) const READ_COMMITTED: i8 = 1;
 
 /// The first version whose responses name leaders with their addresses (KIP-951).
 const HINTS_VERSION_MIN: i16 = 16;
@@ -73,7 +73,6 @@ struct Item {
 pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<FetchResponse> {
     let shard = request.shard().clone();
     let limits = Limits::of(&body, shard.settings().fetch_max_bytes as usize);
-    let read_committed = body.isolation_level == READ_COMMITTED;
     let locality = Locality::of(shard.cluster(), &body.rack_id);
     let begun = begin(&shard, request.version(), body);
     let fetchable = match begun {
@@ -103,7 +102,7 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
             Box::pin(until_succeeded(shard.cluster(), not_led)).await;
         }
         request.hold(held);
-        return Some(respond(request, &fetchable, &items, trimmed(reads, limits.max_bytes), read_committed));
+        return Some(respond(request, &fetchable, &items, trimmed(reads, limits.max_bytes), limits.read_committed));
     }
 }
 
@@ -115,12 +114,14 @@ async fn has_relocated(cluster: &Cluster, refused: &[TopicIdPartition], before: 
     cluster.relocations() > before && refused.iter().any(leads)
 }
 
-/// The limits of a fetch: how many bytes it returns, and how long it waits for how many bytes.
+/// The limits of a fetch: how many bytes it returns, up to which offset, and how long it waits for
+/// how many bytes.
 #[derive(Clone, Copy)]
 struct Limits {
     min_bytes: u64,
     max_bytes: usize,
     wait: Duration,
+    read_committed: bool,
 }
 
 impl Limits {
@@ -128,7 +129,7 @@ impl Limits {
         let max_bytes = (body.max_bytes.max(0) as usize).min(most);
         let min_bytes = (body.min_bytes.max(0) as u64).min(max_bytes as u64);
         let wait = Duration::from_millis(u64::try_from(body.max_wait_ms).unwrap_or(0));
-        Limits { min_bytes, max_bytes, wait }
+        Limits { min_bytes, max_bytes, wait, read_committed: body.isolation_level == READ_COMMITTED }
     }
 
     fn waiting_at_most(self, most: Duration) -> Self {
@@ -227,7 +228,7 @@ async fn read_at_owners(
     let mut reads: Vec<PartitionRead> = items.iter().map(|item| PartitionRead::failed(refused(item))).collect();
     let mut owners = by_owner(shard.cluster(), items);
     // If there is an error to report already, the fetch does not wait.
-    let Limits { mut min_bytes, max_bytes, mut wait } = limits;
+    let Limits { mut min_bytes, max_bytes, mut wait, read_committed } = limits;
     if owners.values().map(|owned| owned.places.len()).sum::<usize>() < items.len() {
         wait = Duration::ZERO;
     }
@@ -239,13 +240,13 @@ async fn read_at_owners(
     }
     if owners.len() > 1 && min_bytes > 1 {
         let deadline = rt::now() + wait;
-        wait_at_owners(shard, &owners, min_bytes, deadline, locality).await;
+        wait_at_owners(shard, &owners, limits, deadline, locality).await;
         (min_bytes, wait) = (1, deadline - rt::now());
     }
     let call = |(owner, owned): (&ShardId, &mut Owned)| {
         let max_bytes = share_of(max_bytes, owned.places.len(), items.len());
         let partitions = std::mem::take(&mut owned.items);
-        let fetch = OwnerFetch { partitions, min_bytes, max_bytes, wait, locality: locality.clone() };
+        let fetch = OwnerFetch { partitions, min_bytes, max_bytes, wait, locality: locality.clone(), read_committed };
         let read = move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| async move {
             owner::fetch_here(&owner, fetch, &waiting).await
         };
@@ -267,7 +268,7 @@ async fn read_at_owners(
 async fn wait_at_owners(
     shard: &Rc<KafkaShard>,
     owners: &BTreeMap<ShardId, Owned>,
-    min_bytes: u64,
+    Limits { min_bytes, read_committed, .. }: Limits,
     deadline: Instant,
     locality: &Locality,
 ) {
@@ -282,6 +283,7 @@ async fn wait_at_owners(
                 max_bytes: 0,
                 wait: deadline - rt::now(),
                 locality: locality.clone(),
+                read_committed,
             };
             let look = move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| async move {
                 owner::wait_here(owner.cluster(), fetch, &waiting).await
@@ -314,6 +316,7 @@ fn trimmed(mut reads: Vec<PartitionRead>, limit: usize) -> Vec<PartitionRead> {
         let bytes: usize = read.batches.iter().map(|batch| batch.len()).sum();
         if total > 0 && total + bytes > limit {
             read.batches.clear();
+            read.aborted.clear();
         } else {
             total += bytes;
         }
@@ -334,7 +337,8 @@ fn respond(
     let mut sessions = shard.sessions();
     let mut got_records = Vec::new();
     for (item, read) in items.iter().zip(reads) {
-        let told = Told { high_watermark: read.high_watermark, log_start: read.log_start };
+        let told =
+            Told { high_watermark: read.high_watermark, last_stable: read.last_stable, log_start: read.log_start };
         let told = (!read.error.is_error()).then_some(told);
         let news = fetchable.session != 0 && sessions.is_news(fetchable.session, &item.key, told);
         let has_records = !read.batches.is_empty();
@@ -388,13 +392,16 @@ fn partition_data(shard: &KafkaShard, item: &Item, read: PartitionRead, read_com
         partition_index: item.key.1,
         error_code: read.error,
         high_watermark: read.high_watermark,
-        // Without transactions, every committed record is stable.
-        last_stable_offset: read.high_watermark,
+        last_stable_offset: read.last_stable,
         log_start_offset: read.log_start,
         diverging_epoch,
         preferred_read_replica,
-        aborted_transactions: read_committed.then(Vec::<AbortedTransaction>::new),
+        aborted_transactions: read_committed.then(|| read.aborted.into_iter().map(aborted).collect()),
         records: Some(Records::from(read.batches)),
         ..Default::default()
     }
+}
+
+fn aborted(transaction: ailurus_partition::AbortedTransaction) -> AbortedTransaction {
+    AbortedTransaction { producer_id: transaction.producer_id, first_offset: transaction.first_offset.0 }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ailurus_cluster::Cluster;
 use ailurus_model::{NodeId, Offset, Term, TopicIdPartition};
-use ailurus_partition::{Partition, Registration, Waiter};
+use ailurus_partition::{AbortedTransaction, CommittedRead, Partition, Read, Registration, Waiter};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::ErrorCode;
 use bytes::Bytes;
@@ -28,15 +28,20 @@ pub(crate) struct OwnerFetch {
     pub(crate) max_bytes: usize,
     pub(crate) wait: Duration,
     pub(crate) locality: Locality,
+    /// Whether records are read only up to the last stable offset.
+    pub(crate) read_committed: bool,
 }
 
 /// The result of a fetch for one partition.
 pub(crate) struct PartitionRead {
     pub(crate) error: ErrorCode,
     pub(crate) high_watermark: i64,
+    pub(crate) last_stable: i64,
     pub(crate) log_start: i64,
     pub(crate) advice: Option<Advice>,
     pub(crate) batches: Vec<Bytes>,
+    /// The aborted transactions among `batches`. Empty without `read_committed`.
+    pub(crate) aborted: Vec<AbortedTransaction>,
 }
 
 /// The answer that a client gets in place of records.
@@ -68,16 +73,38 @@ pub(crate) struct Standing {
 
 impl PartitionRead {
     pub(crate) fn failed(error: ErrorCode) -> Self {
-        PartitionRead { error, high_watermark: -1, log_start: -1, advice: None, batches: Vec::new() }
+        PartitionRead {
+            error,
+            high_watermark: -1,
+            last_stable: -1,
+            log_start: -1,
+            advice: None,
+            batches: Vec::new(),
+            aborted: Vec::new(),
+        }
+    }
+
+    fn of(read: Read, last_stable: Offset, aborted: Vec<AbortedTransaction>) -> Self {
+        PartitionRead {
+            error: ErrorCode::None,
+            high_watermark: read.high_watermark.0,
+            last_stable: last_stable.0,
+            log_start: read.log_start.0,
+            advice: None,
+            batches: read.batches,
+            aborted,
+        }
     }
 
     fn advising(partition: &Partition, advice: Advice) -> Self {
         PartitionRead {
             error: ErrorCode::None,
             high_watermark: partition.high_watermark().map_or(-1, |offset| offset.0),
+            last_stable: partition.last_stable_offset().map_or(-1, |offset| offset.0),
             log_start: partition.log_start().0,
             advice: Some(advice),
             batches: Vec::new(),
+            aborted: Vec::new(),
         }
     }
 }
@@ -150,7 +177,9 @@ fn look(cluster: &Cluster, fetch: &OwnerFetch) -> Standing {
     for (target, wish) in &fetch.partitions {
         match cluster.partition(*target) {
             Some(partition) if check(cluster, &partition, wish, &fetch.locality).is_ok() => {
-                let readable = partition.readable_bytes(Offset(wish.offset));
+                let from = Offset(wish.offset);
+                let readable =
+                    if fetch.read_committed { partition.stable_bytes(from) } else { partition.readable_bytes(from) };
                 // The first partition that has records returns its first batch whole, however
                 // large. The size of this batch is not known cheaply, so all readable bytes are
                 // counted. If the batch is smaller, the response comes sooner than necessary, with
@@ -173,7 +202,7 @@ async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: Standing) ->
     let mut total = 0;
     for (target, wish) in &fetch.partitions {
         // The first partition that has records returns at least one batch, however large.
-        let read = read_one(shard.cluster(), *target, wish, &fetch.locality, space, total == 0).await;
+        let read = read_one(shard.cluster(), *target, wish, fetch, space, total == 0).await;
         let bytes: usize = read.batches.iter().map(Bytes::len).sum();
         total += bytes;
         space = space.saturating_sub(bytes);
@@ -191,14 +220,14 @@ async fn read_one(
     cluster: &Cluster,
     target: TopicIdPartition,
     wish: &Wish,
-    locality: &Locality,
+    fetch: &OwnerFetch,
     space: usize,
     at_least_one: bool,
 ) -> PartitionRead {
     let Some(partition) = cluster.partition(target) else {
         return PartitionRead::failed(ErrorCode::NotLeaderOrFollower);
     };
-    if let Err(read) = check(cluster, &partition, wish, locality) {
+    if let Err(read) = check(cluster, &partition, wish, &fetch.locality) {
         // A client resets its position after this error. It may have read from a newer leader.
         if read.error == ErrorCode::OffsetOutOfRange && Box::pin(partition.replica().read_barrier()).await.is_err() {
             return PartitionRead::failed(ErrorCode::NotLeaderOrFollower);
@@ -206,16 +235,17 @@ async fn read_one(
         return read;
     }
     let max_bytes = space.min(wish.max_bytes.max(0) as usize);
-    match partition.read(Offset(wish.offset), max_bytes, at_least_one).await {
-        Ok(read) => PartitionRead {
-            error: ErrorCode::None,
-            high_watermark: read.high_watermark.0,
-            log_start: read.log_start.0,
-            advice: None,
-            batches: read.batches,
-        },
-        Err(error) => PartitionRead::failed(errors::of_read(error)),
-    }
+    let from = Offset(wish.offset);
+    let read = if fetch.read_committed {
+        let read = partition.read_committed(from, max_bytes, at_least_one).await;
+        read.map(|CommittedRead { read, last_stable, aborted }| PartitionRead::of(read, last_stable, aborted))
+    } else {
+        partition.read(from, max_bytes, at_least_one).await.map(|read| {
+            let last_stable = partition.stable_below(read.high_watermark);
+            PartitionRead::of(read, last_stable, Vec::new())
+        })
+    };
+    read.unwrap_or_else(|error| PartitionRead::failed(errors::of_read(error)))
 }
 
 /// Checks whether this replica serves the wanted offset. If not, returns the response for the

@@ -54,6 +54,7 @@ pub(crate) struct Wish {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Told {
     pub(crate) high_watermark: i64,
+    pub(crate) last_stable: i64,
     pub(crate) log_start: i64,
 }
 
@@ -408,7 +409,7 @@ mod tests {
     fn an_incremental_response_has_only_changed_partitions() {
         let mut sessions = Sessions::new(4, u64::MAX);
         begin(&mut sessions, (0, 0), &[1], &[], NOW).expect("a new session");
-        let told = Some(Told { high_watermark: 5, log_start: 0 });
+        let told = Some(Told { high_watermark: 5, last_stable: 5, log_start: 0 });
         assert!(sessions.is_news(1, &key(1), told));
         assert!(!sessions.is_news(1, &key(1), told));
         assert!(sessions.is_news(1, &key(1), None));

@@ -174,6 +174,10 @@ error_codes! {
     127 VoterNotFound VOTER_NOT_FOUND final "The voter is not in the set.",
     128 InvalidRegularExpression INVALID_REGULAR_EXPRESSION final "The regular expression is not valid.",
     129 RebootstrapRequired REBOOTSTRAP_REQUIRED final "The client's metadata is stale; it has to start again from its bootstrap servers.",
+    130 StreamsInvalidTopology STREAMS_INVALID_TOPOLOGY final "The topology of the streams group is not valid.",
+    131 StreamsInvalidTopologyEpoch STREAMS_INVALID_TOPOLOGY_EPOCH final "The epoch of the topology is not valid.",
+    132 StreamsTopologyFenced STREAMS_TOPOLOGY_FENCED final "The streams group has a newer topology.",
+    133 ShareSessionLimitReached SHARE_SESSION_LIMIT_REACHED retriable "The broker has as many share sessions as it may.",
 }
 
 impl ErrorCode {
@@ -216,8 +220,8 @@ mod tests {
             assert_eq!(i32::from(error.code()), place as i32 - 1);
             assert_eq!(ErrorCode::from_code(error.code()), *error);
         }
-        assert_eq!(ErrorCode::ALL.last(), Some(&ErrorCode::RebootstrapRequired));
-        for unknown in [i16::MIN, -2, 130, i16::MAX] {
+        assert_eq!(ErrorCode::ALL.last(), Some(&ErrorCode::ShareSessionLimitReached));
+        for unknown in [i16::MIN, -2, 134, i16::MAX] {
             assert_eq!(ErrorCode::from_code(unknown), ErrorCode::UnknownServerError);
         }
     }

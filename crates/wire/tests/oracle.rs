@@ -27,11 +27,17 @@ use support::{Maker, Random, Side, hex, table};
 
 /// Versions that Kafka 4.2 has and kafka-protocol 0.18 lacks. For these, only the round trip
 /// through this crate is tested.
-const ORACLE_LACKS: [(ApiKey, Side, i16); 4] = [
+const ORACLE_LACKS: &[(ApiKey, Side, i16)] = &[
     (ApiKey::ListOffsets, Side::Request, 11),
     (ApiKey::ListOffsets, Side::Response, 11),
     (ApiKey::OffsetCommit, Side::Request, 10),
     (ApiKey::OffsetFetch, Side::Request, 10),
+    (ApiKey::ShareFetch, Side::Request, 2),
+    (ApiKey::ShareFetch, Side::Response, 2),
+    (ApiKey::ShareAcknowledge, Side::Request, 2),
+    (ApiKey::ShareAcknowledge, Side::Response, 2),
+    (ApiKey::DescribeShareGroupOffsets, Side::Request, 1),
+    (ApiKey::DescribeShareGroupOffsets, Side::Response, 1),
 ];
 
 /// Returns whether the oracle supports this version. Versions that it lacks must be listed in

@@ -123,6 +123,21 @@ pub enum ApiKey {
     ListConfigResources = 74,
     /// Returns topics and partitions in pages (KIP-966).
     DescribeTopicPartitions = 75,
+    /// Joins a share group, stays in it or leaves it, and returns the member's assignment
+    /// (KIP-932).
+    ShareGroupHeartbeat = 76,
+    /// Describes share groups with their members (KIP-932).
+    ShareGroupDescribe = 77,
+    /// Acquires records for a member of a share group, and acknowledges earlier ones (KIP-932).
+    ShareFetch = 78,
+    /// Acknowledges records that a member of a share group has acquired (KIP-932).
+    ShareAcknowledge = 79,
+    /// Returns the start offsets and the lag of share groups (KIP-932, KIP-1226).
+    DescribeShareGroupOffsets = 90,
+    /// Sets the start offsets of a share group without members (KIP-932).
+    AlterShareGroupOffsets = 91,
+    /// Removes what a share group without members has stored about topics (KIP-932).
+    DeleteShareGroupOffsets = 92,
     /// Only Ailurus has this request. It lists the damaged records of a partition, and removes
     /// them.
     SkipDamage = 30000,
@@ -193,6 +208,13 @@ impl ApiKey {
         ApiKey::ConsumerGroupDescribe,
         ApiKey::ListConfigResources,
         ApiKey::DescribeTopicPartitions,
+        ApiKey::ShareGroupHeartbeat,
+        ApiKey::ShareGroupDescribe,
+        ApiKey::ShareFetch,
+        ApiKey::ShareAcknowledge,
+        ApiKey::DescribeShareGroupOffsets,
+        ApiKey::AlterShareGroupOffsets,
+        ApiKey::DeleteShareGroupOffsets,
         ApiKey::SkipDamage,
         ApiKey::DescribeHealth,
         ApiKey::RecoverPartition,
@@ -255,6 +277,13 @@ ApiKey::ConsumerGroupHeartbeat => Facts { name: "ConsumerGroupHeartbeat", versio
 ApiKey::ConsumerGroupDescribe => Facts { name: "ConsumerGroupDescribe", versions: (0, 1), advertised: (0, 1), flexible: Some(0) },
 ApiKey::ListConfigResources => Facts { name: "ListConfigResources", versions: (0, 1), advertised: (0, 1), flexible: Some(0) },
 ApiKey::DescribeTopicPartitions => Facts { name: "DescribeTopicPartitions", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+ApiKey::ShareGroupHeartbeat => Facts { name: "ShareGroupHeartbeat", versions: (1, 1), advertised: (1, 1), flexible: Some(0) },
+ApiKey::ShareGroupDescribe => Facts { name: "ShareGroupDescribe", versions: (1, 1), advertised: (1, 1), flexible: Some(0) },
+ApiKey::ShareFetch => Facts { name: "ShareFetch", versions: (1, 2), advertised: (1, 2), flexible: Some(0) },
+ApiKey::ShareAcknowledge => Facts { name: "ShareAcknowledge", versions: (1, 2), advertised: (1, 2), flexible: Some(0) },
+ApiKey::DescribeShareGroupOffsets => Facts { name: "DescribeShareGroupOffsets", versions: (0, 1), advertised: (0, 1), flexible: Some(0) },
+ApiKey::AlterShareGroupOffsets => Facts { name: "AlterShareGroupOffsets", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+ApiKey::DeleteShareGroupOffsets => Facts { name: "DeleteShareGroupOffsets", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::SkipDamage => Facts { name: "SkipDamage", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::DescribeHealth => Facts { name: "DescribeHealth", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::RecoverPartition => Facts { name: "RecoverPartition", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },

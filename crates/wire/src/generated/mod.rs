@@ -7,6 +7,7 @@ pub mod alter_client_quotas;
 pub mod alter_configs;
 pub mod alter_partition_reassignments;
 pub mod alter_replica_log_dirs;
+pub mod alter_share_group_offsets;
 pub mod alter_user_scram_credentials;
 pub(crate) mod api_key;
 pub mod api_versions;
@@ -18,6 +19,7 @@ pub mod create_topics;
 pub mod delete_acls;
 pub mod delete_groups;
 pub mod delete_records;
+pub mod delete_share_group_offsets;
 pub mod delete_topics;
 pub mod describe_acls;
 pub mod describe_balance;
@@ -29,6 +31,7 @@ pub mod describe_health;
 pub mod describe_log_dirs;
 pub mod describe_producers;
 pub mod describe_quorum;
+pub mod describe_share_group_offsets;
 pub mod describe_topic_partitions;
 pub mod describe_transactions;
 pub mod describe_user_scram_credentials;
@@ -55,6 +58,10 @@ pub mod produce;
 pub mod recover_partition;
 pub mod sasl_authenticate;
 pub mod sasl_handshake;
+pub mod share_acknowledge;
+pub mod share_fetch;
+pub mod share_group_describe;
+pub mod share_group_heartbeat;
 pub mod skip_damage;
 pub mod sync_group;
 pub mod txn_offset_commit;
@@ -117,6 +124,13 @@ ConsumerGroupHeartbeat consumer_group_heartbeat ConsumerGroupHeartbeatRequest Co
 ConsumerGroupDescribe consumer_group_describe ConsumerGroupDescribeRequest ConsumerGroupDescribeResponse,
 ListConfigResources list_config_resources ListConfigResourcesRequest ListConfigResourcesResponse,
 DescribeTopicPartitions describe_topic_partitions DescribeTopicPartitionsRequest DescribeTopicPartitionsResponse,
+ShareGroupHeartbeat share_group_heartbeat ShareGroupHeartbeatRequest ShareGroupHeartbeatResponse,
+ShareGroupDescribe share_group_describe ShareGroupDescribeRequest ShareGroupDescribeResponse,
+ShareFetch share_fetch ShareFetchRequest ShareFetchResponse,
+ShareAcknowledge share_acknowledge ShareAcknowledgeRequest ShareAcknowledgeResponse,
+DescribeShareGroupOffsets describe_share_group_offsets DescribeShareGroupOffsetsRequest DescribeShareGroupOffsetsResponse,
+AlterShareGroupOffsets alter_share_group_offsets AlterShareGroupOffsetsRequest AlterShareGroupOffsetsResponse,
+DeleteShareGroupOffsets delete_share_group_offsets DeleteShareGroupOffsetsRequest DeleteShareGroupOffsetsResponse,
 SkipDamage skip_damage SkipDamageRequest SkipDamageResponse,
 DescribeHealth describe_health DescribeHealthRequest DescribeHealthResponse,
 RecoverPartition recover_partition RecoverPartitionRequest RecoverPartitionResponse,
@@ -185,6 +199,13 @@ ConsumerGroupHeartbeat consumer_group_heartbeat ConsumerGroupHeartbeatRequest Co
 ConsumerGroupDescribe consumer_group_describe ConsumerGroupDescribeRequest ConsumerGroupDescribeResponse,
 ListConfigResources list_config_resources ListConfigResourcesRequest ListConfigResourcesResponse,
 DescribeTopicPartitions describe_topic_partitions DescribeTopicPartitionsRequest DescribeTopicPartitionsResponse,
+ShareGroupHeartbeat share_group_heartbeat ShareGroupHeartbeatRequest ShareGroupHeartbeatResponse,
+ShareGroupDescribe share_group_describe ShareGroupDescribeRequest ShareGroupDescribeResponse,
+ShareFetch share_fetch ShareFetchRequest ShareFetchResponse,
+ShareAcknowledge share_acknowledge ShareAcknowledgeRequest ShareAcknowledgeResponse,
+DescribeShareGroupOffsets describe_share_group_offsets DescribeShareGroupOffsetsRequest DescribeShareGroupOffsetsResponse,
+AlterShareGroupOffsets alter_share_group_offsets AlterShareGroupOffsetsRequest AlterShareGroupOffsetsResponse,
+DeleteShareGroupOffsets delete_share_group_offsets DeleteShareGroupOffsetsRequest DeleteShareGroupOffsetsResponse,
 
                 }
             };

@@ -15,6 +15,7 @@ use ailurus_wire::{ApiKey, ErrorCode, Request};
 
 use crate::connection::Connection;
 use crate::error::check;
+use crate::interceptor::{HeldRequest, Interceptor};
 use crate::metadata::{Cache, Metadata, TopicMetadata};
 use crate::{ClientError, address};
 
@@ -84,6 +85,15 @@ pub enum Target<'a> {
     Leader(&'a str, i32),
     /// The coordinator of this group.
     Coordinator(&'a str),
+    /// The coordinator of this transactional id.
+    TransactionCoordinator(&'a str),
+}
+
+/// The kind of id that a coordinator is responsible for, with its number in FindCoordinator.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum KeyType {
+    Group = 0,
+    Transaction = 1,
 }
 
 /// A client of one cluster. Clones are cheap and share connections and cached metadata. A client
@@ -101,7 +111,8 @@ struct Inner {
     /// Number of bootstrap attempts so far. It selects the next address.
     bootstraps: Cell<usize>,
     cache: RefCell<Cache>,
-    coordinators: RefCell<HashMap<String, i32>>,
+    coordinators: RefCell<HashMap<(KeyType, String), i32>>,
+    interceptor: RefCell<Option<Rc<dyn Interceptor>>>,
     observer: RefCell<Option<Observer>>,
     is_lost: Cell<bool>,
 }
@@ -117,6 +128,7 @@ impl Client {
             bootstraps: Cell::new(0),
             cache: RefCell::default(),
             coordinators: RefCell::default(),
+            interceptor: RefCell::default(),
             observer: RefCell::default(),
             is_lost: Cell::new(false),
         }))
@@ -130,6 +142,11 @@ impl Client {
     /// Calls `observer` whenever the connection to the cluster is lost and whenever it is restored.
     pub fn observe_connection(&self, observer: impl Fn(ConnectionChange) + 'static) {
         self.0.observer.replace(Some(Rc::new(observer)));
+    }
+
+    /// Lets `interceptor` hold requests of this client.
+    pub fn intercept(&self, interceptor: Rc<dyn Interceptor>) {
+        self.0.interceptor.replace(Some(interceptor));
     }
 
     fn report_connection(&self, failure: Option<&ClientError>) {
@@ -216,6 +233,12 @@ impl Client {
     ) -> Result<R::Response, ClientError> {
         let connection = self.connection(target).await?;
         let version = connection.version(R::API, &versions)?;
+        let interceptor = self.0.interceptor.borrow().clone();
+        if let Some(interceptor) = interceptor.filter(|interceptor| interceptor.holds(R::API)) {
+            let frame = connection.frame(version, request)?;
+            self.forget(&connection);
+            return Err(interceptor.hold(R::API, HeldRequest { connection, frame }));
+        }
         let has_alternative = self.0.config.bootstrap.len() > 1 || self.0.cache.borrow().brokers.len() > 1;
         if has_alternative && is_answered_promptly(R::API) && connection.is_idle() {
             return connection.call_within(self.0.config.timeout / 3, version, request).await;
@@ -312,6 +335,12 @@ impl Client {
         }
     }
 
+    /// Stops using a connection without closing it.
+    fn forget(&self, connection: &Rc<Connection>) {
+        self.0.nodes.borrow_mut().retain(|_, open| !Rc::ptr_eq(open, connection));
+        self.0.bootstrapped.borrow_mut().take_if(|open| Rc::ptr_eq(open, connection));
+    }
+
     async fn ask_metadata(&self, topics: Option<&[String]>, create: bool) -> Result<Metadata, ClientError> {
         let named = |name: &String| MetadataRequestTopic { name: Some(name.into()), ..Default::default() };
         let request = MetadataRequest {
@@ -333,6 +362,7 @@ impl Client {
             Target::Node(id) => self.node(id).await,
             Target::Leader(topic, partition) => self.node(self.leader(topic, partition).await?.0).await,
             Target::Coordinator(group) => self.node(self.coordinator(group).await?).await,
+            Target::TransactionCoordinator(id) => self.node(self.transaction_coordinator(id).await?).await,
             Target::Controller => match self.controller().await? {
                 -1 => self.any().await,
                 id => self.node(id).await,
@@ -348,20 +378,30 @@ impl Client {
     }
 
     pub(crate) async fn coordinator(&self, group: &str) -> Result<i32, ClientError> {
-        if let Some(node) = self.0.coordinators.borrow().get(group)
+        self.coordinator_of(KeyType::Group, group).await
+    }
+
+    pub(crate) async fn transaction_coordinator(&self, id: &str) -> Result<i32, ClientError> {
+        self.coordinator_of(KeyType::Transaction, id).await
+    }
+
+    async fn coordinator_of(&self, key_type: KeyType, id: &str) -> Result<i32, ClientError> {
+        let key = (key_type, id.to_owned());
+        if let Some(node) = self.0.coordinators.borrow().get(&key)
             && self.0.cache.borrow().brokers.contains_key(node)
         {
             return Ok(*node);
         }
-        let request = FindCoordinatorRequest { key: group.into(), ..Default::default() };
+        let request = FindCoordinatorRequest { key: id.into(), key_type: key_type as i8, ..Default::default() };
         // From version 4 on, the request holds a list of keys.
         let found = Box::pin(self.call_in(Target::Any, 0..=3, &request)).await?;
-        check(|| format!("the coordinator of group {group}"), found.error_code, found.error_message.as_deref())?;
+        let noun = if key_type == KeyType::Group { "group" } else { "transactional id" };
+        check(|| format!("the coordinator of {noun} {id}"), found.error_code, found.error_message.as_deref())?;
         let known = self.0.cache.borrow().brokers.contains_key(&found.node_id);
         if !known {
             self.ask_metadata(Some(&[]), false).await?;
         }
-        self.0.coordinators.borrow_mut().insert(group.to_owned(), found.node_id);
+        self.0.coordinators.borrow_mut().insert(key, found.node_id);
         Ok(found.node_id)
     }
 
@@ -466,8 +506,10 @@ impl Client {
 /// Returns whether a broker that works answers requests of `api` within seconds. If it does not,
 /// another broker has probably taken over.
 fn is_answered_promptly(api: ApiKey) -> bool {
+    use ApiKey::{AddOffsetsToTxn, AddPartitionsToTxn, EndTxn, TxnOffsetCommit};
     use ApiKey::{FindCoordinator, Heartbeat, ListOffsets, Metadata, OffsetCommit, OffsetFetch, Produce};
     matches!(api, Metadata | FindCoordinator | Produce | ListOffsets | Heartbeat | OffsetCommit | OffsetFetch)
+        || matches!(api, AddPartitionsToTxn | AddOffsetsToTxn | TxnOffsetCommit | EndTxn)
 }
 
 pub(crate) fn incomplete(api: ApiKey, what: &str) -> ClientError {

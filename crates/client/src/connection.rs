@@ -166,8 +166,13 @@ impl Connection {
 
     /// Sends a request that has no response (Produce with acks=0).
     pub(crate) async fn send<R: Request>(&self, version: i16, request: &R) -> Result<(), ClientError> {
+        self.write(self.frame(version, request)?).await
+    }
+
+    /// Encodes a request whose response no call waits for.
+    pub(crate) fn frame<R: Request>(&self, version: i16, request: &R) -> Result<Vec<Bytes>, ClientError> {
         let frame = encode_request(self.correlation(), Some(&self.client_id), version, request);
-        self.write(frame.map_err(|error| unwritable(R::API, error))?).await
+        frame.map_err(|error| unwritable(R::API, error))
     }
 
     async fn exchange<R: Request>(&self, version: i16, request: &R) -> Result<Bytes, ClientError> {
@@ -187,7 +192,7 @@ impl Connection {
         correlation
     }
 
-    async fn write(&self, frame: Vec<Bytes>) -> Result<(), ClientError> {
+    pub(crate) async fn write(&self, frame: Vec<Bytes>) -> Result<(), ClientError> {
         let _turn = self.turn.acquire(1).await;
         if self.waiting.ended.borrow().is_some() {
             return Err(self.lost());

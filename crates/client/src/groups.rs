@@ -9,7 +9,7 @@ use ailurus_wire::describe_groups::{DescribeGroupsRequest, DescribedGroupMember}
 use ailurus_wire::list_groups::ListGroupsRequest;
 use ailurus_wire::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ailurus_wire::offset_delete::{OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
-use ailurus_wire::offset_fetch::OffsetFetchRequest;
+use ailurus_wire::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestTopic};
 use bytes::Bytes;
 
 use crate::admin::Outcome;
@@ -77,14 +77,14 @@ pub struct Committed {
 
 /// The identity under which offsets are committed: a member in a generation, or [`OUTSIDER`].
 #[derive(Clone, Debug)]
-pub(crate) struct Committer<'a> {
+pub struct Committer<'a> {
     pub(crate) generation: i32,
     pub(crate) member_id: &'a str,
     pub(crate) instance_id: Option<&'a str>,
 }
 
 /// The identity for committing offsets of a group without members.
-pub(crate) const OUTSIDER: Committer<'static> = Committer { generation: -1, member_id: "", instance_id: None };
+pub const OUTSIDER: Committer<'static> = Committer { generation: -1, member_id: "", instance_id: None };
 
 impl Client {
     /// Returns all groups of all brokers, sorted by id.
@@ -153,12 +153,34 @@ impl Client {
 
     /// Returns all committed offsets of a group.
     pub async fn committed(&self, group: &str) -> Result<BTreeMap<TopicPartition, Committed>, ClientError> {
+        self.fetch_offsets(&OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() }).await
+    }
+
+    /// Returns the committed offsets of a group for these partitions, once no open transaction has
+    /// offsets for them (KIP-447).
+    pub async fn stable_offsets(
+        &self,
+        group: &str,
+        partitions: &[TopicPartition],
+    ) -> Result<BTreeMap<TopicPartition, Committed>, ClientError> {
+        let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(|of_topic| OffsetFetchRequestTopic {
+            name: (&of_topic[0].0).into(),
+            partition_indexes: of_topic.iter().map(|(_, number)| *number).collect(),
+        });
+        let (group_id, topics) = (group.into(), Some(topics.collect()));
+        self.fetch_offsets(&OffsetFetchRequest { group_id, topics, require_stable: true, ..Default::default() }).await
+    }
+
+    async fn fetch_offsets(
+        &self,
+        request: &OffsetFetchRequest,
+    ) -> Result<BTreeMap<TopicPartition, Committed>, ClientError> {
         // From version 8 on, a request can name several groups. Before version 2, it could not
         // request all topics.
-        let request = OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() };
+        let (group, oldest) = (&*request.group_id, if request.require_stable { 7 } else { 2 });
         let what = format!("the offsets of group {group}");
         let response = self.retry(&what, async || {
-            let response = self.call_in(Target::Coordinator(group), 2..=7, &request).await?;
+            let response = self.call_in(Target::Coordinator(group), oldest..=7, request).await?;
             check(|| what.clone(), response.error_code, None)?;
             for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
                 check(|| what.clone(), partition.error_code, None)?;

@@ -1,10 +1,10 @@
 //! A small Kafka client built on `ailurus-rt`, for the command line and the simulator. It runs on
 //! one shard and needs no tokio.
 //!
-//! It is not a client library for applications: it has no security and no transactions, and its
-//! batching is simple. Within that scope it follows the Kafka protocol: it negotiates API versions
-//! with each broker, routes requests to partition leaders and group coordinators, retries errors
-//! that Kafka calls retriable until a deadline, and produces idempotently.
+//! It is not a client library for applications: it has no security, and its batching is simple.
+//! Within that scope it follows the Kafka protocol: it negotiates API versions with each broker,
+//! routes requests to partition leaders and coordinators, retries errors that Kafka calls retriable
+//! until a deadline, and produces idempotently or in transactions.
 //!
 //! # Invariants
 //!
@@ -20,7 +20,9 @@
 //! Start with [`error`], [`address`], `connection` (one socket with many concurrent requests),
 //! `client` (routing and retries) and `metadata`. The operations follow: `offsets`,
 //! `producer` with `partitioner`, `fetcher`, [`admin`], [`damage`], [`groups`] (managing
-//! groups without being a member) and [`member`] with [`assignor`] (group membership).
+//! groups without being a member), [`member`] with [`assignor`] (group membership),
+//! `transactional` (the transactional producer) and [`transactions`] (their administration).
+//! With [`interceptor`], the simulator delays chosen requests.
 
 pub mod address;
 pub mod admin;
@@ -31,12 +33,15 @@ pub mod damage;
 pub mod error;
 mod fetcher;
 pub mod groups;
+pub mod interceptor;
 pub mod member;
 mod metadata;
 mod offsets;
 mod partitioner;
 mod producer;
 mod replicas;
+mod transactional;
+pub mod transactions;
 
 pub use client::{Client, ClientConfig, ConnectionChange, Target};
 pub use error::ClientError;
@@ -45,3 +50,4 @@ pub use member::{Member, MemberConfig, Sign};
 pub use metadata::{Broker, Metadata, PartitionMetadata, TopicMetadata};
 pub use offsets::{FoundOffset, Isolation, When};
 pub use producer::{Delivered, Producer, ProducerConfig, ProducerRecord, no_partition};
+pub use transactional::{TransactionVersion, TransactionalConfig, TransactionalProducer};

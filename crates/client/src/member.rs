@@ -243,12 +243,12 @@ impl Member {
     /// Commits offsets as this member in its current generation. The coordinator refuses the commit
     /// if the group has a newer generation or has removed this member.
     pub async fn commit(&self, offsets: &BTreeMap<TopicPartition, i64>) -> Result<(), ClientError> {
-        let committer = Committer {
-            generation: self.generation,
-            member_id: &self.id,
-            instance_id: self.config.instance_id.as_deref(),
-        };
-        self.client.commit_as(&self.config.group, &committer, offsets).await
+        self.client.commit_as(&self.config.group, &self.committer(), offsets).await
+    }
+
+    /// Returns the identity under which this member commits offsets in its current generation.
+    pub fn committer(&self) -> Committer<'_> {
+        Committer { generation: self.generation, member_id: &self.id, instance_id: self.config.instance_id.as_deref() }
     }
 
     /// Leaves the group, so that the other members take over the partitions immediately. A static

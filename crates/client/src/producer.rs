@@ -6,6 +6,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::RangeInclusive;
 use std::rc::Rc;
 
 use ailurus_base::sync::{Notify, Semaphore, Units};
@@ -336,15 +337,26 @@ impl Client {
         acks: Acks,
     ) -> Result<Option<i64>, ClientError> {
         let request = produce_request(topic, partition, batch, acks, self.config().timeout.as_millis() as i32);
+        // Up to version 12, topics are identified by name.
+        self.send_produce(topic, partition, 3..=12, &request).await
+    }
+
+    /// Sends a request with one batch, with retries. Returns the same as [`Client::produce`].
+    pub(crate) async fn send_produce(
+        &self,
+        topic: &str,
+        partition: i32,
+        versions: RangeInclusive<i16>,
+        request: &ProduceRequest,
+    ) -> Result<Option<i64>, ClientError> {
         let what = format!("producing to {topic} partition {partition}");
         self.retry(&what, async || {
             let leader = Target::Leader(topic, partition);
-            if acks == Acks::None {
-                self.send(leader, &request).await?;
+            if request.acks == 0 {
+                self.send(leader, request).await?;
                 return Ok(None);
             }
-            // Up to version 12, topics are identified by name.
-            let response = self.call_in(leader, 3..=12, &request).await?;
+            let response = self.call_in(leader, versions.clone(), request).await?;
             let answer = response.responses.first().and_then(|topic| topic.partition_responses.first());
             let answer = answer.ok_or_else(|| incomplete(ApiKey::Produce, &what))?;
             // The batch was stored by an earlier attempt whose response was lost. The broker no
@@ -360,7 +372,13 @@ impl Client {
     }
 }
 
-fn produce_request(topic: &str, partition: i32, batch: Bytes, acks: Acks, timeout_ms: i32) -> ProduceRequest {
+pub(crate) fn produce_request(
+    topic: &str,
+    partition: i32,
+    batch: Bytes,
+    acks: Acks,
+    timeout_ms: i32,
+) -> ProduceRequest {
     let partition_data = vec![PartitionProduceData { index: partition, records: Some(batch) }];
     let topic_data = vec![TopicProduceData { name: topic.into(), partition_data, ..Default::default() }];
     let acks = match acks {

@@ -3,7 +3,7 @@
 use clap::{Parser, Subcommand};
 
 use crate::flags::Global;
-use crate::{balance, cluster, config, consume, doctor, group, pages, partition, produce, start, topic};
+use crate::{balance, cluster, config, consume, doctor, group, pages, partition, produce, start, topic, transaction};
 
 /// An event-streaming broker that Kafka clients can use, and a command line for any Kafka broker.
 #[derive(Debug, Parser)]
@@ -40,6 +40,9 @@ pub(crate) enum Command {
     /// List, describe and delete consumer groups, and reset their offsets.
     #[command(subcommand, visible_alias = "groups", arg_required_else_help = true)]
     Group(group::Group),
+    /// List and describe transactions.
+    #[command(subcommand, visible_alias = "transactions", arg_required_else_help = true)]
+    Transaction(transaction::Transaction),
     /// Write records to a topic, from standard input or a file.
     Produce(produce::Produce),
     /// Read records from topics, alone or as a member of a consumer group.

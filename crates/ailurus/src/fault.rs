@@ -170,6 +170,7 @@ fn hint(error: &ClientError) -> Option<&'static str> {
         ClientError::Unsupported { .. } => "`ailurus cluster versions` shows which requests the broker supports",
         ClientError::Address(_) => "--bootstrap takes HOST:PORT",
         _ => match error.code()? {
+            ErrorCode::TransactionalIdNotFound => "`ailurus transaction list` shows all transactional ids",
             ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId => match error.missing_topic() {
                 Some(_) => "`ailurus topic list` shows all topics",
                 None => "`ailurus topic describe` shows the partitions of a topic",

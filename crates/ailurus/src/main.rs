@@ -13,8 +13,8 @@
 //! - Shared by all commands: [`flags`], [`fault`], [`report`], [`session`], [`consent`].
 //! - The syntax of arguments: [`units`], [`position`], [`template`], [`message`], [`resolve`],
 //!   [`names`].
-//! - The commands: [`topic`] with [`damage`], [`group`], [`produce`], [`consume`], [`cluster`] with
-//!   [`health`], [`partition`], [`config`], [`doctor`], [`pages`].
+//! - The commands: [`topic`] with [`damage`], [`group`], [`transaction`], [`produce`], [`consume`],
+//!   [`cluster`] with [`health`], [`partition`], [`config`], [`doctor`], [`pages`].
 //! - The broker: [`start`], [`boot`] with [`broken`], [`addresses`] and [`peering`], [`access`],
 //!   [`memory`], [`banner`], [`probes`], [`metrics`] with [`gather`], [`lag`] and
 //!   [`cluster_metrics`].
@@ -59,6 +59,7 @@ mod session;
 mod start;
 mod template;
 mod topic;
+mod transaction;
 mod units;
 
 use std::io::IsTerminal;
@@ -84,6 +85,7 @@ fn main() -> ExitCode {
         Command::Topic(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Partition(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Group(verb) => session::run(global, async move |session| verb.run(&session).await),
+        Command::Transaction(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Produce(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Consume(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Cluster(verb) => session::run(global, async move |session| verb.run(&session).await),

@@ -9,7 +9,7 @@ import sys
 import typing
 import urllib.request
 
-from . import brokers, librdkafka, small, tools
+from . import brokers, embedded, librdkafka, small, tools
 from .brokers import Broker
 
 SUITE_SECONDS = 240
@@ -238,17 +238,53 @@ class BalanceSuite(Suite):
         return "".join(f"\n  {line}" for line in self.table.read_text().splitlines())
 
 
-class StreamsSuite(Suite):
-    """The smoke test of Kafka Streams: compat/streams."""
+@dataclasses.dataclass(kw_only=True)
+class ScenarioSuite(Suite):
+    """Java programs while brokers are killed: a script that uses driver/scenarios.py."""
 
     owns_broker = True
+    #: The path of the script in compat.
+    script: str
+    #: The folder in compat with the pom.xml of the programs.
+    project: str
+    #: Java files of our own in that folder.
+    sources: tuple[str, ...] = ()
 
     def prepare(self, out: typing.TextIO) -> None:
+        project, jars = tools.COMPAT / self.project, tools.CACHE / self.project.replace("/", "-")
         tools.python(out)
-        tools.maven(out, tools.COMPAT / "streams", tools.CACHE / "streams")
+        tools.maven(out, project, jars)
+        if self.sources:
+            tools.javac(out, [project / source for source in self.sources], jars, jars.with_name(f"{jars.name}-classes"))
 
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        tools.run(out, tools.python(out), "-u", tools.COMPAT / "streams" / "smoke.py", broker.program, timeout=900)
+        words = ["--brokers", options.brokers, "--shards", options.shards]
+        words += [] if options.oracle else ["--bin", broker.program]
+        words += ["--only", options.only] if options.only else []
+        words += ["--full"] if options.full else []
+        tools.run(out, tools.python(out), "-u", tools.COMPAT / self.script, *words, timeout=3600)
+
+    def remark(self) -> str:
+        lines = (tools.LOGS / f"{self.name}.log").read_text().splitlines()
+        return "".join(f"\n  {line.removeprefix('result: ')}" for line in lines if line.startswith("result: "))
+
+
+@dataclasses.dataclass(kw_only=True)
+class EmbeddedSuite(Suite):
+    """Published integration tests that start their own clusters: compat/embedded."""
+
+    owns_broker = True
+    family: embedded.Family
+    summary: str = ""
+
+    def prepare(self, out: typing.TextIO) -> None:
+        embedded.build(out)
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        self.summary = embedded.run(self.name, self.family, None if options.oracle else broker.program, options, out)
+
+    def remark(self) -> str:
+        return f", {self.summary}"
 
 
 class SmallSuite(Suite):
@@ -298,7 +334,14 @@ def _all() -> list[Suite]:
         CrashShardsSuite("crash-shards", "the same, with another number of shards after each kill"),
         FaultsSuite("faults", "a cluster is killed, paused, cut and emptied under three clients (Linux, as root)"),
         BalanceSuite("balance", "brokers and shards come and go under three clients (Linux, as root)"),
-        StreamsSuite("streams", "the smoke test of Kafka Streams while the brokers of a cluster are killed"),
+        ScenarioSuite("streams", "the smoke test of Kafka Streams while brokers are killed", script="streams/smoke.py", project="streams"),
+        ScenarioSuite("streams-eos", "EosTestDriver of Kafka Streams while brokers are killed", script="streams/eos/eos.py", project="streams/eos"),
+        ScenarioSuite("copier", "TransactionalMessageCopier while copiers and brokers are killed", script="transactions/copier.py", project="java"),
+        ScenarioSuite("transactions-tool", "all commands of kafka-transactions", script="transactions/tool.py", project="java"),
+        ScenarioSuite("flink", "Flink's exactly-once sink while tasks and brokers fail", script="flink/sink.py", project="flink", sources=("Job.java",)),
+        EmbeddedSuite("streams-tests", "the integration tests of Kafka Streams", family=embedded.STREAMS),
+        EmbeddedSuite("connect-tests", "the integration tests of Kafka Connect", family=embedded.CONNECT),
+        EmbeddedSuite("mirror-tests", "the integration tests of MirrorMaker", family=embedded.MIRROR),
         SmallSuite("small", "a broker in a memory group of 256 MiB under heavy and hostile load (Linux, as root)", {}),
         LibrdkafkaSuite(
             "librdkafka",

@@ -18,6 +18,9 @@ CACHE = TARGET / "compat"
 LOGS = CACHE / "logs"
 LOGS.mkdir(parents=True, exist_ok=True)
 
+#: The JVM, with flags for a short run.
+JAVA = ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+
 PYTHON_PACKAGES = [
     "confluent-kafka==2.16.1",
     "kafka-python==3.0.12",
@@ -75,8 +78,8 @@ def output(*command: object, timeout: float = 120) -> str:
 
 
 def kafka_tool(name: str) -> list[str]:
-    """Returns the command for a class of Kafka's tools jar, with flags for a short run."""
-    return ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", f"{CACHE / 'java'}/*", f"org.apache.kafka.tools.{name}"]
+    """Returns the command for a class of Kafka's tools jar."""
+    return [*JAVA, "-cp", f"{CACHE / 'java'}/*", f"org.apache.kafka.tools.{name}"]
 
 
 def need_program(out: typing.TextIO, program: str, package: str) -> None:
@@ -114,6 +117,13 @@ def maven(out: typing.TextIO, project: pathlib.Path, into: pathlib.Path) -> None
     goal = "dependency:copy-dependencies"
     options = ["-DincludeScope=runtime", f"-DoutputDirectory={into}"]
     once(out, into, pom.read_text(), lambda: run(out, "mvn", "-q", "-B", "-f", pom, goal, *options))
+
+
+def javac(out: typing.TextIO, sources: list[pathlib.Path], jars: pathlib.Path, into: pathlib.Path) -> None:
+    """Compiles Java files that use the jars in a folder."""
+    need_program(out, "javac", "openjdk-17-jdk-headless")
+    inputs = "".join(source.read_text() for source in sources)
+    once(out, into, inputs, lambda: run(out, "javac", "-proc:none", "-cp", f"{jars}/*", "-d", into, *sources))
 
 
 def npm(out: typing.TextIO, project: pathlib.Path, into: pathlib.Path) -> None:

@@ -425,6 +425,7 @@ fn limits(memory: &MemoryPlan) -> ClientLimits {
         group_bytes: memory.per_shard(Part::Groups),
         session_bytes: memory.per_shard(Part::Sessions),
         producer_bytes: memory.per_shard(Part::Producers),
+        transaction_bytes: memory.per_shard(Part::Transactions),
     }
 }
 

@@ -368,26 +368,19 @@ impl Cluster {
         self.sharded().on(ShardId(0), Lane::Cluster, view).await.ok_or(Unavailable)
     }
 
-    /// Returns the topic for group state as the settings define it. It is compacted, and has
-    /// fewer replicas as long as there are fewer brokers. Its compaction settings do not follow
-    /// the broker's defaults, because the time to load a coordinator depends on them.
+    /// Returns the topic for group state as the settings define it.
     pub fn offsets_topic(&self) -> NewTopic {
         let settings = self.settings();
-        let configs = [
-            ("cleanup.policy", "compact".to_string()),
-            ("compression.type", "producer".to_string()),
-            ("min.cleanable.dirty.ratio", "0.3".to_string()),
-            ("min.compaction.lag.ms", "0".to_string()),
-            ("segment.bytes", settings.offsets_topic_segment_bytes.to_string()),
-        ];
-        NewTopic {
-            name: crate::OFFSETS_TOPIC.into(),
-            partitions: Some(settings.offsets_topic_num_partitions),
-            replication_factor: Some(settings.offsets_topic_replication_factor),
-            allows_fewer_replicas: true,
-            assignments: Vec::new(),
-            configs: configs.map(|(name, value)| (name.to_string(), value)).into(),
-        }
+        let (partitions, factor) = (settings.offsets_topic_num_partitions, settings.offsets_topic_replication_factor);
+        internal_topic(crate::OFFSETS_TOPIC, partitions, factor, settings.offsets_topic_segment_bytes)
+    }
+
+    /// Returns the topic for the state of transactions as the settings define it.
+    pub fn transactions_topic(&self) -> NewTopic {
+        let settings = self.settings();
+        let (partitions, factor) =
+            (settings.transaction_state_log_num_partitions, settings.transaction_state_log_replication_factor);
+        internal_topic(crate::TRANSACTIONS_TOPIC, partitions, factor, settings.transaction_state_log_segment_bytes)
     }
 
     /// Validates the creation of `topics`, each on its own, without creating them.
@@ -525,5 +518,26 @@ fn position(state: &ClusterState, replica: &Replica) -> ReplicaPosition {
         last_index: log.frontiers().appended,
         lost_voters: replica.members().voters.iter().filter(is_replaced).count(),
         refoundings: ailurus_replica::refoundings(log),
+    }
+}
+
+/// Returns the topic of a coordinator. It is compacted, and has fewer replicas as long as there are
+/// fewer brokers. Its compaction settings do not follow the broker's defaults, because the time to
+/// load a coordinator depends on them.
+fn internal_topic(name: &str, partitions: i32, factor: i16, segment_bytes: i32) -> NewTopic {
+    let configs = [
+        ("cleanup.policy", "compact".to_string()),
+        ("compression.type", "producer".to_string()),
+        ("min.cleanable.dirty.ratio", "0.3".to_string()),
+        ("min.compaction.lag.ms", "0".to_string()),
+        ("segment.bytes", segment_bytes.to_string()),
+    ];
+    NewTopic {
+        name: name.into(),
+        partitions: Some(partitions),
+        replication_factor: Some(factor),
+        allows_fewer_replicas: true,
+        assignments: Vec::new(),
+        configs: configs.map(|(name, value)| (name.to_string(), value)).into(),
     }
 }

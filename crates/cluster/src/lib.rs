@@ -74,3 +74,6 @@ pub use transport::replication_bytes;
 
 /// Kafka's topic of group state and committed offsets.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+
+/// The internal topic that stores the state of transactions.
+pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";

@@ -10,10 +10,17 @@ pub struct ClientLimits {
     pub session_bytes: u64,
     /// Sequence numbers of idempotent producers.
     pub producer_bytes: u64,
+    /// Transactional ids and the partitions of their transactions.
+    pub transaction_bytes: u64,
 }
 
 impl Default for ClientLimits {
     fn default() -> Self {
-        ClientLimits { group_bytes: 128 << 20, session_bytes: 48 << 20, producer_bytes: 64 << 20 }
+        ClientLimits {
+            group_bytes: 128 << 20,
+            session_bytes: 48 << 20,
+            producer_bytes: 64 << 20,
+            transaction_bytes: 64 << 20,
+        }
     }
 }

@@ -56,8 +56,9 @@ pub(crate) fn even_out(state: &ClusterState, topic: Option<&Topic>, new: &mut [V
     let are_counted = state.nodes().all(|broker| shards.contains_key(&broker));
     let old = || topic.into_iter().flat_map(Topic::iter);
     // The planner counts the topic's existing partitions itself. Its totals exclude the partitions
-    // of `__consumer_offsets`.
-    let uncounted = || old().chain(state.topic(crate::OFFSETS_TOPIC).into_iter().flat_map(Topic::iter));
+    // of the coordinators' topics.
+    let internal = [crate::OFFSETS_TOPIC, crate::TRANSACTIONS_TOPIC].map(|name| state.topic(name));
+    let uncounted = || old().chain(internal.into_iter().flatten().flat_map(Topic::iter));
     let broker = |id: NodeId| BrokerFacts {
         id,
         rack: state.broker(id).and_then(|broker| broker.rack.clone()),

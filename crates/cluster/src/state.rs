@@ -178,7 +178,7 @@ fn folded(name: &str) -> Option<String> {
 }
 
 /// Names of the broker's own topics.
-const INTERNAL_TOPICS: [&str; 3] = [crate::OFFSETS_TOPIC, "__transaction_state", "__share_group_state"];
+const INTERNAL_TOPICS: [&str; 3] = [crate::OFFSETS_TOPIC, crate::TRANSACTIONS_TOPIC, "__share_group_state"];
 
 /// Returns true if `name` is the name of one of the broker's own topics.
 pub fn is_internal(name: &str) -> bool {

@@ -16,6 +16,7 @@ use crate::config::GroupConfig;
 use crate::driver::{SliceDriver, is_there};
 use crate::error::GroupError;
 use crate::group_log::GroupLog;
+use crate::request::CommitRequest;
 use crate::slice::Slice;
 use crate::slices::Slices;
 
@@ -122,6 +123,13 @@ impl Coordinator {
         space.map_err(|rt::Elapsed| GroupError::CoordinatorNotAvailable)?;
         self.forget_deleted_topics();
         Ok(())
+    }
+
+    /// Marks the topics of a commit that were deleted since the request was checked.
+    pub(crate) fn forget_missing_topics(&self, request: &mut CommitRequest) {
+        for (name, id) in &mut request.topic_ids {
+            *id = id.filter(|id| self.is_there(name, *id));
+        }
     }
 
     /// Returns whether the topic `name` exists and has this id. [`TopicId::NONE`] matches any id.

@@ -4,7 +4,7 @@
 //! When the runtime drops its state, all parked requests are refused.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -26,10 +26,13 @@ use crate::group_log::GroupLog;
 use crate::request::{Refuse, Token};
 use crate::runtime::{Runtime, Stm};
 use crate::slice::Slice;
-use crate::slice_log::LogRecord;
+use crate::slice_log::{Loaded, LogRecord};
 
 /// Delay before a slice asks again for a controller that confirms the deletion of topics.
 const CATCH_UP_RETRY: Duration = Duration::from_millis(100);
+
+/// Number of transactional producers whose newest connection a slice remembers.
+const CONNECTIONS_MAX: usize = 1000;
 
 type Parked = oneshot::Sender<(Answer, Option<Receipt>)>;
 
@@ -44,6 +47,24 @@ pub(crate) struct GroupOutlet {
     next_token: Cell<u64>,
     /// Names of topics that were deleted while the slice was loading.
     deleted_meanwhile: RefCell<BTreeSet<Rc<str>>>,
+    /// For producer ids, the time at which their newest connection was accepted.
+    connections: RefCell<BTreeMap<i64, Tick>>,
+}
+
+impl GroupOutlet {
+    /// Returns whether a producer has committed no offsets over a newer connection than this one.
+    /// In version 1 of the transaction protocol, only this reveals a commit that the client has
+    /// given up and sent again, and that would now join its next transaction.
+    pub(crate) fn is_newest_connection(&self, producer_id: i64, connected_at: Tick) -> bool {
+        let mut connections = self.connections.borrow_mut();
+        // Producer ids increase over time, so the lowest one is probably no longer used.
+        if connections.len() == CONNECTIONS_MAX && !connections.contains_key(&producer_id) {
+            connections.pop_first();
+        }
+        let newest = connections.entry(producer_id).or_default();
+        *newest = connected_at.max(*newest);
+        *newest == connected_at
+    }
 }
 
 impl LogRecord for Record {
@@ -61,8 +82,12 @@ impl Stm for Slice {
     type Effects = Effects;
     type Outlet = GroupOutlet;
 
-    fn load(&mut self, now: Now, record: Record) {
-        Slice::load(self, now, &record);
+    fn load(&mut self, now: Now, loaded: Loaded<Record>) {
+        match loaded {
+            Loaded::Record(record) => Slice::load(self, now, &record),
+            Loaded::Pending(producer_id, record) => self.replay_pending(producer_id, record),
+            Loaded::Marker(producer_id, outcome) => self.end_transaction(producer_id, outcome),
+        }
     }
 
     fn take_records(effects: &mut Effects) -> Vec<Record> {
@@ -117,6 +142,7 @@ impl SliceDriver {
             parked: RefCell::default(),
             next_token: Cell::new(0),
             deleted_meanwhile: RefCell::default(),
+            connections: RefCell::default(),
         };
         let driver = Runtime::new(partition, outlet, attention);
         driver.spawn(rt::TaskClass::Recovery, driver.clone().load(held, cluster));

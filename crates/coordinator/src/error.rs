@@ -56,6 +56,8 @@ errors! {
     InvalidRequest,
     /// One commit has more offsets than can be stored at once.
     InvalidCommitOffsetSize,
+    /// A later epoch of the producer has written to the partition of the group.
+    InvalidProducerEpoch,
     /// The group has members and cannot be deleted.
     NonEmptyGroup,
     /// The group does not exist.

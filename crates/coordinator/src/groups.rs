@@ -5,11 +5,11 @@
 //! the request has to wait, for other members or for a commit, it waits on that shard. Dropping the
 //! future of a request leaves the request parked. The next request of the same member replaces it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use ailurus_cluster::Cluster;
-use ailurus_model::{PartitionId, Revision, ShardId, TopicId, TopicIdPartition};
+use ailurus_model::{PartitionId, Revision, ShardId, TopicIdPartition};
 use ailurus_rt::{Lane, Sharded};
 
 use crate::clock::Now;
@@ -119,13 +119,10 @@ impl Groups {
             refused.push((topic.clone(), partitions.iter().map(|partition| (partition.partition, None)).collect()));
         }
         let group_id = request.group_id.clone();
-        let checked_at = self.known();
-        request.topic_ids = self.ids_of(&request);
+        let checked_at = self.note_topics(&mut request);
         let commit = move |part: Rc<Coordinator>, slice: Rc<SliceDriver>| async move {
             part.until_commit(checked_at).await?;
-            for (name, id) in &mut request.topic_ids {
-                *id = id.filter(|id| part.is_there(name, *id));
-            }
+            part.forget_missing_topics(&mut request);
             slice.ask(|slice, now, effects| slice.commit(now, request, effects)).await
         };
         self.on_part(&group_id, commit).await.unwrap_or_else(|error| {
@@ -147,12 +144,19 @@ impl Groups {
         self.parts.local().cluster().state().revision()
     }
 
-    /// Returns the ids of the topics in the request, as known to this shard.
-    fn ids_of(&self, request: &CommitRequest) -> BTreeMap<String, Option<TopicId>> {
+    /// Returns the coordinator on this shard.
+    pub(crate) fn here(&self) -> Rc<Coordinator> {
+        self.parts.local()
+    }
+
+    /// Enters the ids of the topics in the request, as known to this shard. Returns the revision of
+    /// the state that they are from.
+    pub(crate) fn note_topics(&self, request: &mut CommitRequest) -> Revision {
         let part = self.parts.local();
         let state = part.cluster().state();
         let id_of = |name: &String| Some((name.clone(), Some(state.topic(name)?.id)));
-        request.topics.iter().filter_map(|(name, _)| id_of(name)).collect()
+        request.topic_ids = request.topics.iter().filter_map(|(name, _)| id_of(name)).collect();
+        state.revision()
     }
 
     /// Handles OffsetDelete.

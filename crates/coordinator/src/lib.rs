@@ -46,6 +46,7 @@ mod group_log;
 mod groups;
 mod lag;
 mod pattern;
+mod pending;
 mod relay;
 mod request;
 mod runtime;
@@ -53,6 +54,7 @@ mod slice;
 mod slice_log;
 mod slices;
 mod subscription;
+pub mod transaction;
 
 pub use catalog::{Catalog, MemoryCatalog, TopicFacts};
 pub use clock::{Now, Tick};

@@ -265,6 +265,8 @@ pub struct FetchRequest {
     /// Epoch of a member that uses the new consumer protocol (v9+, KIP-848), whose group must
     /// exist. Negative for all other clients.
     pub member_epoch: i32,
+    /// Whether partitions with pending offsets are reported as unstable (v7+, KIP-447).
+    pub require_stable: bool,
     /// The partitions by topic. `None` requests all offsets of the group.
     pub topics: Option<Vec<(String, Vec<i32>)>>,
 }
@@ -280,6 +282,15 @@ pub struct FetchedPartition {
     pub leader_epoch: i32,
     /// Text that the client stored with the offset.
     pub metadata: String,
+    /// Whether the offset is withheld, because an open transaction may replace it.
+    pub is_unstable: bool,
+}
+
+impl FetchedPartition {
+    /// Returns the reply for a partition without an offset.
+    pub fn missing(partition: i32) -> Self {
+        FetchedPartition { partition, offset: -1, leader_epoch: -1, metadata: String::new(), is_unstable: false }
+    }
 }
 
 /// The reply to a [`FetchRequest`]: committed offsets by topic.

@@ -20,7 +20,7 @@ use ailurus_rt as rt;
 use crate::clock::{Now, Tick};
 use crate::error::GroupError;
 use crate::request::Refuse;
-use crate::slice_log::{LogRecord, SliceLog};
+use crate::slice_log::{Loaded, LogRecord, SliceLog};
 
 /// Delay between a failed load and the next attempt.
 const LOAD_RETRY: Duration = Duration::from_secs(1);
@@ -34,8 +34,8 @@ pub(crate) trait Stm: Sized + 'static {
     /// The impure state that receives the effects.
     type Outlet;
 
-    /// Applies a record that was read while the slice loads.
-    fn load(&mut self, now: Now, record: Self::Record);
+    /// Applies an entry of the log that was read while the slice loads.
+    fn load(&mut self, now: Now, loaded: Loaded<Self::Record>);
 
     /// Removes the records from the effects of a decision.
     fn take_records(effects: &mut Self::Effects) -> Vec<Self::Record>;
@@ -99,7 +99,14 @@ impl<S: Stm> Runtime<S> {
     /// Runs a task until the runtime is closed.
     pub(crate) fn spawn(&self, class: rt::TaskClass, task: impl Future<Output = ()> + 'static) {
         let task = rt::spawn(class, task);
-        self.tasks.borrow_mut().push(task);
+        let mut tasks = self.tasks.borrow_mut();
+        if tasks.len() == tasks.capacity() {
+            tasks.retain(|task| !task.is_finished());
+            // Without free capacity, the search would be repeated for each new task.
+            let running = tasks.len();
+            tasks.reserve(running);
+        }
+        tasks.push(task);
     }
 
     /// Replays the whole log into the state machine that `empty` returns. Tries again after errors.
@@ -108,7 +115,7 @@ impl<S: Stm> Runtime<S> {
         let (partition, began) = (self.log.partition().id(), rt::now());
         loop {
             let mut stm = empty();
-            match self.log.load(|record| stm.load(now(), record)).await {
+            match self.log.load(|loaded| stm.load(now(), loaded)).await {
                 Ok(bytes) => {
                     tracing::debug!(%partition, bytes, took = ?began.elapsed(), "coordinator state is loaded");
                     self.loaded_bytes.set(bytes);
@@ -289,5 +296,10 @@ const NANOS_PER_MS: u64 = 1_000_000;
 
 /// Reads both clocks.
 pub(crate) fn now() -> Now {
-    Now { tick: Tick(rt::now().as_nanos() / NANOS_PER_MS), unix_ms: rt::unix_ms() }
+    Now { tick: tick_of(rt::now()), unix_ms: rt::unix_ms() }
+}
+
+/// Converts a point in time for the decisions.
+pub(crate) fn tick_of(instant: rt::Instant) -> Tick {
+    Tick(instant.as_nanos() / NANOS_PER_MS)
 }

@@ -22,6 +22,7 @@ use std::rc::Rc;
 
 use ailurus_base::HashMap;
 use ailurus_model::{PartitionId, TopicId};
+use ailurus_partition::Outcome;
 
 use crate::catalog::{Catalog, MemoryCatalog};
 use crate::clock::{Now, Tick};
@@ -30,10 +31,11 @@ use crate::error::GroupError;
 use crate::format::{Record, string_fits};
 use crate::group::{Cx, Effects, Group, Joining, group_bytes};
 use crate::lag::{GroupLag, Readable};
+use crate::pending::{OffsetKey, Pending, PendingOffset, pending_bytes};
 use crate::request::{
-    CommitRequest, DescribedGroup, FetchRequest, FetchedTopics, GroupState, HeartbeatRequest, JoinReply, JoinRequest,
-    LeaveReply, LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest, PartitionErrors, SyncReply, SyncRequest,
-    Token,
+    CommitRequest, DescribedGroup, FetchRequest, FetchedPartition, FetchedTopics, GroupState, HeartbeatRequest,
+    JoinReply, JoinRequest, LeaveReply, LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest, PartitionErrors,
+    SyncReply, SyncRequest, Token,
 };
 
 /// Returns the partition of `__consumer_offsets` that stores this group, out of `partitions`. The
@@ -72,6 +74,8 @@ pub struct Slice {
     timers: BTreeSet<(Tick, Rc<str>)>,
     /// Sequence number for the next offset that is committed or loaded.
     next_place: u64,
+    /// Offsets in open transactions. Their memory is part of `held`.
+    pending: Pending,
     /// Memory used by all groups of the shard, in bytes.
     held: Rc<Cell<u64>>,
 }
@@ -94,7 +98,15 @@ impl Slice {
     /// shared with other slices.
     pub(crate) fn with_held(config: Rc<GroupConfig>, held: Rc<Cell<u64>>) -> Self {
         let catalog = Rc::new(MemoryCatalog::default());
-        Slice { config, catalog, groups: HashMap::default(), timers: BTreeSet::new(), next_place: 0, held }
+        Slice {
+            config,
+            catalog,
+            groups: HashMap::default(),
+            timers: BTreeSet::new(),
+            next_place: 0,
+            pending: Pending::default(),
+            held,
+        }
     }
 
     /// Sets the source of the topics that the slice assigns to members. A new slice knows no topics.
@@ -215,6 +227,7 @@ impl Slice {
             Some(slot) => slot.group.offsets().commit_bytes_added(&request),
             None => group_bytes(&request.group_id) + Group::new(Rc::from("")).offsets().commit_bytes_added(&request),
         };
+        let more = more + self.pending_bytes_added(&request);
         let storable = is_storable(&request.group_id, topics) && self.has_space(more);
         let checked = checked.and(if storable { Ok(()) } else { Err(GroupError::InvalidCommitOffsetSize) });
         if let Err(error) = checked {
@@ -241,11 +254,12 @@ impl Slice {
         request: &FetchRequest,
         there: impl Fn(&str, TopicId) -> bool,
     ) -> Result<FetchedTopics, GroupError> {
-        match self.groups.get(request.group_id.as_str()) {
-            Some(slot) => Ok(slot.group.offsets().fetch(request, there)),
-            None if request.member_epoch >= 0 => Err(GroupError::GroupIdNotFound),
-            None => Ok(Group::new(Rc::from("")).offsets().fetch(request, there)),
-        }
+        let fetched = match self.groups.get(request.group_id.as_str()) {
+            Some(slot) => slot.group.offsets().fetch(request, there),
+            None if request.member_epoch >= 0 => return Err(GroupError::GroupIdNotFound),
+            None => Group::new(Rc::from("")).offsets().fetch(request, there),
+        };
+        Ok(self.without_unstable(request, fetched))
     }
 
     /// Handles OffsetDelete.
@@ -266,7 +280,9 @@ impl Slice {
     /// Handles DeleteGroups for one group.
     pub fn delete(&mut self, now: Now, group_id: &str, effects: &mut Effects) -> Result<(), GroupError> {
         self.check_exists(group_id)?;
-        self.with_group(now, group_id, effects, |group, cx| group.delete(cx))
+        self.with_group(now, group_id, effects, |group, cx| group.delete(cx))?;
+        effects.records.extend(self.pending.keys_of(group_id).iter().map(|key| tombstone(key)));
+        Ok(())
     }
 
     fn check_exists(&self, group_id: &str) -> Result<(), GroupError> {
@@ -310,9 +326,9 @@ impl Slice {
         listed
     }
 
-    /// Writes tombstones for the expired offsets of a group.
+    /// Writes tombstones for the expired offsets of a group. A group with pending offsets is in use.
     pub fn expire(&mut self, now: Now, group_id: &str, effects: &mut Effects) {
-        if self.groups.contains_key(group_id) {
+        if self.groups.contains_key(group_id) && self.pending.keys_of(group_id).is_empty() {
             self.with_group(now, group_id, effects, |group, cx| group.expire(cx));
         }
     }
@@ -337,6 +353,8 @@ impl Slice {
     ) {
         if self.groups.contains_key(group_id) {
             self.with_group(now, group_id, effects, |group, cx| group.offsets().forget_topics(cx, deleted, before));
+            // A tombstone would also remove a pending offset of a new topic with the same name.
+            effects.records.retain(|record| !self.has_pending(record));
         }
     }
 
@@ -386,6 +404,9 @@ impl Slice {
 
     /// Applies one record of the log.
     fn replay(&mut self, now: Now, record: &Record, effects: &mut Effects) {
+        if let Record::Offset { group, topic, partition, value: None } = record {
+            self.change_pending(|pending| pending.forget(group, topic, *partition));
+        }
         let (config, catalog) = (self.config.clone(), self.catalog.clone());
         let mut cx = Cx { now, config: &config, catalog: &*catalog, effects };
         match record {
@@ -499,10 +520,73 @@ impl Slice {
     }
 }
 
+/// Offsets in transactions.
+impl Slice {
+    /// Applies a record that was appended in the transaction of a producer.
+    pub fn replay_pending(&mut self, producer_id: i64, record: Record) {
+        let Record::Offset { group, topic, partition, value: Some(offset) } = record else { return };
+        let (key, place) = (Rc::new(OffsetKey { group, topic, partition }), self.next_place);
+        self.next_place += 1;
+        self.change_pending(|pending| pending.insert(producer_id, key, PendingOffset { offset, place }));
+        if ailurus_rt::planted!("apply pending offsets at once") {
+            self.end_transaction(producer_id, Outcome::Commit);
+        }
+    }
+
+    /// Applies the marker of a producer. An offset that was committed after a pending one is kept.
+    pub fn end_transaction(&mut self, producer_id: i64, outcome: Outcome) {
+        let ended = self.change_pending(|pending| pending.take(producer_id));
+        for of_group in ended.chunk_by(|one, next| one.0.group == next.0.group).filter(|_| outcome == Outcome::Commit) {
+            let group_id = &of_group[0].0.group;
+            let group = self.group(group_id);
+            for (key, PendingOffset { offset, place }) in of_group {
+                if group.offsets().place(&key.topic, key.partition) < Some(*place) {
+                    group.replay_offset(&key.topic, key.partition, Some(offset), *place);
+                }
+            }
+            self.rearm(group_id);
+        }
+    }
+
+    fn change_pending<R>(&mut self, change: impl FnOnce(&mut Pending) -> R) -> R {
+        let before = self.pending.bytes();
+        let result = change(&mut self.pending);
+        self.held.set(self.held.get() + self.pending.bytes() - before);
+        result
+    }
+
+    fn has_pending(&self, record: &Record) -> bool {
+        matches!(record, Record::Offset { group, topic, partition, .. } if self.pending.contains(group, topic, *partition))
+    }
+
+    /// Returns the memory that a commit takes until its transaction ends, in bytes.
+    fn pending_bytes_added(&self, request: &CommitRequest) -> u64 {
+        let topics = request.topics.iter().filter(|_| request.transactional);
+        let offsets = topics.flat_map(|(topic, partitions)| partitions.iter().map(move |offset| (topic, offset)));
+        offsets.map(|(topic, offset)| pending_bytes(&request.group_id, topic, &offset.metadata)).sum()
+    }
+
+    /// Withholds the offsets that an open transaction may replace, if the request asks for that.
+    fn without_unstable(&self, request: &FetchRequest, mut fetched: FetchedTopics) -> FetchedTopics {
+        for (topic, partitions) in fetched.iter_mut().filter(|_| request.require_stable) {
+            for fetched in partitions {
+                if self.pending.contains(&request.group_id, topic, fetched.partition) {
+                    *fetched = FetchedPartition { is_unstable: true, ..FetchedPartition::missing(fetched.partition) };
+                }
+            }
+        }
+        fetched
+    }
+}
+
+fn tombstone(key: &OffsetKey) -> Record {
+    Record::Offset { group: key.group.clone(), topic: key.topic.clone(), partition: key.partition, value: None }
+}
+
 impl Drop for Slice {
     fn drop(&mut self) {
         let bytes: u64 = self.groups.values().map(|slot| slot.bytes).sum();
-        self.held.set(self.held.get() - bytes);
+        self.held.set(self.held.get() - bytes - self.pending.bytes());
     }
 }
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use ailurus_model::{Acks, Offset, Term};
 use ailurus_partition::append::Origin;
-use ailurus_partition::{AppendOutcome, Background, Partition, ReadError, Refusal};
+use ailurus_partition::{AppendOutcome, Background, Marker, Outcome, Partition, ReadError, Refusal, Verified};
 use ailurus_record::{BatchBuilder, BatchHeader, Limits, RecordError, read_records, verify};
 use ailurus_replica::{AckOutcome, Receipt};
 use bytes::Bytes;
@@ -32,6 +32,25 @@ pub(crate) trait LogRecord: Sized {
 
     /// Decodes a record. Returns `Ok(None)` if its kind is unknown.
     fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, FormatError>;
+}
+
+/// An entry of the log that is read while a slice loads.
+pub(crate) enum Loaded<R> {
+    /// A record outside of transactions.
+    Record(R),
+    /// A record in the open transaction of the producer with this id.
+    Pending(i64, R),
+    /// The end of the open transaction of the producer with this id.
+    Marker(i64, Outcome),
+}
+
+/// The writer in whose name records are appended.
+#[derive(Clone, Copy)]
+pub(crate) enum Writer {
+    /// The coordinator itself.
+    Coordinator,
+    /// A producer's transaction. It needs a permission unless it is open in this partition.
+    Transaction { producer_id: i64, producer_epoch: i16, verified: Option<Verified> },
 }
 
 /// The log of a slice, as long as its partition leads in one term.
@@ -75,6 +94,16 @@ impl SliceLog {
         &self.partition
     }
 
+    /// Returns the term in which the partition leads for this log.
+    pub(crate) fn term(&self) -> Term {
+        self.term
+    }
+
+    /// Returns the offset of the next record.
+    pub(crate) fn end(&self) -> Offset {
+        self.partition.replica().next_offset()
+    }
+
     /// Returns the receipt of the last append.
     pub(crate) fn last(&self) -> Option<Receipt> {
         self.last.get()
@@ -99,10 +128,30 @@ impl SliceLog {
 
     /// Appends the records in order, without waiting for their commit.
     pub(crate) fn append(&self, records: &[impl LogRecord], unix_ms: i64) -> Appended {
+        self.append_as(Writer::Coordinator, records, unix_ms)
+    }
+
+    /// Appends a marker, without waiting for its commit.
+    pub(crate) fn append_marker(&self, marker: &Marker, unix_ms: i64) -> AppendOutcome {
+        let outcome = self.partition.append_marker(marker, unix_ms);
+        if let AppendOutcome::Appended(appended) = &outcome {
+            self.last.set(Some(appended.receipt));
+        }
+        outcome
+    }
+
+    /// Like [`SliceLog::append`], in the name of `writer`.
+    pub(crate) fn append_as(&self, writer: Writer, records: &[impl LogRecord], unix_ms: i64) -> Appended {
         let mut done = Appended { count: 0, refused: None };
-        for (count, batch) in batches(records, unix_ms) {
+        for (count, batch) in batches(writer, records, unix_ms) {
             let batch = verify(batch, &Limits::default()).expect("a batch that was just built is right");
-            match self.partition.append(&batch, Origin::Coordinator, unix_ms) {
+            let outcome = match writer {
+                Writer::Transaction { verified: Some(verified), .. } => {
+                    self.partition.append_verified(&batch, Origin::Coordinator, unix_ms, verified)
+                }
+                _ => self.partition.append(&batch, Origin::Coordinator, unix_ms),
+            };
+            match outcome {
                 AppendOutcome::Appended(appended) => {
                     done.count += count;
                     self.last.set(Some(appended.receipt));
@@ -132,7 +181,7 @@ impl SliceLog {
     /// Reads the whole log in order and returns its size in bytes. Records of other kinds are
     /// skipped. Damaged records are skipped as well, because they must not make all groups of the
     /// slice unavailable. A group whose last record is damaged has an older offset, or none.
-    pub(crate) async fn load<R: LogRecord>(&self, mut take: impl FnMut(R)) -> Result<u64, LoadError> {
+    pub(crate) async fn load<R: LogRecord>(&self, mut take: impl FnMut(Loaded<R>)) -> Result<u64, LoadError> {
         let mut bytes = 0;
         let end = self.partition.replica().next_offset();
         let mut next = self.partition.log_start();
@@ -166,15 +215,21 @@ impl SliceLog {
         Ok(bytes)
     }
 
-    async fn load_batch<R: LogRecord>(&self, batch: &Bytes, take: &mut impl FnMut(R)) -> Result<(), RecordError> {
+    async fn load_batch<R: LogRecord>(
+        &self,
+        batch: &Bytes,
+        take: &mut impl FnMut(Loaded<R>),
+    ) -> Result<(), RecordError> {
         let header = BatchHeader::parse(batch)?;
         if header.is_control() {
+            Outcome::of(batch).into_iter().for_each(|outcome| take(Loaded::Marker(header.producer_id, outcome)));
             return Ok(());
         }
         let partition = self.partition.id();
         let read = read_records(batch, &Limits::STORED, RECORD_BYTES_MAX, &Background, |record| {
             match decode(record.key.as_deref(), record.value.as_deref()) {
-                Ok(Some(decoded)) => take(decoded),
+                Ok(Some(decoded)) if header.is_transactional() => take(Loaded::Pending(header.producer_id, decoded)),
+                Ok(Some(decoded)) => take(Loaded::Record(decoded)),
                 Ok(None) => {}
                 // Kafka continues as well: one unreadable record must not make all groups of the
                 // slice unavailable.
@@ -196,10 +251,15 @@ fn decode<R: LogRecord>(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Opti
 }
 
 /// Splits the records into batches. Each batch comes with its number of records.
-fn batches(records: &[impl LogRecord], unix_ms: i64) -> impl Iterator<Item = (usize, Bytes)> {
+fn batches(writer: Writer, records: &[impl LogRecord], unix_ms: i64) -> impl Iterator<Item = (usize, Bytes)> {
     let mut rest = records;
     std::iter::from_fn(move || {
-        let mut batch = BatchBuilder::new();
+        let mut batch = match writer {
+            Writer::Coordinator => BatchBuilder::new(),
+            Writer::Transaction { producer_id, producer_epoch, .. } => {
+                BatchBuilder::new().producer(producer_id, producer_epoch, 0).transactional()
+            }
+        };
         let mut count = 0;
         while let Some(record) = rest.get(count)
             && batch.body_len() < BATCH_BYTES
@@ -216,18 +276,19 @@ fn batches(records: &[impl LogRecord], unix_ms: i64) -> impl Iterator<Item = (us
 fn error(refusal: &Refusal) -> GroupError {
     match refusal {
         Refusal::NotLeader | Refusal::MayOvertake => GroupError::NotCoordinator,
-        Refusal::DiskFull | Refusal::Offline | Refusal::Stalled | Refusal::TooManyTransactions => {
-            GroupError::CoordinatorNotAvailable
-        }
+        Refusal::DiskFull
+        | Refusal::Offline
+        | Refusal::Stalled
+        | Refusal::Unverified(_)
+        | Refusal::TooManyTransactions => GroupError::CoordinatorNotAvailable,
+        Refusal::ProducerFenced { .. } => GroupError::InvalidProducerEpoch,
         Refusal::TooLarge { .. }
         | Refusal::InvalidRecord(_)
-        | Refusal::Unverified(_)
         | Refusal::TransactionOpen
         | Refusal::CoordinatorFenced { .. }
         | Refusal::KeyMissing { .. }
         | Refusal::InvalidTimestamp { .. }
-        | Refusal::OutOfOrderSequence { .. }
-        | Refusal::ProducerFenced { .. } => GroupError::UnknownServerError,
+        | Refusal::OutOfOrderSequence { .. } => GroupError::UnknownServerError,
     }
 }
 
@@ -249,7 +310,7 @@ mod tests {
     #[test]
     fn many_records_become_several_batches_in_order() {
         let all: Vec<_> = (0..5_000).map(tombstone).collect();
-        let batches: Vec<_> = batches(&all, 7).collect();
+        let batches: Vec<_> = batches(Writer::Coordinator, &all, 7).collect();
         assert!(batches.len() > 3, "1 MB in {} batches", batches.len());
         let mut read = Vec::new();
         for (count, batch) in batches {
@@ -266,7 +327,7 @@ mod tests {
 
     #[test]
     fn no_batch_is_built_without_records() {
-        assert_eq!(batches(&[] as &[Record], 7).count(), 0);
+        assert_eq!(batches(Writer::Coordinator, &[] as &[Record], 7).count(), 0);
     }
 
     /// Opens a partition that leads, as long as its storage exists.

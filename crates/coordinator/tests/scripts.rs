@@ -387,6 +387,7 @@ impl World {
     fn fetch(&mut self, args: &Args<'_>) {
         let topics = by_topic(args.words.iter().map(|word| topic_partition(word)));
         let request = FetchRequest {
+            require_stable: false,
             group_id: args.group(),
             member_epoch: args.number("member-epoch").unwrap_or(-1),
             topics: (!topics.is_empty()).then_some(topics),

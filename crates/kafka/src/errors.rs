@@ -5,6 +5,7 @@
 use ailurus_cluster::command::ConfigRefusal;
 use ailurus_cluster::plan::TopicRefusal;
 use ailurus_coordinator::GroupError;
+use ailurus_coordinator::transaction::{MarkerError, TransactionError};
 use ailurus_partition::{EpochMismatch, ReadError, Refusal, Refused};
 use ailurus_record::RecordError;
 use ailurus_replica::AckOutcome;
@@ -17,6 +18,55 @@ pub(crate) type Explained = (ErrorCode, String);
 /// Returns the code for the result of an operation on a consumer group. `None` stands for success.
 pub(crate) fn of_group(error: Option<GroupError>) -> ErrorCode {
     error.map_or(ErrorCode::None, ErrorCode::from)
+}
+
+/// Returns the code for a refusal of the transaction coordinator. `knows_fenced` says whether the
+/// client's version knows PRODUCER_FENCED.
+pub(crate) fn of_transaction(error: TransactionError, knows_fenced: bool) -> ErrorCode {
+    match error {
+        TransactionError::Coordinator(error) => error.into(),
+        TransactionError::InvalidId => ErrorCode::InvalidRequest,
+        TransactionError::InvalidTimeout => ErrorCode::InvalidTransactionTimeout,
+        TransactionError::UnknownProducer => ErrorCode::InvalidProducerIdMapping,
+        TransactionError::Fenced if knows_fenced => ErrorCode::ProducerFenced,
+        TransactionError::Fenced => ErrorCode::InvalidProducerEpoch,
+        TransactionError::InvalidState | TransactionError::NotEnlisted => ErrorCode::InvalidTxnState,
+        TransactionError::Ending => ErrorCode::ConcurrentTransactions,
+        TransactionError::NoMemory | TransactionError::NoProducerId | TransactionError::OldConnection => {
+            ErrorCode::CoordinatorNotAvailable
+        }
+    }
+}
+
+/// Returns the code and the reason for a write that its transaction coordinator has not confirmed.
+/// `knows_abortable` says whether the client's version knows TRANSACTION_ABORTABLE.
+pub(crate) fn of_enlistment(error: TransactionError, knows_abortable: bool) -> (ErrorCode, &'static str) {
+    let not_enlisted = "the partition is not part of an open transaction";
+    match error {
+        TransactionError::NotEnlisted if knows_abortable => (ErrorCode::TransactionAbortable, not_enlisted),
+        TransactionError::NotEnlisted | TransactionError::InvalidState => (ErrorCode::InvalidTxnState, not_enlisted),
+        TransactionError::Fenced => (ErrorCode::InvalidProducerEpoch, "the transaction has ended or was fenced"),
+        TransactionError::UnknownProducer | TransactionError::InvalidId | TransactionError::InvalidTimeout => {
+            (ErrorCode::InvalidProducerIdMapping, "the transactional id does not have this producer id")
+        }
+        // This is the only code after which all clients send a batch again.
+        TransactionError::Ending => (ErrorCode::NotEnoughReplicas, "the previous transaction is still ending"),
+        TransactionError::NoMemory => (ErrorCode::NotEnoughReplicas, "the memory for transactions is used up"),
+        TransactionError::Coordinator(_) | TransactionError::NoProducerId | TransactionError::OldConnection => {
+            (ErrorCode::NotEnoughReplicas, "the coordinator of the transaction is not available")
+        }
+    }
+}
+
+/// Returns the code for the result of writing a marker.
+pub(crate) fn of_marker(result: Result<(), MarkerError>) -> ErrorCode {
+    match result {
+        Ok(()) => ErrorCode::None,
+        Err(MarkerError::NotLeader) => ErrorCode::NotLeaderOrFollower,
+        Err(MarkerError::Unavailable) => ErrorCode::NotEnoughReplicas,
+        Err(MarkerError::ProducerFenced) => ErrorCode::InvalidProducerEpoch,
+        Err(MarkerError::CoordinatorFenced) => ErrorCode::TransactionCoordinatorFenced,
+    }
 }
 
 /// Returns the code for a read that failed.
@@ -62,8 +112,9 @@ pub(crate) fn of_append(refusal: &Refusal) -> (ErrorCode, Option<String>) {
             (ErrorCode::MessageTooLarge, format!("the batch has {size} bytes, the topic's max.message.bytes is {max}"))
         }
         Refusal::InvalidRecord(reason) => (ErrorCode::InvalidRecord, (*reason).into()),
+        // A marker or an election has voided the confirmation. The next attempt asks again.
         Refusal::Unverified(_) => {
-            (ErrorCode::InvalidTxnState, "the coordinator has not confirmed that the transaction is open".into())
+            (ErrorCode::NotEnoughReplicas, "the coordinator has not confirmed that the transaction is open".into())
         }
         Refusal::TransactionOpen => (
             ErrorCode::InvalidTxnState,

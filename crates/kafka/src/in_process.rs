@@ -16,7 +16,7 @@ use bytes::Bytes;
 
 use crate::dispatch;
 use crate::nodes::{Endpoint, Nodes};
-use crate::request::{Answer, Request};
+use crate::request::{Answer, Client, Request};
 use crate::server::start_shards;
 use crate::shard::KafkaShard;
 
@@ -36,7 +36,8 @@ pub async fn answer(shard: Rc<KafkaShard>, frame: Bytes) -> Option<Vec<Bytes>> {
     let length = frame.len() - LENGTH_BYTES;
     let memory = shard.admission().for_frame(length as u64).all().clone();
     let permit = memory.acquire((rt::net::footprint(length) as u64).min(memory.largest())).await;
-    let request = Request::new(shard, frame.slice(LENGTH_BYTES..), permit, Ipv4Addr::LOCALHOST.into());
+    let client = Client { host: Ipv4Addr::LOCALHOST.into(), connected_at: rt::now() };
+    let request = Request::new(shard, frame.slice(LENGTH_BYTES..), permit, client);
     let (request, order) = request.expect("the caller made a valid frame");
     // No earlier response has to be sent first.
     drop(order);

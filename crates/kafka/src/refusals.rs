@@ -44,18 +44,11 @@ pub(crate) fn why_too_large(length: [u8; LENGTH_BYTES]) -> &'static str {
     }
 }
 
-/// The reason why a client that asks for transactions is refused.
-pub(crate) const NO_TRANSACTIONS: &str =
-    "transactions are not supported yet; a missing authorization, which some clients report, is not the reason";
-
 /// Returns the reason why a request that the broker can decode, but does not serve, closes its
 /// connection.
 pub(crate) fn why_not_served(api: ApiKey) -> Cow<'static, str> {
     match api {
         ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => "SASL is not supported yet".into(),
-        ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::EndTxn | ApiKey::TxnOffsetCommit => {
-            NO_TRANSACTIONS.into()
-        }
         _ => format!("{} is not supported yet", api.name()).into(),
     }
 }
@@ -74,7 +67,6 @@ mod tests {
     #[test]
     fn requests_that_are_not_served_have_a_reason() {
         assert_eq!(why_not_served(ApiKey::SaslHandshake), "SASL is not supported yet");
-        assert_eq!(why_not_served(ApiKey::EndTxn), NO_TRANSACTIONS);
         assert_eq!(why_not_served(ApiKey::AlterClientQuotas), "AlterClientQuotas is not supported yet");
     }
 }

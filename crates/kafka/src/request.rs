@@ -18,6 +18,7 @@ use ailurus_cluster::controller::Unavailable;
 use ailurus_cluster::orders;
 use ailurus_cluster::plan::TopicRefusal;
 use ailurus_coordinator::Groups;
+use ailurus_coordinator::transaction::Transactions;
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::{Message, Reader, RequestHeader, Response, WireError, encode_response};
 use bytes::Bytes;
@@ -48,11 +49,19 @@ impl Answer {
     }
 }
 
+/// The client at the other end of a connection.
+#[derive(Clone, Copy)]
+pub(crate) struct Client {
+    pub(crate) host: IpAddr,
+    /// The time at which the connection was accepted.
+    pub(crate) connected_at: Instant,
+}
+
 /// A request that is being handled.
 pub(crate) struct Request {
     shard: Rc<KafkaShard>,
     header: RequestHeader,
-    client_host: IpAddr,
+    client: Client,
     received: Instant,
     /// The part of the frame after the header. Empty once it has been decoded.
     body: Bytes,
@@ -67,7 +76,7 @@ pub(crate) struct Request {
     turn: Option<oneshot::Sender<()>>,
     /// Completes when all responses before this one have been sent.
     next: oneshot::Receiver<()>,
-    /// See [`Request::close_if_cut_off`].
+    /// See [`Request::close`].
     closes: Cell<bool>,
 }
 
@@ -90,7 +99,7 @@ impl Request {
         shard: Rc<KafkaShard>,
         frame: Bytes,
         permit: Permit,
-        client_host: IpAddr,
+        client: Client,
     ) -> Result<(Request, Order), WireError> {
         let mut body = frame;
         let header = RequestHeader::decode(&mut body)?;
@@ -99,7 +108,7 @@ impl Request {
         let request = Request {
             shard,
             header,
-            client_host,
+            client,
             received: rt::now(),
             body,
             permit: Some(permit),
@@ -125,6 +134,11 @@ impl Request {
     /// Returns the handle to all consumer groups.
     pub(crate) fn groups(&self) -> Groups {
         self.shard.groups()
+    }
+
+    /// Returns the handle to the transaction coordinator.
+    pub(crate) fn transactions(&self) -> Transactions {
+        self.shard.transactions()
     }
 
     /// Returns the cluster's brokers, as responses describe them.
@@ -154,7 +168,12 @@ impl Request {
 
     /// Returns the client's address.
     pub(crate) fn client_host(&self) -> IpAddr {
-        self.client_host
+        self.client.host
+    }
+
+    /// Returns when the request's connection was accepted.
+    pub(crate) fn connected_at(&self) -> Instant {
+        self.client.connected_at
     }
 
     /// Returns when the whole request had been read.
@@ -170,7 +189,7 @@ impl Request {
 
     /// Logs that the broker does not serve this request, or refuses what it asks for, and why.
     pub(crate) fn log_refusal(&self, reason: impl Into<Cow<'static, str>>) {
-        self.shard.refusals().note(self.client_host, self.header.client_id.as_deref(), reason);
+        self.shard.refusals().note(self.client.host, self.header.client_id.as_deref(), reason);
     }
 
     /// Returns whether this broker is cut off from the cluster. If so, the connection is closed in
@@ -178,10 +197,15 @@ impl Request {
     /// code, clients would ask the same broker again.
     pub(crate) fn close_if_cut_off(&self) -> bool {
         if !self.closes.get() && self.cluster().is_cut_off() {
-            self.log_refusal("this broker reaches no majority of the brokers, so the client must ask another one");
-            self.closes.set(true);
+            self.close("this broker reaches no majority of the brokers, so the client must ask another one");
         }
         self.closes.get()
+    }
+
+    /// Closes the connection in place of the response, and logs why.
+    pub(crate) fn close(&self, reason: &'static str) {
+        self.log_refusal(reason);
+        self.closes.set(true);
     }
 
     /// Sends a command to the controller, unless this broker is cut off.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use ailurus_cluster::Cluster;
 use ailurus_coordinator::Groups;
+use ailurus_coordinator::transaction::Transactions;
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Lane, Listener, Sharded};
 
@@ -86,13 +87,15 @@ impl KafkaServer {
         self.shards.map_async(Lane::Kafka, behind).await;
         let finish = move |shard: Rc<KafkaShard>| async move { finish_waits(&shard, patience).await };
         self.shards.map_async(Lane::Kafka, finish).await;
+        self.shards.local().transactions().stop().await;
         self.shards.stop().await;
     }
 }
 
-/// Starts the server's part on each shard, without listeners.
+/// Starts the server's part and the transaction coordinator on each shard, without listeners.
 pub(crate) async fn start_shards(cluster: Sharded<Cluster>, groups: Groups, nodes: Arc<Nodes>) -> Sharded<KafkaShard> {
-    let make = move |_| KafkaShard::new(cluster.local(), groups, nodes.clone());
+    let transactions = Transactions::start(groups).await;
+    let make = move |_| KafkaShard::new(cluster.local(), groups, transactions, nodes.clone());
     let shards = Sharded::start(make).await;
     let start = move |shard: &Rc<KafkaShard>| {
         shard.join(shards);

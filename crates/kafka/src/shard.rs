@@ -1,11 +1,11 @@
 //! The state of the Kafka API on one shard, which connections and handlers share.
 
 use std::cell::{OnceCell, RefCell, RefMut};
-use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use ailurus_cluster::Cluster;
+use ailurus_coordinator::transaction::{TransactionCounts, Transactions};
 use ailurus_coordinator::{GroupLag, Groups, Readable};
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_settings::BrokerConfig;
@@ -24,6 +24,7 @@ use crate::stats::KafkaStats;
 pub struct KafkaShard {
     cluster: Rc<Cluster>,
     groups: Groups,
+    transactions: Transactions,
     nodes: Arc<Nodes>,
     handle: OnceCell<Sharded<KafkaShard>>,
     admission: Admission,
@@ -31,14 +32,12 @@ pub struct KafkaShard {
     address_quota: Rc<AddressQuota>,
     sessions: RefCell<Sessions>,
     waits: Waits,
-    /// Producer ids that the controller has reserved for this shard and that are still unused.
-    producer_ids: RefCell<Range<i64>>,
     stats: KafkaStats,
     refusals: Refusals,
 }
 
 impl KafkaShard {
-    pub(crate) fn new(cluster: Rc<Cluster>, groups: Groups, nodes: Arc<Nodes>) -> Self {
+    pub(crate) fn new(cluster: Rc<Cluster>, groups: Groups, transactions: Transactions, nodes: Arc<Nodes>) -> Self {
         let slots = cluster.settings().max_incremental_fetch_session_cache_slots as usize;
         KafkaShard {
             sessions: RefCell::new(Sessions::new(
@@ -47,6 +46,7 @@ impl KafkaShard {
             )),
             cluster,
             groups,
+            transactions,
             nodes,
             handle: OnceCell::new(),
             // All of the free memory can be taken, because nothing else uses the memory for
@@ -55,7 +55,6 @@ impl KafkaShard {
             connections: Rc::default(),
             address_quota: Rc::default(),
             waits: Waits::default(),
-            producer_ids: RefCell::new(0..0),
             stats: KafkaStats::default(),
             refusals: Refusals::new(),
         }
@@ -115,10 +114,8 @@ impl KafkaShard {
         &self.waits
     }
 
-    /// Borrows the producer ids that are reserved for this shard and still unused. The borrow must
-    /// not be held across an await.
-    pub(crate) fn producer_ids(&self) -> RefMut<'_, Range<i64>> {
-        self.producer_ids.borrow_mut()
+    pub(crate) fn transactions(&self) -> Transactions {
+        self.transactions
     }
 
     pub(crate) fn refusals(&self) -> &Refusals {
@@ -138,6 +135,11 @@ impl KafkaShard {
     /// Returns the number of bytes that were read to load the groups that this shard serves now.
     pub fn group_loaded_bytes(&self) -> u64 {
         self.groups.loaded_bytes()
+    }
+
+    /// Returns the numbers of transactional ids and transactions that this shard coordinates.
+    pub fn transaction_counts(&self) -> TransactionCounts {
+        self.transactions.counts_here()
     }
 
     /// Returns the lag of the consumer groups that this shard serves.

@@ -32,6 +32,8 @@ const ORACLE_LACKS: &[(ApiKey, Side, i16)] = &[
     (ApiKey::ListOffsets, Side::Response, 11),
     (ApiKey::OffsetCommit, Side::Request, 10),
     (ApiKey::OffsetFetch, Side::Request, 10),
+    (ApiKey::WriteTxnMarkers, Side::Request, 2),
+    (ApiKey::WriteTxnMarkers, Side::Response, 2),
     (ApiKey::ShareFetch, Side::Request, 2),
     (ApiKey::ShareFetch, Side::Response, 2),
     (ApiKey::ShareAcknowledge, Side::Request, 2),

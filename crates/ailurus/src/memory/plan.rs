@@ -74,6 +74,8 @@ pub(crate) enum Part {
     Sessions,
     /// The state of idempotent producers.
     Producers,
+    /// Transactional ids and the partitions of their transactions.
+    Transactions,
     /// Open partitions and their metadata: `max.partitions`.
     Partitions,
     /// Entries on their way to and from other brokers. Only a broker with cluster settings has it.
@@ -82,7 +84,7 @@ pub(crate) enum Part {
 
 impl Part {
     /// All parts, in display order.
-    pub(crate) const ALL: [Part; 13] = [
+    pub(crate) const ALL: [Part; 14] = [
         Part::Program,
         Part::Partitions,
         Part::Connections,
@@ -95,6 +97,7 @@ impl Part {
         Part::Groups,
         Part::Sessions,
         Part::Producers,
+        Part::Transactions,
         Part::Replication,
     ];
 
@@ -112,6 +115,7 @@ impl Part {
             Part::Groups => "groups",
             Part::Sessions => "sessions",
             Part::Producers => "producers",
+            Part::Transactions => "transactions",
             Part::Replication => "replication",
             Part::Partitions => "partitions",
         }
@@ -138,6 +142,7 @@ impl Part {
             Part::Groups => whole(2, 4, 64, 256),
             Part::Sessions => each([1, 1, 8, 48]),
             Part::Producers => each([1, 2, 16, 64]),
+            Part::Transactions => whole(1, 2, 32, 128),
             Part::Replication => [0; 4],
             // This part also receives memory that no other part can use.
             Part::Partitions => [3, 32, 256, 512].map(|mib| mib * MIB),

@@ -96,12 +96,12 @@ async fn is_complete(cluster: &Cluster, report: &LoadReport) -> bool {
 fn facts(cluster: &Cluster, report: &LoadReport) -> Vec<ReplicaFacts> {
     let settings = cluster.settings();
     let rest = Duration::from_millis(settings.balance_rest_ms as u64);
-    let offsets = cluster.state().topic(crate::OFFSETS_TOPIC).map(|topic| topic.id);
+    let state = cluster.state();
     let topics = report.replicas.chunk_by(|one, next| one.partition.topic == next.partition.topic).enumerate();
     let replicas = topics.flat_map(|(topic, replicas)| replicas.iter().map(move |replica| (topic, replica)));
     let facts = replicas.map(|(topic, replica)| ReplicaFacts {
         topic,
-        is_internal: offsets == Some(replica.partition.topic),
+        is_internal: state.topic_by_id(replica.partition.topic).is_some_and(|topic| topic.is_internal()),
         shard: replica.shard.0.into(),
         load: replica.load(settings.balance_shard_bytes_per_second as u64),
         resting: replica.relocated.filter(|(_, age)| *age < rest).map(|(cause, _)| cause),

@@ -45,6 +45,9 @@ pub enum FormatError {
         /// The duplicate id.
         id: String,
     },
+    /// A field has a value that it cannot have.
+    #[error("the {0} is not valid")]
+    Invalid(&'static str),
     /// A variable-length number has more than five bytes.
     #[error("the length of the {0} has more than five bytes")]
     Varint(&'static str),

@@ -108,6 +108,11 @@ impl Offsets {
         }
     }
 
+    /// Returns the sequence number of a partition's offset.
+    pub(crate) fn place(&self, topic: &str, partition: i32) -> Option<u64> {
+        Some(self.topics.get(topic)?.get(&partition)?.place)
+    }
+
     /// Returns the memory that the offsets in this request add to the group, in bytes.
     pub(crate) fn commit_bytes_added(&self, request: &CommitRequest) -> u64 {
         let topic = |(topic, partitions): &(String, Vec<CommitPartition>)| {
@@ -172,7 +177,7 @@ impl Offsets {
             Some(topics) => {
                 let fetch = |topic: &str, partition: i32| match self.offset(topic, partition) {
                     Some(stored) if there(topic, stored.topic_id) => fetched(partition, stored),
-                    _ => missing(partition),
+                    _ => FetchedPartition::missing(partition),
                 };
                 let fetch = |(topic, partitions): &(String, Vec<i32>)| {
                     (topic.clone(), partitions.iter().map(|partition| fetch(topic, *partition)).collect())
@@ -279,9 +284,6 @@ fn fetched(partition: i32, stored: &CommittedOffset) -> FetchedPartition {
         offset: stored.offset,
         leader_epoch: stored.leader_epoch,
         metadata: stored.metadata.clone(),
+        is_unstable: false,
     }
-}
-
-fn missing(partition: i32) -> FetchedPartition {
-    FetchedPartition { partition, offset: -1, leader_epoch: -1, metadata: String::new() }
 }

@@ -14,10 +14,6 @@ macro_rules! not_served {
     () => {
         ApiKey::SaslHandshake
             | ApiKey::SaslAuthenticate
-            | ApiKey::AddPartitionsToTxn
-            | ApiKey::AddOffsetsToTxn
-            | ApiKey::EndTxn
-            | ApiKey::TxnOffsetCommit
             | ApiKey::AlterClientQuotas
             | ApiKey::ConsumerGroupHeartbeat
             | ApiKey::ConsumerGroupDescribe
@@ -59,38 +55,44 @@ fn served() -> Vec<ApiVersion> {
 /// producers, consumers and groups use. `inter.broker.protocol.version` names the same release.
 const METADATA_VERSION: i16 = 25;
 
-/// Kafka features that are switched on by their level, such as transactions that verify their
-/// partitions, the newer group protocols, and voters that change at run time. This broker has none
-/// of them yet, so level 0 is their only one.
-const FEATURES_WITHOUT_LEVELS: [&str; 6] = [
-    "eligible.leader.replicas.version",
-    "group.version",
-    "kraft.version",
-    "share.version",
-    "streams.version",
-    "transaction.version",
+/// Kafka's features that are switched on by their level, each with the highest level that this
+/// broker supports. The lowest one is 0.
+const FEATURES: [(&str, i16); 6] = [
+    ("eligible.leader.replicas.version", 0),
+    ("group.version", 1),
+    ("kraft.version", 0),
+    ("share.version", 1),
+    ("streams.version", 0),
+    (TRANSACTION_VERSION, 2),
 ];
+
+/// The only feature whose level is a setting.
+const TRANSACTION_VERSION: &str = "transaction.version";
 
 /// Returns the range of levels that this broker supports for each feature. Clients that use
 /// ApiVersions below version 4 treat a lowest level of 0 as an error (KAFKA-17011), so features
 /// with that level are left out for them.
 fn supported_features(version: i16) -> Vec<SupportedFeatureKey> {
     let feature =
-        |name, level| SupportedFeatureKey { name: Str::from_static(name), min_version: level, max_version: level };
-    let mut features = vec![feature("metadata.version", METADATA_VERSION)];
+        |name, min_version, max_version| SupportedFeatureKey { name: Str::from_static(name), min_version, max_version };
+    let mut features = vec![feature("metadata.version", METADATA_VERSION, METADATA_VERSION)];
     if version >= 4 {
-        features.extend(FEATURES_WITHOUT_LEVELS.map(|name| feature(name, 0)));
+        features.extend(FEATURES.map(|(name, level)| feature(name, 0, level)));
     }
     features
 }
 
 /// Returns the levels that are in force. As in Kafka, a feature at level 0 is left out.
-fn finalized_features() -> Vec<FinalizedFeatureKey> {
-    vec![FinalizedFeatureKey {
-        name: Str::from_static("metadata.version"),
-        min_version_level: METADATA_VERSION,
-        max_version_level: METADATA_VERSION,
-    }]
+fn finalized_features(transaction_version: i16) -> Vec<FinalizedFeatureKey> {
+    let in_force =
+        FEATURES.map(|(name, most)| (name, if name == TRANSACTION_VERSION { transaction_version } else { most }));
+    let levels = [("metadata.version", METADATA_VERSION)].into_iter().chain(in_force).filter(|(_, level)| *level > 0);
+    let feature = |(name, level)| FinalizedFeatureKey {
+        name: Str::from_static(name),
+        min_version_level: level,
+        max_version_level: level,
+    };
+    levels.map(feature).collect()
 }
 
 pub(crate) async fn api_versions(request: &mut Request, body: ApiVersionsRequest) -> ApiVersionsResponse {
@@ -103,7 +105,7 @@ pub(crate) async fn api_versions(request: &mut Request, body: ApiVersionsRequest
         supported_features: supported_features(request.version()),
         // Clients keep the levels of the highest epoch that they have seen.
         finalized_features_epoch: request.cluster().state().revision().0 as i64,
-        finalized_features: finalized_features(),
+        finalized_features: finalized_features(request.cluster().settings().transaction_version),
         ..Default::default()
     }
 }
@@ -142,7 +144,7 @@ mod tests {
         let served = served();
         let advertised = |api: ApiKey| served.iter().find(|served| served.api_key == api.code());
         assert!(advertised(ApiKey::Produce).is_some_and(|api| api.min_version == 0));
-        assert_eq!(advertised(ApiKey::EndTxn), None);
+        assert_eq!(advertised(ApiKey::SaslHandshake), None);
     }
 
     #[test]

@@ -1,22 +1,21 @@
-//! Handles FindCoordinator, which names the broker node that coordinates a consumer group.
+//! Handles FindCoordinator, which names the broker node that coordinates a group or a transactional
+//! id. The internal topic of a coordinator is created when it is first needed.
 
 use std::time::Duration;
 
-use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_cluster::command::{Command, Reply};
-use ailurus_cluster::plan::TopicRefusal;
+use ailurus_cluster::plan::{NewTopic, TopicRefusal};
+use ailurus_model::TopicIdPartition;
 use ailurus_rt as rt;
 use ailurus_wire::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::api::transactions;
-use crate::refusals::NO_TRANSACTIONS;
 use crate::request::Request;
 
-/// Longest time that FindCoordinator waits until the coordinators of all requested groups are
-/// available, if `__consumer_offsets` has to be created first.
+/// Longest time that FindCoordinator waits until the coordinators of all requested keys are
+/// available, if their internal topic has to be created first.
 const FIND_TIME: Duration = Duration::from_secs(5);
-/// Longest such wait if `__consumer_offsets` exists. It is short because a partition of this topic
+/// Longest such wait if the internal topic exists. It is short because a partition of this topic
 /// may be offline, and the client may fetch records on the same connection.
 const FIND_TIME_THERE: Duration = Duration::from_millis(500);
 
@@ -27,11 +26,14 @@ const TRANSACTION: i8 = 1;
 pub(crate) async fn find_coordinator(request: &mut Request, body: FindCoordinatorRequest) -> FindCoordinatorResponse {
     let batched = request.version() >= 4;
     let keys = if batched { body.coordinator_keys } else { vec![body.key] };
-    let there = request.cluster().state().topic(OFFSETS_TOPIC).is_some();
+    let there = partition_of(request, body.key_type, "").is_some();
     let deadline = rt::now() + if there { FIND_TIME_THERE } else { FIND_TIME };
     let mut found = Vec::new();
-    if body.key_type == GROUP && !there && !keys.is_empty() {
-        create_offsets_topic(request).await;
+    match body.key_type {
+        _ if there || keys.is_empty() => {}
+        GROUP => create_internal(request, request.cluster().offsets_topic()).await,
+        TRANSACTION => create_internal(request, request.cluster().transactions_topic()).await,
+        _ => {}
     }
     for key in keys {
         found.push(find(request, body.key_type, key, deadline).await);
@@ -59,24 +61,16 @@ async fn find(request: &Request, key_type: i8, key: Str, deadline: rt::Instant) 
         error_message: Some(Str::from_static(error_code.message())),
         ..Default::default()
     };
-    match key_type {
-        GROUP => {}
-        TRANSACTION => {
-            request.log_refusal(NO_TRANSACTIONS);
-            let error_message = Some(Str::from_static(transactions::NOT_SUPPORTED));
-            let refused = refused(transactions::coordinator_refusal(request.version()));
-            return Coordinator { error_message, ..refused };
-        }
-        _ => return refused(ErrorCode::InvalidRequest),
+    if !matches!(key_type, GROUP | TRANSACTION) {
+        return refused(ErrorCode::InvalidRequest);
     }
-    let (cluster, groups) = (request.cluster(), request.groups());
-    if cluster.state().topic(OFFSETS_TOPIC).is_none() {
+    let Some(partition) = partition_of(request, key_type, &key) else {
         return refused(ErrorCode::CoordinatorNotAvailable);
-    }
-    // Only the partition that belongs to this group matters. An offline partition of another group
-    // must not delay this one.
-    let brokers = request.brokers();
-    let leader = || groups.partition_of(&key).and_then(|partition| brokers.leader(partition));
+    };
+    // Only the partition that belongs to this key matters. An offline partition of another key must
+    // not delay this one.
+    let (cluster, brokers) = (request.cluster(), request.brokers());
+    let leader = || brokers.leader(partition);
     if leader().is_none() && request.close_if_cut_off() {
         return refused(ErrorCode::CoordinatorNotAvailable);
     }
@@ -90,16 +84,21 @@ async fn find(request: &Request, key_type: i8, key: Str, deadline: rt::Instant) 
     }
 }
 
-async fn create_offsets_topic(request: &Request) {
-    let command = Command::CreateTopics(vec![request.cluster().offsets_topic()]);
+/// Returns the partition whose leader coordinates `key`, or `None` if its topic does not exist.
+fn partition_of(request: &Request, key_type: i8, key: &str) -> Option<TopicIdPartition> {
+    match key_type {
+        TRANSACTION => request.transactions().partition_of(key),
+        _ => request.groups().partition_of(key),
+    }
+}
+
+/// Creates the topic of a coordinator, unless it exists.
+pub(crate) async fn create_internal(request: &Request, topic: NewTopic) {
+    let name = topic.name.clone();
     // Without a controller, the client is told to ask again.
-    let Ok(Reply::Topics(results)) = request.submit(command).await else { return };
+    let Ok(Reply::Topics(results)) = request.submit(Command::CreateTopics(vec![topic])).await else { return };
     // Another request may have created the topic in the meantime.
     if let Some(refusal) = results.into_iter().find_map(Result::err).filter(|it| *it != TopicRefusal::Exists) {
-        tracing::error!(
-            topic = OFFSETS_TOPIC,
-            ?refusal,
-            "consumer groups cannot be used: the topic for their offsets could not be created"
-        );
+        tracing::error!(topic = &*name, ?refusal, "a coordinator cannot be used: its topic could not be created");
     }
 }

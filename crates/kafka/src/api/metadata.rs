@@ -7,7 +7,7 @@ use ailurus_base::HashMap;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::{NewTopic, TopicRefusal, bound_partitions, check_name};
 use ailurus_cluster::state::{PartitionState, Topic};
-use ailurus_cluster::{Cluster, OFFSETS_TOPIC};
+use ailurus_cluster::{Cluster, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_wire::describe_cluster::{DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse};
 use ailurus_wire::describe_topic_partitions::{
@@ -188,6 +188,9 @@ async fn auto_create(request: &Request, wanted: &[Wanted], allowed: bool) -> Has
 fn auto_created(shard: &KafkaShard, name: &str) -> NewTopic {
     if name == OFFSETS_TOPIC {
         return shard.cluster().offsets_topic();
+    }
+    if name == TRANSACTIONS_TOPIC {
+        return shard.cluster().transactions_topic();
     }
     NewTopic { name: name.into(), replication_factor: copies_by_default(shard), ..Default::default() }
 }

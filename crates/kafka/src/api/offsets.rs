@@ -1,14 +1,16 @@
-//! Handles OffsetCommit, OffsetFetch and OffsetDelete. This module checks which partitions exist.
-//! The group coordinator does everything else.
+//! Handles OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete. This module checks which
+//! partitions exist. The group coordinator does everything else.
 
 use ailurus_cluster::Cluster;
+use ailurus_coordinator::transaction::{Enlist, Producer, TransactionError, TransactionVersion, TransactionalCommit};
 use ailurus_coordinator::{
     CommitPartition, CommitRequest, FetchRequest, FetchedPartition, FetchedTopics, GroupError, OffsetDeleteRequest,
     PartitionErrors,
 };
 use ailurus_wire::{ErrorCode, Str};
-use ailurus_wire::{offset_commit, offset_delete, offset_fetch};
+use ailurus_wire::{offset_commit, offset_delete, offset_fetch, txn_offset_commit};
 
+use crate::api::transactions;
 use crate::entries::{distinct, once};
 use crate::errors;
 use crate::partitions;
@@ -53,9 +55,8 @@ impl Answers {
     }
 
     /// Fills in the same error for all partitions that have no answer yet.
-    fn all(self, error: GroupError) -> ByPartition<ErrorCode> {
-        let fill =
-            |(partition, known): (i32, Option<ErrorCode>)| (partition, known.unwrap_or(errors::of_group(Some(error))));
+    fn all(self, error: ErrorCode) -> ByPartition<ErrorCode> {
+        let fill = |(partition, known): (i32, Option<ErrorCode>)| (partition, known.unwrap_or(error));
         self.0.into_iter().map(|(topic, partitions)| (topic, partitions.into_iter().map(fill).collect())).collect()
     }
 }
@@ -64,23 +65,10 @@ pub(crate) async fn offset_commit(
     request: &mut Request,
     body: offset_commit::OffsetCommitRequest,
 ) -> offset_commit::OffsetCommitResponse {
-    let cluster = request.cluster().clone();
-    let indexes = |topic: &offset_commit::OffsetCommitRequestTopic| {
-        topic.partitions.iter().map(|partition| partition.partition_index).collect()
+    let offsets = |topic: &offset_commit::OffsetCommitRequestTopic| {
+        (topic.name.clone(), topic.partitions.iter().map(commit_partition).collect())
     };
-    let look_up = || Answers::new(&cluster, body.topics.iter().map(|topic| (&topic.name, indexes(topic))));
-    let mut answers = look_up();
-    // A partition may just have been created through another broker.
-    if !answers.are_all_known() {
-        cluster.catch_up().await;
-        answers = look_up();
-    }
-    let mut topics = Vec::new();
-    for (place, topic) in body.topics.iter().enumerate() {
-        let known = topic.partitions.iter().enumerate().filter(|(partition, _)| answers.is_known(place, *partition));
-        let partitions: Vec<_> = known.map(|(_, partition)| commit_partition(partition)).collect();
-        topics.push((topic.name.to_string(), partitions));
-    }
+    let (answers, topics) = existing(request.cluster(), body.topics.iter().map(offsets).collect()).await;
     let nothing_known = topics.iter().all(|(_, partitions)| partitions.is_empty());
     let commit = CommitRequest {
         group_id: body.group_id.to_string(),
@@ -126,6 +114,73 @@ fn commit_partition(partition: &offset_commit::OffsetCommitRequestPartition) -> 
     }
 }
 
+pub(crate) async fn txn_offset_commit(
+    request: &mut Request,
+    body: txn_offset_commit::TxnOffsetCommitRequest,
+) -> txn_offset_commit::TxnOffsetCommitResponse {
+    let partitions = |topic: &txn_offset_commit::TxnOffsetCommitRequestTopic| {
+        let offset = |partition: &txn_offset_commit::TxnOffsetCommitRequestPartition| CommitPartition {
+            partition: partition.partition_index,
+            offset: partition.committed_offset,
+            leader_epoch: partition.committed_leader_epoch,
+            metadata: partition.committed_metadata.as_ref().map(Str::to_string).unwrap_or_default(),
+        };
+        (topic.name.clone(), topic.partitions.iter().map(offset).collect())
+    };
+    let (answers, topics) = existing(request.cluster(), body.topics.iter().map(partitions).collect()).await;
+    let offsets = CommitRequest {
+        group_id: body.group_id.to_string(),
+        generation: body.generation_id,
+        member_id: body.member_id.to_string(),
+        instance_id: body.group_instance_id.as_ref().map(Str::to_string),
+        topics,
+        ..CommitRequest::default()
+    };
+    let producer = Producer { id: body.producer_id, epoch: body.producer_epoch };
+    let how = if request.version() >= 5 { Enlist::Add(TransactionVersion::Two) } else { Enlist::Verify };
+    let commit = TransactionalCommit { id: body.transactional_id.to_string(), producer, how, offsets };
+    let results = match request.transactions().commit_offsets(commit, request.connected_at()).await {
+        Ok(results) => answers.filled(results),
+        Err(TransactionError::NotEnlisted) if request.version() >= 4 => answers.all(ErrorCode::TransactionAbortable),
+        // Old clients do not expect CONCURRENT_TRANSACTIONS here.
+        Err(TransactionError::Ending) => answers.all(ErrorCode::CoordinatorLoadInProgress),
+        Err(error) => answers.all(transactions::refusal(request, error, false)),
+    };
+    let partition = |(partition_index, error_code)| txn_offset_commit::TxnOffsetCommitResponsePartition {
+        partition_index,
+        error_code,
+    };
+    let topic = |(name, partitions): (Str, Vec<_>)| txn_offset_commit::TxnOffsetCommitResponseTopic {
+        name,
+        partitions: partitions.into_iter().map(partition).collect(),
+    };
+    txn_offset_commit::TxnOffsetCommitResponse {
+        topics: results.into_iter().map(topic).collect(),
+        ..Default::default()
+    }
+}
+
+/// Returns the answers for the partitions that do not exist, and the offsets of the others.
+async fn existing(
+    cluster: &Cluster,
+    topics: Vec<(Str, Vec<CommitPartition>)>,
+) -> (Answers, Vec<(String, Vec<CommitPartition>)>) {
+    let numbers = |offsets: &[CommitPartition]| offsets.iter().map(|offset| offset.partition).collect();
+    let look_up = || Answers::new(cluster, topics.iter().map(|(name, offsets)| (name, numbers(offsets))));
+    let mut answers = look_up();
+    // A partition may just have been created through another broker.
+    if !answers.are_all_known() {
+        cluster.catch_up().await;
+        answers = look_up();
+    }
+    let known = |(place, (name, offsets)): (usize, (Str, Vec<CommitPartition>))| {
+        let known = offsets.into_iter().enumerate().filter(|(partition, _)| answers.is_known(place, *partition));
+        (name.to_string(), known.map(|(_, offset)| offset).collect())
+    };
+    let topics = topics.into_iter().enumerate().map(known).collect();
+    (answers, topics)
+}
+
 pub(crate) async fn offset_fetch(
     request: &mut Request,
     body: offset_fetch::OffsetFetchRequest,
@@ -135,7 +190,12 @@ pub(crate) async fn offset_fetch(
     }
     let topics = body.topics.map(|topics| named(topics.into_iter().map(|topic| (topic.name, topic.partition_indexes))));
     let asked = topics.clone().unwrap_or_default();
-    let fetch = FetchRequest { group_id: body.group_id.to_string(), member_epoch: -1, topics };
+    let fetch = FetchRequest {
+        group_id: body.group_id.to_string(),
+        member_epoch: -1,
+        require_stable: body.require_stable,
+        topics,
+    };
     let fetched = request.groups().fetch(vec![fetch]).await.pop().expect("one group was asked for");
     let error_code = errors::of_group(fetched.as_ref().err().copied());
     // Versions 0 and 1 have no error code for the whole response, so each partition carries it.
@@ -145,7 +205,7 @@ pub(crate) async fn offset_fetch(
         committed_offset: partition.offset,
         committed_leader_epoch: partition.leader_epoch,
         metadata: Some(partition.metadata.into()),
-        error_code,
+        error_code: if partition.is_unstable { ErrorCode::UnstableOffsetCommit } else { error_code },
     };
     let topic = |(name, partitions): (String, Vec<_>)| offset_fetch::OffsetFetchResponseTopic {
         name: name.into(),
@@ -166,8 +226,10 @@ fn named(topics: impl Iterator<Item = (Str, Vec<i32>)>) -> Vec<(String, Vec<i32>
 
 /// Returns the requested partitions without offsets.
 fn nowhere(asked: Vec<(String, Vec<i32>)>) -> FetchedTopics {
-    let none = |partition| FetchedPartition { partition, offset: -1, leader_epoch: -1, metadata: String::new() };
-    asked.into_iter().map(|(topic, partitions)| (topic, partitions.into_iter().map(none).collect())).collect()
+    asked
+        .into_iter()
+        .map(|(topic, partitions)| (topic, partitions.into_iter().map(FetchedPartition::missing).collect()))
+        .collect()
 }
 
 async fn fetch_groups(
@@ -178,6 +240,7 @@ async fn fetch_groups(
     let fetch = |group: &offset_fetch::OffsetFetchRequestGroup| FetchRequest {
         group_id: group.group_id.to_string(),
         member_epoch: group.member_epoch,
+        require_stable: body.require_stable,
         topics: group
             .topics
             .as_ref()
@@ -189,7 +252,7 @@ async fn fetch_groups(
         committed_offset: partition.offset,
         committed_leader_epoch: partition.leader_epoch,
         metadata: Some(partition.metadata.into()),
-        ..Default::default()
+        error_code: if partition.is_unstable { ErrorCode::UnstableOffsetCommit } else { ErrorCode::None },
     };
     let topic = |(name, partitions): (String, Vec<_>)| offset_fetch::OffsetFetchResponseTopics {
         name: name.into(),
@@ -222,7 +285,7 @@ pub(crate) async fn offset_delete(
     let delete = OffsetDeleteRequest { group_id: body.group_id.to_string(), topics };
     let (error_code, filled) = match request.groups().delete_offsets(delete).await {
         Ok(results) => (ErrorCode::None, answers.filled(results)),
-        Err(error) => (errors::of_group(Some(error)), answers.all(error)),
+        Err(error) => (errors::of_group(Some(error)), answers.all(error.into())),
     };
     let partition =
         |(partition_index, error_code)| offset_delete::OffsetDeleteResponsePartition { partition_index, error_code };

@@ -1,12 +1,9 @@
-//! Handles InitProducerId for idempotent producers, and DescribeProducers, which returns the
-//! producers that a partition remembers.
-//!
-//! The controller reserves ids in blocks, and each shard uses one block at a time. No id is used
-//! twice. The unused ids of a block are lost when the broker restarts.
+//! Handles InitProducerId, and DescribeProducers, which returns the producers that a partition
+//! remembers.
 
 use std::rc::Rc;
 
-use ailurus_cluster::command::{Command, Reply};
+use ailurus_coordinator::transaction::Producer;
 use ailurus_partition::Partition;
 use ailurus_partition::producers::ProducerView;
 use ailurus_wire::ErrorCode;
@@ -15,51 +12,44 @@ use ailurus_wire::describe_producers::{
 };
 use ailurus_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
+use crate::api::transactions;
 use crate::entries::once;
 use crate::partitions::{self, ask_leaders};
-use crate::refusals::NO_TRANSACTIONS;
 use crate::request::{Request, enqueued};
 
-/// Number of ids that a shard reserves at once. A Kafka broker reserves as many.
-const BLOCK: i64 = 1000;
+/// The first version of InitProducerId whose clients know PRODUCER_FENCED.
+const FENCED_VERSION_MIN: i16 = 4;
 
 pub(crate) async fn init_producer_id(request: &mut Request, body: InitProducerIdRequest) -> InitProducerIdResponse {
-    let refused = |error_code| InitProducerIdResponse { error_code, ..Default::default() };
-    match &body.transactional_id {
-        Some(id) if id.is_empty() => return refused(ErrorCode::InvalidRequest),
-        Some(_) => {
-            request.log_refusal(NO_TRANSACTIONS);
-            return refused(ErrorCode::UnsupportedVersion);
-        }
-        None => {}
-    }
     request.end_turn();
-    match next_id(request).await {
-        Some(producer_id) => InitProducerIdResponse { producer_id, producer_epoch: 0, ..Default::default() },
-        // As in Kafka. After COORDINATOR_NOT_AVAILABLE, the Java client would look for the
-        // coordinator of a transactional id that it does not have.
-        None => refused(ErrorCode::CoordinatorLoadInProgress),
+    match init(request, body).await {
+        Ok(Producer { id, epoch }) => {
+            InitProducerIdResponse { producer_id: id, producer_epoch: epoch, ..Default::default() }
+        }
+        Err(error_code) => InitProducerIdResponse { error_code, producer_epoch: -1, ..Default::default() },
     }
 }
 
-async fn next_id(request: &Request) -> Option<i64> {
-    let shard = request.shard();
-    loop {
-        if let Some(id) = shard.producer_ids().next() {
-            return Some(id);
-        }
-        match request.submit(Command::ReserveProducerIds(BLOCK)).await {
-            // Several requests may have reserved a block at the same time. A block that still has
-            // ids is not replaced.
-            Ok(Reply::ProducerIds(first)) => {
-                let mut ids = shard.producer_ids();
-                if ids.is_empty() {
-                    *ids = first..first + BLOCK;
-                }
-            }
-            _ => return None,
-        }
-    }
+async fn init(request: &Request, body: InitProducerIdRequest) -> Result<Producer, ErrorCode> {
+    let Some(id) = body.transactional_id else { return without_transactions(request).await };
+    let resumes = match (body.producer_id, body.producer_epoch) {
+        _ if id.is_empty() => return Err(ErrorCode::InvalidRequest),
+        (-1, -1) => None,
+        (-1, _) | (_, -1) => return Err(ErrorCode::InvalidRequest),
+        (id, epoch) => Some(Producer { id, epoch }),
+    };
+    let assigned = request.transactions().init(id.to_string(), body.transaction_timeout_ms, resumes).await;
+    assigned.map_err(|error| transactions::refusal(request, error, request.version() >= FENCED_VERSION_MIN))
+}
+
+async fn without_transactions(request: &Request) -> Result<Producer, ErrorCode> {
+    let id = request.transactions().next_producer_id().await;
+    id.map(|id| Producer { id, epoch: 0 }).ok_or_else(|| {
+        request.close_if_cut_off();
+        // As in Kafka. After COORDINATOR_NOT_AVAILABLE, the Java client would look for the
+        // coordinator of a transactional id that it does not have.
+        ErrorCode::CoordinatorLoadInProgress
+    })
 }
 
 pub(crate) async fn describe_producers(

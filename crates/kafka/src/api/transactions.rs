@@ -1,20 +1,40 @@
-//! Transactions, which this broker does not support yet.
-//!
-//! Requests for existing transactions return none. Producers that ask for a transaction are
-//! refused. Some clients report this refusal as a missing authorization, so the broker's log names
-//! the real reason.
+//! Handles the requests with which producers begin and end transactions, and those with which
+//! operators inspect and abort them. This module checks which partitions exist, and translates. The
+//! transaction coordinator does everything else.
 
-use ailurus_wire::ErrorCode;
-use ailurus_wire::describe_transactions::{
-    DescribeTransactionsRequest, DescribeTransactionsResponse, TransactionState,
+use std::collections::BTreeSet;
+
+use ailurus_cluster::OFFSETS_TOPIC;
+use ailurus_coordinator::Pattern;
+use ailurus_coordinator::transaction::{
+    Enlist, Enlistment, Partitions, Producer, Transaction, TransactionError, TransactionFilter, TransactionVersion,
 };
-use ailurus_wire::list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
+use ailurus_partition::Outcome;
+use ailurus_wire::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
+use ailurus_wire::add_partitions_to_txn::{
+    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
+    AddPartitionsToTxnTopicResult,
+};
+use ailurus_wire::describe_transactions::{
+    DescribeTransactionsRequest, DescribeTransactionsResponse, TopicData, TransactionState,
+};
+use ailurus_wire::end_txn::{EndTxnRequest, EndTxnResponse};
+use ailurus_wire::list_transactions::{self, ListTransactionsRequest, ListTransactionsResponse};
+use ailurus_wire::write_txn_markers::{
+    WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
+    WriteTxnMarkersRequest, WriteTxnMarkersResponse,
+};
+use ailurus_wire::{ErrorCode, Str};
 
-use crate::entries::once;
+use crate::entries::{distinct, once};
 use crate::request::Request;
+use crate::{errors, partitions};
 
-/// The error message of a refusal. Some clients show it to the user.
-pub(crate) const NOT_SUPPORTED: &str = "transactions are not supported by this broker yet";
+/// The first version of AddPartitionsToTxn, AddOffsetsToTxn and EndTxn whose clients know
+/// PRODUCER_FENCED.
+const FENCED_VERSION_MIN: i16 = 2;
+/// The first version of EndTxn that belongs to version 2 of the transaction protocol.
+const END_TWO_VERSION_MIN: i16 = 5;
 
 /// The states that a transaction can have in Kafka.
 const STATES: [&str; 8] = [
@@ -28,34 +48,209 @@ const STATES: [&str; 8] = [
     "PrepareEpochFence",
 ];
 
-/// Returns the error with which FindCoordinator refuses a transactional id.
-///
-/// Clients that use version 4 or above (Java, franz-go) stop at any error that they do not know
-/// there, and the Java client then shows [`NOT_SUPPORTED`]. librdkafka uses version 2 and retries
-/// for ever unless the error is about authorization. In that case it stops and shows the text, too.
-pub(crate) fn coordinator_refusal(version: i16) -> ErrorCode {
-    match version {
-        ..4 => ErrorCode::TransactionalIdAuthorizationFailed,
-        _ => ErrorCode::UnsupportedVersion,
+/// Returns the code for a refusal, and carries out what the refusal requires of the connection.
+/// `knows_fenced` says whether the client's version knows PRODUCER_FENCED.
+pub(crate) fn refusal(request: &Request, error: TransactionError, knows_fenced: bool) -> ErrorCode {
+    match error {
+        TransactionError::OldConnection => request.close(
+            "the request may belong to an earlier transaction, so the client must send it over a new connection",
+        ),
+        TransactionError::NoMemory => request.log_refusal("the memory for transactions is used up"),
+        _ => {}
+    }
+    errors::of_transaction(error, knows_fenced)
+}
+
+pub(crate) async fn add_partitions_to_txn(
+    request: &mut Request,
+    body: AddPartitionsToTxnRequest,
+) -> AddPartitionsToTxnResponse {
+    let topics = distinct(body.v3_and_below_topics.into_iter().map(|topic| (topic.name, topic.partitions)));
+    let missing = |topic: &str, number| partitions::find(request.cluster(), topic, number).err();
+    let all_exist = || topics.iter().all(|(topic, numbers)| numbers.iter().all(|it| missing(topic, *it).is_none()));
+    // A partition may just have been created through another broker.
+    if !all_exist() {
+        request.cluster().catch_up().await;
+    }
+    let error_code = if all_exist() {
+        let producer = Producer { id: body.v3_and_below_producer_id, epoch: body.v3_and_below_producer_epoch };
+        let named = topics.iter().filter(|(_, numbers)| !numbers.is_empty());
+        let named = named.map(|(topic, numbers)| (topic.to_string(), numbers.iter().copied().collect()));
+        add(request, &body.v3_and_below_transactional_id, producer, named.collect()).await
+    } else {
+        ErrorCode::OperationNotAttempted
+    };
+    let result = |(name, numbers): &(Str, Vec<i32>)| {
+        let partition = |number: &i32| AddPartitionsToTxnPartitionResult {
+            partition_index: *number,
+            partition_error_code: missing(name, *number).unwrap_or(error_code),
+        };
+        AddPartitionsToTxnTopicResult {
+            name: name.clone(),
+            results_by_partition: numbers.iter().map(partition).collect(),
+        }
+    };
+    AddPartitionsToTxnResponse {
+        results_by_topic_v3_and_below: topics.iter().map(result).collect(),
+        ..Default::default()
     }
 }
 
-pub(crate) async fn list_transactions(_: &mut Request, body: ListTransactionsRequest) -> ListTransactionsResponse {
-    let unknown = body.state_filters.into_iter().filter(|state| !STATES.contains(&&**state)).collect();
-    ListTransactionsResponse { unknown_state_filters: unknown, ..Default::default() }
+pub(crate) async fn add_offsets_to_txn(request: &mut Request, body: AddOffsetsToTxnRequest) -> AddOffsetsToTxnResponse {
+    // Producers look for the coordinator of the group only after this request.
+    if request.groups().partition_of(&body.group_id).is_none() {
+        super::find_coordinator::create_internal(request, request.cluster().offsets_topic()).await;
+    }
+    let error_code = match request.groups().partition_of(&body.group_id) {
+        Some(id) => {
+            let producer = Producer { id: body.producer_id, epoch: body.producer_epoch };
+            let partitions = Partitions::from([(OFFSETS_TOPIC.to_owned(), BTreeSet::from([id.partition.0]))]);
+            add(request, &body.transactional_id, producer, partitions).await
+        }
+        None => ErrorCode::CoordinatorNotAvailable,
+    };
+    AddOffsetsToTxnResponse { error_code, ..Default::default() }
+}
+
+async fn add(request: &Request, id: &str, producer: Producer, partitions: Partitions) -> ErrorCode {
+    if id.is_empty() {
+        return ErrorCode::InvalidRequest;
+    }
+    let enlistment = Enlistment { id: id.to_owned(), producer, how: Enlist::Add(TransactionVersion::One), partitions };
+    let added = request.transactions().add(enlistment, request.connected_at()).await;
+    added.map_or_else(|error| refusal(request, error, request.version() >= FENCED_VERSION_MIN), |()| ErrorCode::None)
+}
+
+pub(crate) async fn end_txn(request: &mut Request, body: EndTxnRequest) -> EndTxnResponse {
+    if body.transactional_id.is_empty() {
+        return EndTxnResponse { error_code: ErrorCode::InvalidRequest, ..Default::default() };
+    }
+    let (id, producer) =
+        (body.transactional_id.to_string(), Producer { id: body.producer_id, epoch: body.producer_epoch });
+    let version =
+        if request.version() >= END_TWO_VERSION_MIN { TransactionVersion::Two } else { TransactionVersion::One };
+    match request.transactions().end(id, producer, outcome(body.committed), version, request.connected_at()).await {
+        Ok(next) => EndTxnResponse { producer_id: next.id, producer_epoch: next.epoch, ..Default::default() },
+        Err(error) => {
+            let error_code = refusal(request, error, request.version() >= FENCED_VERSION_MIN);
+            EndTxnResponse { error_code, ..Default::default() }
+        }
+    }
+}
+
+fn outcome(commits: bool) -> Outcome {
+    if commits { Outcome::Commit } else { Outcome::Abort }
+}
+
+pub(crate) async fn write_txn_markers(request: &mut Request, body: WriteTxnMarkersRequest) -> WriteTxnMarkersResponse {
+    let mut markers = Vec::new();
+    for marker in body.markers {
+        markers.push(write_marker(request, marker).await);
+    }
+    WriteTxnMarkersResponse { markers }
+}
+
+async fn write_marker(request: &Request, marker: WritableTxnMarker) -> WritableTxnMarkerResult {
+    let producer = Producer { id: marker.producer_id, epoch: marker.producer_epoch };
+    let find = |topic: &str, number| match producer.id >= 0 && producer.epoch >= 0 {
+        true => partitions::find(request.cluster(), topic, number),
+        false => Err(ErrorCode::InvalidRequest),
+    };
+    let mut topics = Vec::new();
+    for (name, numbers) in distinct(marker.topics.into_iter().map(|topic| (topic.name, topic.partition_indexes))) {
+        let found: Vec<_> = numbers.iter().map(|number| find(&name, *number)).collect();
+        let existing = found.iter().flatten().copied().collect();
+        let (transactions, outcome) = (request.transactions(), outcome(marker.transaction_result));
+        let mut written =
+            transactions.write_markers(producer, outcome, marker.coordinator_epoch, existing).await.into_iter();
+        let result = |(partition_index, found): (i32, Result<_, ErrorCode>)| {
+            let written = found.map(|_| errors::of_marker(written.next().expect("each partition has a result")));
+            WritableTxnMarkerPartitionResult { partition_index, error_code: written.unwrap_or_else(|code| code) }
+        };
+        topics.push(WritableTxnMarkerTopicResult {
+            name,
+            partitions: numbers.into_iter().zip(found).map(result).collect(),
+        });
+    }
+    WritableTxnMarkerResult { producer_id: producer.id, topics }
+}
+
+pub(crate) async fn list_transactions(
+    request: &mut Request,
+    body: ListTransactionsRequest,
+) -> ListTransactionsResponse {
+    let refused = |error_code| ListTransactionsResponse { error_code, ..Default::default() };
+    let pattern = body.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
+    let Ok(pattern) = pattern.map(Pattern::compile).transpose() else {
+        return refused(ErrorCode::InvalidRegularExpression);
+    };
+    let states: Vec<_> =
+        STATES.into_iter().filter(|state| body.state_filters.iter().any(|it| **it == **state)).collect();
+    let matches_nothing = states.is_empty() && !body.state_filters.is_empty();
+    let unknown_state_filters = body.state_filters.into_iter().filter(|state| !STATES.contains(&&**state)).collect();
+    let producer_ids = body.producer_id_filters.into_iter().collect();
+    let older_than_ms = (body.duration_filter >= 0).then_some(body.duration_filter);
+    let filter = TransactionFilter { states, producer_ids, older_than_ms, pattern };
+    // Clients ask every node and combine the responses. If each shard is a node, a node therefore
+    // returns only its own ids.
+    let listed = match request.nodes().is_direct() {
+        _ if matches_nothing => Ok(Vec::new()),
+        true => request.transactions().list_here(&filter).await,
+        false => request.transactions().list(filter).await,
+    };
+    match listed {
+        Ok(listed) => {
+            let states = listed.into_iter().map(|(id, producer_id, state)| list_transactions::TransactionState {
+                transactional_id: id.into(),
+                producer_id,
+                transaction_state: Str::from_static(state.name()),
+            });
+            ListTransactionsResponse {
+                unknown_state_filters,
+                transaction_states: states.collect(),
+                ..Default::default()
+            }
+        }
+        Err(error) => refused(error.into()),
+    }
 }
 
 pub(crate) async fn describe_transactions(
-    _: &mut Request,
+    request: &mut Request,
     body: DescribeTransactionsRequest,
 ) -> DescribeTransactionsResponse {
-    let unknown = |transactional_id: ailurus_wire::Str| {
-        let error_code = match transactional_id.is_empty() {
-            true => ErrorCode::InvalidRequest,
-            false => ErrorCode::TransactionalIdNotFound,
+    let mut transaction_states = Vec::new();
+    for transactional_id in once(body.transactional_ids, Str::clone) {
+        let found = match request.transactions().partition_of(&transactional_id) {
+            _ if transactional_id.is_empty() => Err(ErrorCode::InvalidRequest),
+            None => Err(ErrorCode::TransactionalIdNotFound),
+            Some(_) => request.transactions().describe(transactional_id.to_string()).await.map_err(why_not_described),
         };
-        TransactionState { error_code, transactional_id, ..Default::default() }
+        let state = found.map_or_else(|error_code| TransactionState { error_code, ..Default::default() }, described);
+        transaction_states.push(TransactionState { transactional_id, ..state });
+    }
+    DescribeTransactionsResponse { transaction_states, ..Default::default() }
+}
+
+fn why_not_described(error: TransactionError) -> ErrorCode {
+    match error {
+        TransactionError::UnknownProducer => ErrorCode::TransactionalIdNotFound,
+        error => errors::of_transaction(error, true),
+    }
+}
+
+fn described(transaction: Transaction) -> TransactionState {
+    let topic = |(topic, numbers): (String, BTreeSet<i32>)| TopicData {
+        topic: topic.into(),
+        partitions: Vec::from_iter(numbers),
     };
-    let ids = once(body.transactional_ids, ailurus_wire::Str::clone);
-    DescribeTransactionsResponse { transaction_states: ids.into_iter().map(unknown).collect(), ..Default::default() }
+    TransactionState {
+        transaction_state: Str::from_static(transaction.state.name()),
+        transaction_timeout_ms: transaction.timeout_ms,
+        transaction_start_time_ms: transaction.started_ms,
+        producer_id: transaction.producer.id,
+        producer_epoch: transaction.producer.epoch,
+        topics: transaction.partitions.into_iter().map(topic).collect(),
+        ..Default::default()
+    }
 }

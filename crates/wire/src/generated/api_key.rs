@@ -63,6 +63,9 @@ pub enum ApiKey {
     AddOffsetsToTxn = 25,
     /// Commits or aborts a transaction.
     EndTxn = 26,
+    /// Ends transactions in partitions of this broker. Tools use it to abort a transaction that
+    /// hangs.
+    WriteTxnMarkers = 27,
     /// Commits offsets for a group as part of a transaction.
     TxnOffsetCommit = 28,
     /// Lists the ACLs that match a filter.
@@ -179,6 +182,7 @@ impl ApiKey {
         ApiKey::AddPartitionsToTxn,
         ApiKey::AddOffsetsToTxn,
         ApiKey::EndTxn,
+        ApiKey::WriteTxnMarkers,
         ApiKey::TxnOffsetCommit,
         ApiKey::DescribeAcls,
         ApiKey::CreateAcls,
@@ -248,6 +252,7 @@ ApiKey::OffsetForLeaderEpoch => Facts { name: "OffsetForLeaderEpoch", versions: 
 ApiKey::AddPartitionsToTxn => Facts { name: "AddPartitionsToTxn", versions: (0, 5), advertised: (0, 3), flexible: Some(3) },
 ApiKey::AddOffsetsToTxn => Facts { name: "AddOffsetsToTxn", versions: (0, 4), advertised: (0, 4), flexible: Some(3) },
 ApiKey::EndTxn => Facts { name: "EndTxn", versions: (0, 5), advertised: (0, 5), flexible: Some(3) },
+ApiKey::WriteTxnMarkers => Facts { name: "WriteTxnMarkers", versions: (1, 2), advertised: (1, 2), flexible: Some(1) },
 ApiKey::TxnOffsetCommit => Facts { name: "TxnOffsetCommit", versions: (0, 5), advertised: (0, 5), flexible: Some(3) },
 ApiKey::DescribeAcls => Facts { name: "DescribeAcls", versions: (1, 3), advertised: (1, 3), flexible: Some(2) },
 ApiKey::CreateAcls => Facts { name: "CreateAcls", versions: (1, 3), advertised: (1, 3), flexible: Some(2) },

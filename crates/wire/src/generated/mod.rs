@@ -65,6 +65,7 @@ pub mod share_group_heartbeat;
 pub mod skip_damage;
 pub mod sync_group;
 pub mod txn_offset_commit;
+pub mod write_txn_markers;
 
 /// Calls the macro `$each` with one row per API: `Name module NameRequest NameResponse,`.
 /// For tests and fuzz targets, which visit all APIs.
@@ -95,6 +96,7 @@ OffsetForLeaderEpoch offset_for_leader_epoch OffsetForLeaderEpochRequest OffsetF
 AddPartitionsToTxn add_partitions_to_txn AddPartitionsToTxnRequest AddPartitionsToTxnResponse,
 AddOffsetsToTxn add_offsets_to_txn AddOffsetsToTxnRequest AddOffsetsToTxnResponse,
 EndTxn end_txn EndTxnRequest EndTxnResponse,
+WriteTxnMarkers write_txn_markers WriteTxnMarkersRequest WriteTxnMarkersResponse,
 TxnOffsetCommit txn_offset_commit TxnOffsetCommitRequest TxnOffsetCommitResponse,
 DescribeAcls describe_acls DescribeAclsRequest DescribeAclsResponse,
 CreateAcls create_acls CreateAclsRequest CreateAclsResponse,
@@ -170,6 +172,7 @@ OffsetForLeaderEpoch offset_for_leader_epoch OffsetForLeaderEpochRequest OffsetF
 AddPartitionsToTxn add_partitions_to_txn AddPartitionsToTxnRequest AddPartitionsToTxnResponse,
 AddOffsetsToTxn add_offsets_to_txn AddOffsetsToTxnRequest AddOffsetsToTxnResponse,
 EndTxn end_txn EndTxnRequest EndTxnResponse,
+WriteTxnMarkers write_txn_markers WriteTxnMarkersRequest WriteTxnMarkersResponse,
 TxnOffsetCommit txn_offset_commit TxnOffsetCommitRequest TxnOffsetCommitResponse,
 DescribeAcls describe_acls DescribeAclsRequest DescribeAclsResponse,
 CreateAcls create_acls CreateAclsRequest CreateAclsResponse,

@@ -9,6 +9,7 @@
 //! refused, even if the request has been dropped by then. So the batches that wait at an owner
 //! never take more memory than was granted.
 
+mod enlist;
 mod owner;
 mod response;
 mod verify;
@@ -43,11 +44,17 @@ pub(crate) enum Produced {
     Close,
 }
 
-pub(crate) async fn produce(request: &mut Request, body: ProduceRequest) -> Produced {
+pub(crate) async fn produce(request: &mut Request, mut body: ProduceRequest) -> Produced {
     let acks = Acks::from_wire(body.acks);
     let mut response = response::blank(&body);
     let timeout = Duration::from_millis(u64::try_from(body.timeout_ms).unwrap_or(0));
-    let items = accept(request, body, acks, &mut response).await;
+    let transactional_id = body.transactional_id.take();
+    let mut items = accept(request, body, acks, &mut response).await;
+    if items.iter().any(|item| item.batch.header.is_transactional()) {
+        items = Box::pin(enlist::enlist(request, transactional_id.as_deref(), items, &mut response)).await;
+    }
+    // The id is a slice of the frame, which must not stay in memory until the response.
+    drop(transactional_id);
     // As in Kafka, the client's timeout applies only to `acks=all`.
     let deadline = (acks == Some(Acks::All)).then(|| rt::now() + timeout);
     let terms = Terms { acks: acks.unwrap_or(Acks::None), deadline };
@@ -115,7 +122,7 @@ fn send_to_owners(
     response: &mut ProduceResponse,
 ) -> Vec<(Vec<Place>, rt::Call<Vec<ItemResult>>)> {
     let owned = items.into_iter().filter_map(|item| match cluster.shard_of(item.target) {
-        Some(owner) => Some((owner, item.place, (item.target, item.batch))),
+        Some(owner) => Some((owner, item.place, item)),
         None => {
             fill(response, [(item.place, Err(Failure::of(ErrorCode::NotLeaderOrFollower)))]);
             None

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use ailurus_cluster::Cluster;
-use ailurus_model::{Acks, TopicIdPartition};
+use ailurus_model::Acks;
 use ailurus_partition::append::Origin;
 use ailurus_partition::{AppendOutcome, Appended, BacklogSlot, COPIES_INTERVAL, Partition};
 use ailurus_record::{Limits, RecordStream, VerifiedBatch};
@@ -13,7 +13,7 @@ use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::ErrorCode;
 
 use super::response::{Failure, ItemResult, Outcome};
-use super::verify::ForProducer;
+use super::verify::{ForProducer, Item};
 use crate::errors;
 
 /// The acknowledgement that an append waits for, and its deadline.
@@ -40,7 +40,7 @@ pub(crate) fn late() -> Failure {
 /// whose followers are far behind are appended later, in order.
 pub(crate) async fn append_all(
     owner: Rc<Cluster>,
-    batches: Vec<(TopicIdPartition, VerifiedBatch)>,
+    batches: Vec<Item>,
     terms: Terms,
     permit: Option<Arc<Foreign<Permit>>>,
 ) -> Vec<ItemResult> {
@@ -48,7 +48,7 @@ pub(crate) async fn append_all(
     let acks = terms.acks;
     let now = rt::unix_ms();
     if space.is_none() {
-        let refuse = |(target, batch): &(TopicIdPartition, VerifiedBatch)| {
+        let refuse = |Item { target, batch, .. }: &Item| {
             if let Some(partition) = owner.partition(*target) {
                 partition.refused(batch, now);
             }
@@ -58,24 +58,24 @@ pub(crate) async fn append_all(
     }
     let mut appended = Vec::with_capacity(batches.len());
     let (mut at_fault, mut delayed) = (Vec::new(), Vec::new());
-    for (place, (target, batch)) in batches.into_iter().enumerate() {
-        let partition = owner.partition(target);
+    for (place, item) in batches.into_iter().enumerate() {
+        let partition = owner.partition(item.target);
         if let Some(slot) = partition.as_ref().and_then(|partition| partition.enter_backlog()) {
             appended.push(Err(late()));
-            delayed.push((place, target, batch, slot));
+            delayed.push((place, item, slot));
             continue;
         }
-        appended.push(append(partition, &batch, acks, now));
+        appended.push(append(partition, &item, acks, now));
         // Batches are dropped here, because the tail has its own copy. Those with faulty records
         // are kept, so that the response can name all of these records.
         if let Err(Failure { records, .. }) = &appended[place]
             && !records.is_empty()
         {
-            at_fault.push((place, batch));
+            at_fault.push((place, item.batch));
         }
     }
-    for (place, target, batch, slot) in delayed {
-        appended[place] = Box::pin(append_when_due(&owner, target, &batch, slot, terms)).await;
+    for (place, item, slot) in delayed {
+        appended[place] = Box::pin(append_when_due(&owner, &item, slot, terms)).await;
     }
     for (place, batch) in at_fault {
         let lacking = without_key(&batch).await;
@@ -96,8 +96,7 @@ pub(crate) async fn append_all(
 
 async fn append_when_due(
     owner: &Cluster,
-    target: TopicIdPartition,
-    batch: &VerifiedBatch,
+    item: &Item,
     slot: BacklogSlot,
     terms: Terms,
 ) -> Result<(Rc<Partition>, Appended), Failure> {
@@ -108,18 +107,18 @@ async fn append_when_due(
         slot.until_due().await;
     };
     let is_due = before(terms.deadline, due).await.is_some();
-    match owner.partition(target) {
+    match owner.partition(item.target) {
         Some(partition) if !is_due => {
-            partition.refused(batch, rt::unix_ms());
+            partition.refused(&item.batch, rt::unix_ms());
             Err(late())
         }
-        partition => append(partition, batch, terms.acks, rt::unix_ms()),
+        partition => append(partition, item, terms.acks, rt::unix_ms()),
     }
 }
 
 fn append(
     partition: Option<Rc<Partition>>,
-    batch: &VerifiedBatch,
+    Item { batch, verified, .. }: &Item,
     acks: Acks,
     now: i64,
 ) -> Result<(Rc<Partition>, Appended), Failure> {
@@ -129,7 +128,11 @@ fn append(
         partition.refused(batch, now);
         return Err(Failure::of(ErrorCode::NotEnoughReplicas));
     }
-    match partition.append(batch, Origin::Client, now) {
+    let outcome = match verified {
+        Some(verified) => partition.append_verified(batch, Origin::Client, now, **verified),
+        None => partition.append(batch, Origin::Client, now),
+    };
+    match outcome {
         AppendOutcome::Appended(appended) | AppendOutcome::Duplicate(appended) => Ok((partition, appended)),
         AppendOutcome::Refused(refusal) => Err(refusal.into()),
     }

@@ -23,6 +23,7 @@ pub(crate) struct Outcome {
 pub(crate) type ItemResult = Result<Outcome, Failure>;
 
 /// The response for a partition whose batch was not appended.
+#[derive(Clone)]
 pub(crate) struct Failure {
     pub(crate) code: ErrorCode,
     pub(crate) message: Option<String>,

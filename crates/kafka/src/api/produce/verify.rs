@@ -2,7 +2,7 @@
 
 use ailurus_cluster::Cluster;
 use ailurus_model::{Acks, PartitionId, TopicId, TopicIdPartition};
-use ailurus_partition::Refusal;
+use ailurus_partition::{Refusal, Verified};
 use ailurus_record::{Codec, Limits, VerifiedBatch, Workspace, verify_in};
 use ailurus_rt::{self as rt, Permit};
 use ailurus_wire::ErrorCode;
@@ -17,6 +17,8 @@ pub(crate) struct Item {
     pub(crate) place: Place,
     pub(crate) target: TopicIdPartition,
     pub(crate) batch: VerifiedBatch,
+    /// The permission to open a transaction in the partition.
+    pub(crate) verified: Option<Box<Verified>>,
 }
 
 /// Verifies all batches. Enters the refused ones in `response` and returns the others.
@@ -37,7 +39,7 @@ pub(crate) async fn accept(
                 Some(_) => accept_batch(request.version(), &found, data.index, data.records).await,
             };
             match accepted {
-                Ok((target, batch)) => items.push(Item { place, target, batch }),
+                Ok((target, batch)) => items.push(Item { place, target, batch, verified: None }),
                 Err(failure) => fill(response, [(place, Err(failure))]),
             }
             // A request of one megabyte may decompress to gigabytes, so other tasks may run between

@@ -1,0 +1,154 @@
+//! The driver of a slice of transactional ids: a [`Runtime`] with a queue of the transactions that
+//! need markers, and with requests that wait for such markers.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_base::sync::Notify;
+use ailurus_replica::Receipt;
+use ailurus_rt as rt;
+use bytes::Bytes;
+
+use super::format::TransactionRecord;
+use super::request::TransactionError;
+use super::stm::{Effects, TransactionStm};
+use crate::clock::{Now, Tick};
+use crate::error::GroupError;
+use crate::format::FormatError;
+use crate::runtime::{Runtime, Stm};
+use crate::slice_log::{Loaded, LogRecord};
+
+/// Limit for the time that a request waits for the markers of the previous transaction. Markers
+/// take longer only while a partition has no leader. The client is then told to ask again.
+const MARKERS_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// The driver of one slice of transactional ids.
+pub(super) type TransactionDriver = Runtime<TransactionStm>;
+
+/// The state that the driver keeps beside its slice.
+pub(super) struct TransactionOutlet {
+    /// The ids whose markers are to be sent.
+    ending: RefCell<Vec<Rc<str>>>,
+    /// Notified when `ending` has grown.
+    decided: Notify,
+    /// Notified when a transaction is complete, or the slice is closed.
+    completed: Notify,
+    timeouts: rt::LogLimit<()>,
+}
+
+impl TransactionOutlet {
+    pub(super) fn new() -> Self {
+        let timeouts = rt::LogLimit::new(5, |_, count| tracing::info!(count, "more transactions have timed out"));
+        TransactionOutlet { ending: RefCell::default(), decided: Notify::new(), completed: Notify::new(), timeouts }
+    }
+
+    /// Waits until transactions need their markers, and returns their ids.
+    pub(super) async fn take_ending(&self) -> Vec<Rc<str>> {
+        self.decided.until(|| Some(self.ending.take()).filter(|ids| !ids.is_empty())).await
+    }
+}
+
+impl LogRecord for TransactionRecord {
+    fn encode(&self) -> (Bytes, Option<Bytes>) {
+        TransactionRecord::encode(self)
+    }
+
+    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, FormatError> {
+        TransactionRecord::decode(key, value)
+    }
+}
+
+impl Stm for TransactionStm {
+    type Record = TransactionRecord;
+    type Effects = Effects;
+    type Outlet = TransactionOutlet;
+
+    fn load(&mut self, now: Now, loaded: Loaded<TransactionRecord>) {
+        // The coordinator writes no transactions to its own log.
+        if let Loaded::Record(record) = loaded {
+            self.replay(now, record, &mut Effects::default());
+        }
+    }
+
+    fn take_records(effects: &mut Effects) -> Vec<TransactionRecord> {
+        std::mem::take(&mut effects.records)
+    }
+
+    fn appended(&mut self, now: Now, records: &[TransactionRecord], effects: &mut Effects) {
+        records.iter().for_each(|record| self.replay(now, record.clone(), effects));
+    }
+
+    fn append_failed(&mut self, _: Now, _: &[TransactionRecord], _: GroupError, effects: &mut Effects) {
+        effects.timed_out.clear();
+    }
+
+    fn next_deadline(&self) -> Option<Tick> {
+        self.first_deadline()
+    }
+
+    fn on_time(&mut self, now: Now, effects: &mut Effects) {
+        self.abort_overdue(now, effects);
+    }
+
+    fn close(self, _: GroupError) -> Effects {
+        Effects { wakes: true, ..Effects::default() }
+    }
+
+    fn deliver(outlet: &TransactionOutlet, effects: Effects, _: Option<Receipt>) {
+        for id in effects.timed_out.iter().filter(|_| outlet.timeouts.admits(())) {
+            tracing::info!(transactional_id = rt::log_excerpt(id), "a transaction has timed out and is aborted");
+        }
+        if !effects.ending.is_empty() {
+            outlet.ending.borrow_mut().extend(effects.ending);
+            outlet.decided.notify_all();
+        }
+        if effects.wakes {
+            outlet.completed.notify_all();
+        }
+    }
+}
+
+impl TransactionDriver {
+    /// Decides a request about `id`. If the previous transaction is still ending, waits for that and
+    /// decides again. Returns when the answer is known to be that of the current coordinator.
+    pub(super) async fn decide<R>(
+        &self,
+        id: &str,
+        mut verb: impl FnMut(&mut TransactionStm, Now, &mut Effects) -> Result<R, TransactionError>,
+    ) -> Result<R, TransactionError> {
+        let deadline = rt::now() + MARKERS_WAIT_MAX;
+        loop {
+            let end = self.log().end();
+            let mut result = self.carry_out(&mut verb)?;
+            let has_appended = self.log().end() != end;
+            if matches!(result, Err(TransactionError::Ending)) && self.until_complete(id, deadline).await {
+                continue;
+            }
+            self.until_acked(&mut result).await;
+            // A coordinator that was replaced without knowing it would fence the current producer,
+            // or verify a transaction that has ended. The commit of a new record rules that out.
+            if !has_appended && !self.confirm_leadership().await {
+                return Err(GroupError::NotCoordinator.into());
+            }
+            return result;
+        }
+    }
+
+    /// Waits until the transaction of `id` is not ending. Returns false if `deadline` comes first.
+    async fn until_complete(&self, id: &str, deadline: rt::Instant) -> bool {
+        let is_ending = |stm: &TransactionStm| stm.get(id).is_some_and(|transaction| transaction.state.is_ending());
+        let complete = self.outlet.completed.until(|| (self.look(is_ending) != Ok(true)).then_some(()));
+        rt::now() < deadline && rt::timeout(deadline - rt::now(), complete).await.is_ok()
+    }
+
+    /// Removes expired ids at this interval, for as long as the slice is served.
+    pub(super) async fn sweep(self: Rc<Self>, interval: Duration) {
+        loop {
+            rt::sleep_coarse(interval).await;
+            let expire =
+                |stm: &mut TransactionStm, now, effects: &mut Effects| Ok::<_, GroupError>(stm.expire(now, effects));
+            while self.ask(expire).await.flatten().is_ok_and(|removed| removed > 0) {}
+        }
+    }
+}

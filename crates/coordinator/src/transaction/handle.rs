@@ -1,0 +1,245 @@
+//! Access to transactions from any shard, for the Kafka API.
+//!
+//! The requests of clients are served only by the broker that coordinates their id. They are sent
+//! to the shard that owns its slice, and wait there.
+
+use std::rc::Rc;
+
+use ailurus_model::{Offset, TopicIdPartition};
+use ailurus_partition::Outcome;
+use ailurus_rt::{self as rt, Instant, Lane, Sharded};
+
+use super::driver::TransactionDriver;
+use super::messages::{MarkerError, MarkerRequest, Request, Response};
+use super::offsets::{self, TransactionalCommit};
+use super::request::{Enlistment, TransactionError, TransactionFilter};
+use super::rules::{End, Init};
+use super::service::TransactionService;
+use super::state::{Producer, Transaction, TransactionState, TransactionVersion};
+use super::stm::{TransactionCounts, TransactionStm};
+use crate::error::GroupError;
+use crate::groups::Groups;
+use crate::relay;
+use crate::request::PartitionErrors;
+use crate::runtime::tick_of;
+
+/// A handle to the transaction coordinator of the whole broker. It can be copied freely and used on
+/// any shard.
+#[derive(Clone, Copy)]
+pub struct Transactions {
+    parts: Sharded<TransactionService>,
+    groups: Groups,
+}
+
+/// A transactional id in the reply to ListTransactions, with its producer id and its state.
+pub type ListedTransaction = (String, i64, TransactionState);
+
+impl Transactions {
+    /// Starts the coordinator on every shard.
+    pub async fn start(groups: Groups) -> Self {
+        let parts = Sharded::start(move |_| TransactionService::new(groups.here())).await;
+        parts.map(Lane::Cluster, move |part: &Rc<TransactionService>| part.start(parts)).await;
+        Transactions { parts, groups }
+    }
+
+    /// Stops the coordinator. Must be called before `groups` is stopped.
+    pub async fn stop(self) {
+        self.parts.map_async(Lane::Cluster, async |part: Rc<TransactionService>| part.close().await).await;
+        relay::stop(self.parts).await;
+    }
+
+    /// Returns the partition of `__transaction_state` that stores this id, or `None` if the topic
+    /// does not exist. The leader of the partition coordinates the id.
+    pub fn partition_of(&self, id: &str) -> Option<TopicIdPartition> {
+        self.parts.local().shard.slices.partition_of(id)
+    }
+
+    /// Returns an unused producer id for a producer without transactions, or `None` if the
+    /// controller cannot be reached.
+    pub async fn next_producer_id(&self) -> Option<i64> {
+        self.parts.local().shard.next_producer_id().await
+    }
+
+    /// Handles InitProducerId: fences earlier producers of the id, and aborts their transaction.
+    /// `resumes` is the id and epoch of a running producer that only needs a new epoch.
+    ///
+    /// # Errors
+    /// [`TransactionError`].
+    pub async fn init(
+        &self,
+        id: String,
+        timeout_ms: i32,
+        resumes: Option<Producer>,
+    ) -> Result<Producer, TransactionError> {
+        let request = Init { timeout_ms, resumes };
+        self.on_owner(self.partition_of(&id), async move |part| {
+            part.shard.decide(&id, |stm, now, ids, effects| stm.init(now, &id, request, ids, effects)).await
+        })
+        .await
+    }
+
+    /// Handles AddPartitionsToTxn and AddOffsetsToTxn, from a connection that was accepted at
+    /// `connected_at`. The caller must have checked that the partitions exist.
+    ///
+    /// # Errors
+    /// [`TransactionError`].
+    pub async fn add(&self, request: Enlistment, connected_at: Instant) -> Result<(), TransactionError> {
+        let partition = self.partition_of(&request.id);
+        let add =
+            async move |part: Rc<TransactionService>| part.shard.enlist(&request, Some(tick_of(connected_at))).await;
+        self.on_owner(partition, add).await.map(drop)
+    }
+
+    /// Asks the coordinator, on whichever broker it is, whether partitions of this broker may open
+    /// a transaction. Returns the value for [`ailurus_partition::Verified::opened_at`].
+    ///
+    /// # Errors
+    /// [`TransactionError`].
+    pub async fn enlist(&self, request: Enlistment) -> Result<Offset, TransactionError> {
+        self.parts.local().enlist_anywhere(request).await
+    }
+
+    /// Handles EndTxn. Returns the id and epoch for the next transaction as soon as the decision is
+    /// committed. The markers are written afterwards.
+    ///
+    /// # Errors
+    /// [`TransactionError`].
+    pub async fn end(
+        &self,
+        id: String,
+        producer: Producer,
+        outcome: Outcome,
+        version: TransactionVersion,
+        connected_at: Instant,
+    ) -> Result<Producer, TransactionError> {
+        let request = (End { producer, outcome, version }, tick_of(connected_at));
+        self.on_owner(self.partition_of(&id), async move |part| {
+            part.shard.decide(&id, |stm, now, ids, effects| stm.end(now, &id, request, ids, effects)).await
+        })
+        .await
+    }
+
+    /// Handles TxnOffsetCommit. The caller must have removed partitions that do not exist.
+    ///
+    /// # Errors
+    /// The error for all partitions.
+    pub async fn commit_offsets(
+        &self,
+        mut request: TransactionalCommit,
+        connected_at: Instant,
+    ) -> Result<PartitionErrors, TransactionError> {
+        let checked_at = self.groups.note_topics(&mut request.offsets);
+        let partition = self.groups.partition_of(&request.offsets.group_id);
+        let connected_at = tick_of(connected_at);
+        self.on_owner(partition, async move |part| offsets::commit(&part, request, checked_at, connected_at).await)
+            .await
+    }
+
+    /// Handles WriteTxnMarkers for partitions of this broker, with which an operator ends a
+    /// transaction that no coordinator knows. The results are in the order of the partitions.
+    pub async fn write_markers(
+        &self,
+        producer: Producer,
+        outcome: Outcome,
+        coordinator_epoch: i32,
+        partitions: Vec<TopicIdPartition>,
+    ) -> Vec<Result<(), MarkerError>> {
+        let marker = MarkerRequest { producer, commits: outcome == Outcome::Commit, coordinator_epoch, origin: None };
+        let requests = partitions.into_iter().map(|partition| (partition, Request::Mark(marker))).collect();
+        let result = |response| match response {
+            Some(Response::Mark(result)) => result,
+            _ => Err(MarkerError::NotLeader),
+        };
+        relay::ask_here(self.parts, requests).await.into_iter().map(result).collect()
+    }
+
+    /// Handles DescribeTransactions for one id.
+    ///
+    /// # Errors
+    /// [`TransactionError::UnknownProducer`] if the id is unknown, or an error of the slice.
+    pub async fn describe(&self, id: String) -> Result<Transaction, TransactionError> {
+        self.on_owner(self.partition_of(&id), async move |part| {
+            let slice = part.shard.slice_of(&id)?;
+            slice.decide(&id, |stm, _, _| stm.get(&id).cloned().ok_or(TransactionError::UnknownProducer)).await
+        })
+        .await
+    }
+
+    /// Handles ListTransactions for the ids of all shards.
+    ///
+    /// # Errors
+    /// A slice is still loading.
+    pub async fn list(&self, filter: TransactionFilter) -> Result<Vec<ListedTransaction>, GroupError> {
+        let this = *self;
+        let list = move |_| {
+            let filter = filter.clone();
+            async move { this.list_here(&filter).await }
+        };
+        let lists: Result<Vec<_>, _> = self.parts.map_async(Lane::Kafka, list).await.into_iter().collect();
+        Ok(lists?.concat())
+    }
+
+    /// Handles ListTransactions for the ids of this shard.
+    ///
+    /// # Errors
+    /// A slice is still loading.
+    pub async fn list_here(&self, filter: &TransactionFilter) -> Result<Vec<ListedTransaction>, GroupError> {
+        let mut listed = Vec::new();
+        for slice in self.parts.local().shard.slices.all() {
+            match list_slice(&slice, filter, &mut listed).await {
+                // Another broker leads this slice and lists its ids.
+                Ok(()) | Err(GroupError::NotCoordinator) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(listed)
+    }
+
+    /// Returns the numbers of ids and transactions that this shard coordinates.
+    pub fn counts_here(&self) -> TransactionCounts {
+        let slices = self.parts.local().shard.slices.all();
+        let counts = slices.iter().filter_map(|slice| slice.look(TransactionStm::counts).ok());
+        counts.fold(TransactionCounts::default(), |sum, more| TransactionCounts {
+            ids: sum.ids + more.ids,
+            ongoing: sum.ongoing + more.ongoing,
+            ending: sum.ending + more.ending,
+        })
+    }
+
+    /// Runs `ask` on the shard that owns this partition of an internal topic.
+    async fn on_owner<R, F>(
+        &self,
+        partition: Option<TopicIdPartition>,
+        ask: impl FnOnce(Rc<TransactionService>) -> F + Send + 'static,
+    ) -> Result<R, TransactionError>
+    where
+        R: Send + 'static,
+        F: Future<Output = Result<R, TransactionError>> + 'static,
+    {
+        let partition = partition.ok_or(GroupError::CoordinatorNotAvailable)?;
+        let shard = self.parts.local().shard.cluster.shard_of(partition).ok_or(GroupError::NotCoordinator)?;
+        self.parts.on_async(shard, Lane::Kafka, ask).await
+    }
+}
+
+/// Adds the matching ids of a slice to `listed`. Other tasks may run between two ids, because a
+/// pattern may be slow.
+async fn list_slice(
+    slice: &TransactionDriver,
+    filter: &TransactionFilter,
+    listed: &mut Vec<ListedTransaction>,
+) -> Result<(), GroupError> {
+    let mut last: Rc<str> = Rc::from("");
+    loop {
+        let next = slice.look(|stm| {
+            let (id, transaction) = stm.after(&last).next()?;
+            if filter.matches(id, transaction, rt::unix_ms()) {
+                listed.push((id.to_string(), transaction.producer.id, transaction.state));
+            }
+            Some(id.clone())
+        })?;
+        let Some(next) = next else { return Ok(()) };
+        last = next;
+        rt::yield_if_needed().await;
+    }
+}

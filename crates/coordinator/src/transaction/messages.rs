@@ -1,0 +1,62 @@
+//! The requests between transaction coordinators and the leaders of partitions.
+
+use ailurus_model::{Offset, Term};
+use ailurus_partition::{Marker, Outcome};
+use serde::{Deserialize, Serialize};
+
+use super::request::{Enlistment, TransactionError};
+use super::state::Producer;
+
+/// A request to the leader of a partition.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Request {
+    /// Asks the coordinator whether a partition may open a transaction.
+    Enlist(Enlistment),
+    /// Asks a partition to end a transaction.
+    Mark(MarkerRequest),
+}
+
+/// The response to the [`Request`] of the same name.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Response {
+    /// The end of the coordinator's log while the transaction was open.
+    Enlist(Result<Offset, TransactionError>),
+    Mark(Result<(), MarkerError>),
+}
+
+/// A request to append a marker.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct MarkerRequest {
+    pub(super) producer: Producer,
+    pub(super) commits: bool,
+    pub(super) coordinator_epoch: i32,
+    /// The end of the coordinator's log after the decision, and the only term in which the
+    /// partition may accept the request. Together they keep a delayed request from ending a later
+    /// transaction. `None` for the marker of an operator.
+    pub(super) origin: Option<(Offset, Term)>,
+}
+
+impl MarkerRequest {
+    pub(super) fn marker(&self) -> Marker {
+        Marker {
+            producer_id: self.producer.id,
+            producer_epoch: self.producer.epoch,
+            coordinator_epoch: self.coordinator_epoch,
+            outcome: if self.commits { Outcome::Commit } else { Outcome::Abort },
+            decided_at: self.origin.map(|(decided_at, _)| decided_at),
+        }
+    }
+}
+
+/// The reason why a marker was not written.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum MarkerError {
+    /// This broker does not lead the partition, or not in the expected term.
+    NotLeader,
+    /// The partition cannot store the marker at present.
+    Unavailable,
+    /// The partition knows a later epoch of the producer.
+    ProducerFenced,
+    /// The partition has a marker of a later coordinator.
+    CoordinatorFenced,
+}

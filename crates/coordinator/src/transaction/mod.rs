@@ -1,0 +1,51 @@
+//! The transaction coordinator (KIP-98, KIP-890), with its state in `__transaction_state`.
+//!
+//! ```text
+//!          first partition            EndTxn, timeout or            all markers are
+//!          is added                   a new instance                committed
+//!   Empty ─────────────────▶ Ongoing ────────────────────▶ Prepare ─────────────────▶ Complete
+//!     ▲                         ▲                                                       │  │
+//!     │                         └───────────── first partition is added ────────────────┘  │
+//!     └─────────────────────────────────────── InitProducerId ─────────────────────────────┘
+//! ```
+//!
+//! Invariants:
+//!
+//! - The outcome of a transaction is decided when its Prepare record is committed. No marker and no
+//!   reply is sent earlier. Every later coordinator sends the markers until Complete is stored.
+//! - A partition opens a transaction only after the current coordinator has confirmed that the
+//!   transaction is Ongoing and contains the partition. So each open transaction gets its marker.
+//! - No transaction begins before the previous one of its id is Complete.
+//!
+//! Reading order:
+//!
+//! - `request`: requests, replies and errors; `state`: the stored state of a transactional id;
+//!   `format`: its record
+//! - `rules`: the decisions about one id; `stm`: all ids of a slice, with timers and memory
+//! - `driver`: the runtime of a slice; `messages`: the requests between brokers
+//! - `shard`: the slices of a shard; `markers`: appends markers; `service`: loads slices, sends
+//!   markers and serves other brokers; `offsets`: commits offsets in a transaction
+//! - `handle`: the interface for the Kafka API
+
+mod driver;
+mod format;
+mod handle;
+mod markers;
+mod messages;
+mod offsets;
+mod request;
+mod rules;
+mod service;
+mod shard;
+mod state;
+mod stm;
+#[cfg(test)]
+mod tests;
+
+pub use format::TransactionRecord;
+pub use handle::{ListedTransaction, Transactions};
+pub use messages::MarkerError;
+pub use offsets::TransactionalCommit;
+pub use request::{Enlist, Enlistment, TransactionError, TransactionFilter};
+pub use state::{Partitions, Producer, Transaction, TransactionState, TransactionVersion};
+pub use stm::TransactionCounts;

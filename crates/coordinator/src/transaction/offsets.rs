@@ -1,0 +1,83 @@
+//! Commits offsets as part of a transaction, on the shard that coordinates their group.
+
+use std::collections::BTreeSet;
+
+use ailurus_cluster::OFFSETS_TOPIC;
+use ailurus_model::Revision;
+use ailurus_partition::Verified;
+
+use super::request::{Enlist, Enlistment, TransactionError};
+use super::service::TransactionService;
+use super::state::{Partitions, Producer};
+use crate::clock::Tick;
+use crate::driver::SliceDriver;
+use crate::error::GroupError;
+use crate::request::{CommitRequest, PartitionErrors, Refuse};
+use crate::slice_log::Writer;
+
+/// Number of times that a write is verified. The marker of the previous transaction may arrive
+/// during the first verification, which must then be repeated.
+const VERIFICATIONS_MAX: usize = 2;
+
+/// A TxnOffsetCommit request.
+pub struct TransactionalCommit {
+    /// The transactional id.
+    pub id: String,
+    /// The producer.
+    pub producer: Producer,
+    /// Whether the group's partition is added to the transaction or verified.
+    pub how: Enlist,
+    /// The offsets, and the member that has consumed them.
+    pub offsets: CommitRequest,
+}
+
+/// Stores the offsets as pending. The request was checked against the cluster's state at
+/// `checked_at`, and its connection was accepted at `connected_at`.
+pub(super) async fn commit(
+    service: &TransactionService,
+    request: TransactionalCommit,
+    checked_at: Revision,
+    connected_at: Tick,
+) -> Result<PartitionErrors, TransactionError> {
+    let TransactionalCommit { id, producer, how, mut offsets } = request;
+    let groups = &service.groups;
+    let number = groups.partition_of(&offsets.group_id).ok_or(GroupError::CoordinatorNotAvailable)?.partition;
+    let driver = groups.slice(number).ok_or(GroupError::NotCoordinator)?;
+    groups.until_commit(checked_at).await?;
+    driver.look(|_| ())?;
+    let partitions = Partitions::from([(OFFSETS_TOPIC.to_owned(), BTreeSet::from([number.0]))]);
+    let verified = verify(service, &driver, Enlistment { id, producer, how, partitions }).await?;
+    if how == Enlist::Verify && !driver.outlet.is_newest_connection(producer.id, connected_at) {
+        return Err(TransactionError::OldConnection);
+    }
+    groups.forget_missing_topics(&mut offsets);
+    let writer = Writer::Transaction { producer_id: producer.id, producer_epoch: producer.epoch, verified };
+    let mut answer = driver.step(|slice, now, effects| {
+        let mut answer = slice.commit(now, CommitRequest { transactional: true, ..offsets }, effects);
+        let records = std::mem::take(&mut effects.records);
+        let appended = driver.log().append_as(writer, &records, now.unix_ms);
+        appended.refused.into_iter().for_each(|error| answer.refuse(error));
+        records.into_iter().take(appended.count).for_each(|record| slice.replay_pending(producer.id, record));
+        answer
+    })?;
+    driver.until_acked(&mut answer).await;
+    Ok(answer)
+}
+
+/// Returns the permission to open the transaction in the slice's partition, or `None` if it is open
+/// there. The result holds until the next await.
+async fn verify(
+    service: &TransactionService,
+    driver: &SliceDriver,
+    request: Enlistment,
+) -> Result<Option<Verified>, TransactionError> {
+    let (partition, Producer { id, epoch }) = (driver.log().partition(), request.producer);
+    for _ in 0..VERIFICATIONS_MAX {
+        let Some(guard) = partition.transaction_guard(id, epoch) else { return Ok(None) };
+        let opened_at = service.enlist_anywhere(request.clone()).await?;
+        if partition.is_valid(id, guard) {
+            return Ok(Some(Verified { guard, opened_at }));
+        }
+    }
+    Err(TransactionError::Ending)
+}

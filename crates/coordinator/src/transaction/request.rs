@@ -1,0 +1,92 @@
+//! Requests to the transaction coordinator, and its errors.
+
+use serde::{Deserialize, Serialize};
+
+use super::state::{Partitions, Producer, Transaction, TransactionVersion};
+use crate::error::GroupError;
+use crate::pattern::Pattern;
+use crate::request::Refuse;
+
+/// The reason why a request about a transaction was refused.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum TransactionError {
+    /// The slice cannot serve the request at present.
+    Coordinator(GroupError),
+    /// The transactional id is empty or too long.
+    InvalidId,
+    /// The timeout is not positive, or above `transaction.max.timeout.ms`.
+    InvalidTimeout,
+    /// The transactional id is unknown, or has another producer id.
+    UnknownProducer,
+    /// The epoch is not the current one.
+    Fenced,
+    /// The request does not fit the state of the transaction.
+    InvalidState,
+    /// The partition is not part of an open transaction.
+    NotEnlisted,
+    /// The markers of the previous transaction are still being written. Retriable.
+    Ending,
+    /// The memory for transactions is used up. Retriable.
+    NoMemory,
+    /// No producer id could be reserved. Retriable.
+    NoProducerId,
+    /// The producer has used a newer connection, so the request may be a delayed one of an earlier
+    /// transaction. The connection must be closed; a client that still waits then asks again.
+    OldConnection,
+}
+
+impl From<GroupError> for TransactionError {
+    fn from(error: GroupError) -> Self {
+        TransactionError::Coordinator(error)
+    }
+}
+
+impl<T> Refuse for Result<T, TransactionError> {
+    fn refuse(&mut self, error: GroupError) {
+        *self = Err(error.into());
+    }
+}
+
+/// The ways in which partitions come to be part of a transaction.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Enlist {
+    /// The partitions are added. The transaction is opened if necessary.
+    Add(TransactionVersion),
+    /// The partitions must have been added before.
+    Verify,
+}
+
+/// A request that partitions be part of the producer's open transaction.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Enlistment {
+    /// The transactional id.
+    pub id: String,
+    /// The producer.
+    pub producer: Producer,
+    /// Whether the partitions are added or verified.
+    pub how: Enlist,
+    /// The partitions.
+    pub partitions: Partitions,
+}
+
+/// The filters of ListTransactions. An empty filter matches all transactions.
+#[derive(Clone, Debug, Default)]
+pub struct TransactionFilter {
+    /// Kafka's names of states.
+    pub states: Vec<&'static str>,
+    /// Producer ids.
+    pub producer_ids: std::collections::BTreeSet<i64>,
+    /// Matches transactions that began more than this many milliseconds ago.
+    pub older_than_ms: Option<i64>,
+    /// Matches transactional ids.
+    pub pattern: Option<Pattern>,
+}
+
+impl TransactionFilter {
+    pub(super) fn matches(&self, id: &str, transaction: &Transaction, now_ms: i64) -> bool {
+        (self.states.is_empty() || self.states.contains(&transaction.state.name()))
+            && (self.producer_ids.is_empty() || self.producer_ids.contains(&transaction.producer.id))
+            && self.older_than_ms.is_none_or(|age| now_ms.saturating_sub(transaction.started_ms) > age)
+            && self.pattern.as_ref().is_none_or(|pattern| pattern.matches(id))
+    }
+}

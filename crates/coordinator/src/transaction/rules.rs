@@ -1,0 +1,182 @@
+//! The decisions about one transactional id. Each returns the next state and changes nothing.
+//!
+//! Clients repeat requests whose replies were lost. A request that has changed the epoch is
+//! recognized by [`Transaction::previous`], and gets the same reply again.
+
+use std::ops::Range;
+
+use ailurus_partition::Outcome;
+
+use super::request::{Enlist, Enlistment, TransactionError};
+use super::state::TransactionState::{Complete, Empty, Ongoing, Prepare};
+use super::state::{Partitions, Producer, Transaction, TransactionVersion};
+
+/// The highest epoch that a client gets. The next one is left for the markers that fence it.
+pub(super) const EPOCH_MAX: i16 = i16::MAX - 1;
+
+/// The next state, or `None` if the request succeeds without a change.
+pub(super) type Decision = Result<Option<Transaction>, TransactionError>;
+
+/// An InitProducerId request.
+#[derive(Clone, Copy)]
+pub(super) struct Init {
+    pub(super) timeout_ms: i32,
+    /// The id and epoch of a running producer that only needs a new epoch (KIP-360).
+    pub(super) resumes: Option<Producer>,
+}
+
+/// An EndTxn request.
+#[derive(Clone, Copy)]
+pub(super) struct End {
+    pub(super) producer: Producer,
+    pub(super) outcome: Outcome,
+    pub(super) version: TransactionVersion,
+}
+
+impl Transaction {
+    /// Returns the state after InitProducerId has assigned `producer`.
+    pub(super) fn initialized(producer: Producer, request: Init, now_ms: i64) -> Transaction {
+        Transaction {
+            producer,
+            previous: request.resumes,
+            next_id: None,
+            timeout_ms: request.timeout_ms,
+            state: Empty,
+            version: TransactionVersion::One,
+            partitions: Partitions::new(),
+            started_ms: -1,
+            updated_ms: now_ms,
+        }
+    }
+
+    /// Decides InitProducerId. An open transaction is aborted instead; the request must be decided
+    /// again when the abort is complete. `ids` are unused producer ids.
+    pub(super) fn init(&self, request: Init, ids: &mut Range<i64>, now_ms: i64) -> Decision {
+        let is_repeated = request.resumes.is_some() && request.resumes == self.previous;
+        if !is_repeated && request.resumes.is_some_and(|resumes| resumes != self.successor()) {
+            return Err(TransactionError::Fenced);
+        }
+        match self.state {
+            Prepare(_) => Err(TransactionError::Ending),
+            Ongoing => Ok(Some(self.fenced(request.resumes, now_ms))),
+            Empty if is_repeated => Ok(None),
+            Empty | Complete(_) => {
+                Ok(Some(Transaction::initialized(next_producer(self.producer, ids)?, request, now_ms)))
+            }
+        }
+    }
+
+    /// Decides whether partitions are, or become, part of the open transaction.
+    pub(super) fn enlist(&self, request: &Enlistment, now_ms: i64) -> Decision {
+        self.check(request.producer)?;
+        match (request.how, self.state) {
+            (_, Ongoing) if self.contains(&request.partitions) => Ok(None),
+            (Enlist::Verify, _) if ailurus_rt::planted!("verify a write of a transaction that has ended") => Ok(None),
+            (Enlist::Verify, _) => Err(TransactionError::NotEnlisted),
+            (Enlist::Add(_), Prepare(_)) => Err(TransactionError::Ending),
+            (Enlist::Add(version), _) => Ok(Some(self.with_partitions(&request.partitions, version, now_ms))),
+        }
+    }
+
+    /// Decides EndTxn.
+    pub(super) fn end(&self, request: End, ids: &mut Range<i64>, now_ms: i64) -> Decision {
+        let End { producer, outcome, version } = request;
+        if Some(producer) == self.previous {
+            return self.end_again(request);
+        }
+        self.check(producer)?;
+        let ended = Transaction { state: Prepare(outcome), version, updated_ms: now_ms, ..self.clone() };
+        match (version, self.state, outcome) {
+            (TransactionVersion::One, Ongoing, _) => Ok(Some(ended)),
+            (TransactionVersion::One, state, _) if state.outcome() == Some(outcome) => Ok(None),
+            (TransactionVersion::Two, Ongoing, _) => Ok(Some(ended.in_next_epoch(ids)?)),
+            (TransactionVersion::Two, Prepare(_), _) => Err(TransactionError::Ending),
+            // The client cannot know whether one of its writes has opened a transaction. The new
+            // epoch keeps such a write from opening one later.
+            (TransactionVersion::Two, Empty | Complete(_), Outcome::Abort) => {
+                Ok(Some(Transaction { started_ms: now_ms, ..ended }.in_next_epoch(ids)?.completed(now_ms)))
+            }
+            _ => Err(TransactionError::InvalidState),
+        }
+    }
+
+    /// Decides an EndTxn with the previous epoch: it is repeated, or its transaction has timed out.
+    fn end_again(&self, request: End) -> Decision {
+        let learns_epoch = request.version == TransactionVersion::Two && self.successor().epoch <= EPOCH_MAX;
+        match (self.state.outcome(), request.outcome) {
+            (Some(Outcome::Commit), Outcome::Commit) => Ok(None),
+            (Some(Outcome::Commit), Outcome::Abort) => Err(TransactionError::InvalidState),
+            (Some(Outcome::Abort), Outcome::Abort) if learns_epoch => Ok(None),
+            _ => Err(TransactionError::Fenced),
+        }
+    }
+
+    /// Returns the state after the open transaction has timed out. The producer may go on once it
+    /// has asked for the new epoch.
+    pub(super) fn timed_out(&self, now_ms: i64) -> Transaction {
+        self.fenced(Some(self.producer), now_ms)
+    }
+
+    /// Returns the state after all markers are committed.
+    pub(super) fn completed(&self, now_ms: i64) -> Transaction {
+        let Prepare(outcome) = self.state else { panic!("a transaction is completed in state {:?}", self.state) };
+        Transaction {
+            producer: self.successor(),
+            next_id: None,
+            state: Complete(outcome),
+            partitions: Partitions::new(),
+            updated_ms: now_ms,
+            ..*self
+        }
+    }
+
+    /// Checks that `producer` may use the id.
+    fn check(&self, producer: Producer) -> Result<(), TransactionError> {
+        let current = self.successor();
+        let is_known =
+            [Some(current), Some(self.producer), self.previous].iter().flatten().any(|it| it.id == producer.id);
+        match producer == current && current.epoch <= EPOCH_MAX {
+            true => Ok(()),
+            false if is_known => Err(TransactionError::Fenced),
+            false => Err(TransactionError::UnknownProducer),
+        }
+    }
+
+    fn with_partitions(&self, partitions: &Partitions, version: TransactionVersion, now_ms: i64) -> Transaction {
+        let started_ms = if self.state == Ongoing { self.started_ms } else { now_ms };
+        let mut next =
+            Transaction { previous: None, state: Ongoing, version, started_ms, updated_ms: now_ms, ..self.clone() };
+        for (topic, numbers) in partitions {
+            next.partitions.entry(topic.clone()).or_default().extend(numbers);
+        }
+        next
+    }
+
+    /// Aborts the open transaction with markers of the next epoch, so that partitions refuse
+    /// further writes of the current one.
+    fn fenced(&self, previous: Option<Producer>, now_ms: i64) -> Transaction {
+        let producer = Producer { epoch: self.producer.epoch.saturating_add(1), ..self.producer };
+        Transaction { producer, previous, state: Prepare(Outcome::Abort), updated_ms: now_ms, ..self.clone() }
+    }
+
+    /// Moves a transaction that ends to the epoch of its markers, which the next transaction uses.
+    fn in_next_epoch(self, ids: &mut Range<i64>) -> Result<Transaction, TransactionError> {
+        let next = next_producer(self.producer, ids)?;
+        Ok(Transaction {
+            producer: Producer { epoch: self.producer.epoch + 1, ..self.producer },
+            previous: Some(self.producer),
+            next_id: (next.id != self.producer.id).then_some(next.id),
+            ..self
+        })
+    }
+}
+
+/// Returns a new producer id with its first epoch.
+pub(super) fn new_producer(ids: &mut Range<i64>) -> Result<Producer, TransactionError> {
+    ids.next().map(|id| Producer { id, epoch: 0 }).ok_or(TransactionError::NoProducerId)
+}
+
+/// Returns the next epoch, or a new producer id if the epochs are used up.
+fn next_producer(current: Producer, ids: &mut Range<i64>) -> Result<Producer, TransactionError> {
+    if current.epoch < EPOCH_MAX { Ok(Producer { epoch: current.epoch + 1, ..current }) } else { new_producer(ids) }
+}

@@ -1,0 +1,212 @@
+//! The running transaction coordinator of one shard: loads the slices that the shard leads, sends
+//! the markers of their transactions, and serves the requests of other shards and brokers.
+
+use std::cell::{Cell, OnceCell};
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_cluster::Cluster;
+use ailurus_model::{Offset, PartitionId, TopicIdPartition};
+use ailurus_partition::{Outcome, Partition};
+use ailurus_rpc::Channel;
+use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
+
+use super::driver::{TransactionDriver, TransactionOutlet};
+use super::markers;
+use super::messages::{MarkerError, MarkerRequest, Request, Response};
+use super::request::{Enlistment, TransactionError};
+use super::shard::TransactionShard;
+use super::state::Transaction;
+use super::stm::{Effects, TransactionStm};
+use crate::coordinator::Coordinator;
+use crate::error::GroupError;
+use crate::relay::{self, Service};
+use crate::runtime::Runtime;
+
+/// The first pause before markers are sent again. Each further pause is twice as long.
+const RETRY_MIN: Duration = Duration::from_millis(2);
+/// The longest such pause. A new leader of a partition gets its marker within this time.
+const RETRY_MAX: Duration = Duration::from_millis(200);
+
+/// The transaction coordinator on one shard, with its tasks.
+pub(super) struct TransactionService {
+    pub(super) shard: TransactionShard,
+    /// The group coordinator of this shard, which keeps the offsets of transactions.
+    pub(super) groups: Rc<Coordinator>,
+    parts: OnceCell<Sharded<TransactionService>>,
+    reconciler: Cell<Option<rt::Task<()>>>,
+    gate: rt::Gate,
+}
+
+impl Service for TransactionService {
+    const CHANNEL: Channel = Channel::Transactions;
+    const RESPONSE_BYTES_MAX: u32 = 16;
+    type Request = Request;
+    type Response = Response;
+
+    fn cluster(&self) -> &Rc<Cluster> {
+        &self.shard.cluster
+    }
+
+    fn gate(&self) -> &rt::Gate {
+        &self.gate
+    }
+
+    fn serve(self: Rc<Self>, partition: TopicIdPartition, request: Request) -> LocalBoxFuture<Response> {
+        Box::pin(async move {
+            match request {
+                Request::Enlist(request) => Response::Enlist(self.shard.enlist(&request, None).await),
+                Request::Mark(request) => Response::Mark(markers::write(&self.groups, partition, request).await),
+            }
+        })
+    }
+}
+
+impl TransactionService {
+    pub(super) fn new(groups: Rc<Coordinator>) -> Self {
+        let shard = TransactionShard::new(groups.cluster().clone());
+        TransactionService { shard, groups, parts: OnceCell::new(), reconciler: Cell::new(None), gate: rt::Gate::new() }
+    }
+
+    /// Begins to load slices and to serve other brokers. `parts` is the service on all shards.
+    pub(super) fn start(self: &Rc<Self>, parts: Sharded<TransactionService>) {
+        assert!(self.parts.set(parts).is_ok(), "a service is started once");
+        relay::listen(parts);
+        self.reconciler.set(Some(rt::spawn(rt::TaskClass::Cluster, self.clone().run_reconciler())));
+    }
+
+    /// Closes all slices, and waits for the requests that are being served.
+    pub(super) async fn close(&self) {
+        self.reconciler.set(None);
+        self.shard.slices.close();
+        self.gate.close().await;
+    }
+
+    /// Asks the coordinator of a transaction, on whichever broker it is; see
+    /// [`TransactionShard::enlist`].
+    pub(super) async fn enlist_anywhere(&self, request: Enlistment) -> Result<Offset, TransactionError> {
+        let unavailable = GroupError::CoordinatorNotAvailable;
+        let _pass = self.gate.enter().map_err(|_| unavailable)?;
+        let find = || self.shard.slices.partition_of(&request.id);
+        if find().is_none() && !self.cluster().catch_up().await {
+            return Err(unavailable.into());
+        }
+        let partition = find().ok_or(TransactionError::UnknownProducer)?;
+        match relay::ask_leader(self.parts(), partition, Request::Enlist(request)).await {
+            Some(Response::Enlist(result)) => result,
+            _ => Err(unavailable.into()),
+        }
+    }
+
+    fn parts(&self) -> Sharded<TransactionService> {
+        *self.parts.get().expect("the service is started before it is used")
+    }
+
+    async fn run_reconciler(self: Rc<Self>) {
+        loop {
+            let changed = self.shard.slices.changed();
+            self.shard.slices.reconcile(|partition| self.begin(partition));
+            changed.await;
+        }
+    }
+
+    fn begin(self: &Rc<Self>, partition: Rc<Partition>) -> Rc<TransactionDriver> {
+        let slice = Runtime::new(partition, TransactionOutlet::new(), self.shard.slices.attention());
+        // Consumers wait for the markers of loaded transactions, so this is no background work.
+        slice.spawn(rt::TaskClass::Cluster, self.clone().run_slice(slice.clone()));
+        slice
+    }
+
+    /// Loads a slice, and then ends its transactions as they are decided.
+    async fn run_slice(self: Rc<Self>, slice: Rc<TransactionDriver>) {
+        let Some(stm) = slice.read_log(|| self.shard.empty_slice()).await else { return };
+        let ending = stm.after("").filter(|(_, transaction)| transaction.state.is_ending());
+        let mut ending: Vec<Rc<str>> = ending.map(|(id, _)| id.clone()).collect();
+        slice.serve(stm);
+        let interval = self.cluster().settings().transaction_remove_expired_transaction_cleanup_interval_ms;
+        slice.spawn(rt::TaskClass::Compaction, slice.clone().sweep(Duration::from_millis(interval as u64)));
+        loop {
+            for id in ending {
+                slice.spawn(rt::TaskClass::Kafka, self.clone().finish(slice.clone(), id));
+            }
+            ending = slice.outlet.take_ending().await;
+        }
+    }
+
+    /// Ends a transaction: waits until its decision is committed, writes the markers, and stores
+    /// that it is complete. Gives up only if the slice is closed.
+    async fn finish(self: Rc<Self>, slice: Rc<TransactionDriver>, id: Rc<str>) {
+        let Ok(Some(transaction)) = slice.look(|stm| stm.get(&id).cloned()) else { return };
+        let (decided_at, mut decided) = (slice.log().end(), Ok::<(), GroupError>(()));
+        if !rt::planted!("send markers before the decision is committed") {
+            slice.until_acked(&mut decided).await;
+        }
+        if decided.is_err() {
+            return;
+        }
+        let mut unmarked = self.partitions_of(&transaction).await;
+        let marker = MarkerRequest {
+            producer: transaction.producer,
+            commits: transaction.state.outcome() == Some(Outcome::Commit),
+            coordinator_epoch: slice.log().term().0,
+            origin: None,
+        };
+        let complete = |stm: &mut TransactionStm, now, effects: &mut Effects| {
+            stm.complete(now, &id, effects);
+            Ok::<(), GroupError>(())
+        };
+        let mut pause = RETRY_MIN;
+        while slice.look(|_| ()).is_ok() {
+            unmarked = self.send_markers(unmarked, marker, decided_at).await;
+            if unmarked.is_empty() && slice.carry_out(complete).flatten().is_ok() {
+                return;
+            }
+            rt::sleep(pause).await;
+            pause = RETRY_MAX.min(2 * pause);
+        }
+    }
+
+    /// Returns those partitions of a transaction that still exist.
+    async fn partitions_of(&self, transaction: &Transaction) -> Vec<TopicIdPartition> {
+        let mut is_current = false;
+        loop {
+            let named =
+                transaction.partitions.iter().flat_map(|(topic, numbers)| numbers.iter().map(move |n| (topic, n)));
+            let found: Vec<_> = named.map(|(topic, number)| self.find(topic, *number)).collect();
+            if is_current || found.iter().all(Option::is_some) {
+                return found.into_iter().flatten().collect();
+            }
+            is_current = self.cluster().catch_up().await;
+            if !is_current {
+                rt::sleep(RETRY_MAX).await;
+            }
+        }
+    }
+
+    fn find(&self, topic: &str, number: i32) -> Option<TopicIdPartition> {
+        let state = self.cluster().state();
+        let topic = state.topic(topic)?;
+        (usize::try_from(number).ok()? < topic.partitions.len()).then(|| topic.partition(PartitionId(number)))
+    }
+
+    /// Sends the marker to each partition once. Returns the partitions that still need it.
+    async fn send_markers(
+        &self,
+        mut partitions: Vec<TopicIdPartition>,
+        marker: MarkerRequest,
+        decided_at: Offset,
+    ) -> Vec<TopicIdPartition> {
+        let cluster = self.cluster();
+        partitions.retain(|partition| cluster.state().topic_by_id(partition.topic).is_some());
+        let request = |partition: &TopicIdPartition| {
+            let term = cluster.leader(*partition).map(|(_, term)| term).unwrap_or_default();
+            (*partition, Request::Mark(MarkerRequest { origin: Some((decided_at, term)), ..marker }))
+        };
+        let responses = relay::ask_leaders(self.parts(), partitions.iter().map(request).collect()).await;
+        // A partition learns a later epoch only after the transaction has ended there.
+        let is_marked =
+            |response: &_| matches!(response, Some(Response::Mark(Ok(()) | Err(MarkerError::ProducerFenced))));
+        let unmarked = partitions.into_iter().zip(responses).filter(|(_, response)| !is_marked(response));
+        unmarked.map(|(partition, _)| partition).collect()
+    }
+}

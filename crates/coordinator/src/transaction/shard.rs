@@ -1,0 +1,120 @@
+//! The state of the transaction coordinator on one shard: its slices, and unused producer ids.
+//!
+//! The controller reserves producer ids in blocks, and each shard uses one block at a time. No id
+//! is used twice. The unused ids of a block are lost when the broker restarts.
+
+use std::cell::{Cell, RefCell};
+use std::ops::Range;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_cluster::command::{Command, Reply};
+use ailurus_cluster::{Cluster, TRANSACTIONS_TOPIC};
+use ailurus_model::Offset;
+use ailurus_rt as rt;
+
+use super::driver::TransactionDriver;
+use super::request::{Enlistment, TransactionError};
+use super::stm::{Effects, TransactionConfig, TransactionStm};
+use crate::clock::{Now, Tick};
+use crate::error::GroupError;
+use crate::slices::Slices;
+
+/// Number of producer ids that a shard reserves at once. A Kafka broker reserves as many.
+const BLOCK: i64 = 1000;
+
+/// Limit for the time that a request waits for memory for appends. It is then refused as retriable.
+const SPACE_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// The transaction coordinator on one shard.
+pub(super) struct TransactionShard {
+    pub(super) cluster: Rc<Cluster>,
+    pub(super) slices: Slices<TransactionStm>,
+    /// Memory used by all ids of this shard, in bytes.
+    held: Rc<Cell<u64>>,
+    producer_ids: RefCell<Range<i64>>,
+}
+
+impl TransactionShard {
+    pub(super) fn new(cluster: Rc<Cluster>) -> Self {
+        let slices = Slices::new(cluster.clone(), TRANSACTIONS_TOPIC);
+        TransactionShard { cluster, slices, held: Rc::default(), producer_ids: RefCell::new(0..0) }
+    }
+
+    /// Returns a state machine without ids, with the current settings.
+    pub(super) fn empty_slice(&self) -> TransactionStm {
+        let settings = self.cluster.settings();
+        let config = TransactionConfig {
+            timeout_ms_max: settings.transaction_max_timeout_ms,
+            expiration_ms: settings.transactional_id_expiration_ms.into(),
+            bytes_max: self.cluster.limits().transaction_bytes,
+        };
+        TransactionStm::new(config, self.held.clone())
+    }
+
+    /// Returns the slice of a transactional id, if this shard serves it.
+    pub(super) fn slice_of(&self, id: &str) -> Result<Rc<TransactionDriver>, GroupError> {
+        let partition = self.slices.partition_of(id).ok_or(GroupError::CoordinatorNotAvailable)?;
+        self.slices.get(partition.partition).ok_or(GroupError::NotCoordinator)
+    }
+
+    /// Decides a request about `id`; see [`TransactionDriver::decide`]. `verb` gets unused producer
+    /// ids, and is called again with more if it needs them.
+    pub(super) async fn decide<R>(
+        &self,
+        id: &str,
+        verb: impl Fn(&mut TransactionStm, Now, &mut Range<i64>, &mut Effects) -> Result<R, TransactionError>,
+    ) -> Result<R, TransactionError> {
+        let slice = self.slice_of(id)?;
+        let space = rt::timeout(SPACE_WAIT_MAX, self.cluster.until_space()).await;
+        space.map_err(|rt::Elapsed| GroupError::CoordinatorNotAvailable)?;
+        loop {
+            let decided =
+                slice.decide(id, |stm, now, effects| verb(stm, now, &mut self.producer_ids.borrow_mut(), effects));
+            match decided.await {
+                Err(TransactionError::NoProducerId) if self.reserve_producer_ids().await => {}
+                result => return result,
+            }
+        }
+    }
+
+    /// Adds or verifies partitions. Returns the end of the slice's log at that moment. It lies after
+    /// the Complete record of the previous transaction, and not after the Prepare record of this one.
+    pub(super) async fn enlist(
+        &self,
+        request: &Enlistment,
+        connected_at: Option<Tick>,
+    ) -> Result<Offset, TransactionError> {
+        let slice = self.slice_of(&request.id)?;
+        let enlist = |stm: &mut TransactionStm, now, _: &mut Range<i64>, effects: &mut Effects| {
+            stm.enlist(now, request, connected_at, effects).map(|()| slice.log().end())
+        };
+        self.decide(&request.id, enlist).await
+    }
+
+    /// Returns an unused producer id, or `None` if there is none and no controller.
+    pub(super) async fn next_producer_id(&self) -> Option<i64> {
+        loop {
+            let next = self.producer_ids.borrow_mut().next();
+            if next.is_some() || !self.reserve_producer_ids().await {
+                return next;
+            }
+        }
+    }
+
+    /// Asks the controller for a block of producer ids. Returns false if there is no controller.
+    async fn reserve_producer_ids(&self) -> bool {
+        if self.cluster.is_cut_off() {
+            return false;
+        }
+        let Ok(Reply::ProducerIds(first)) = self.cluster.submit(Command::ReserveProducerIds(BLOCK)).await else {
+            return false;
+        };
+        // Several requests may have reserved a block at the same time.
+        let mut ids = self.producer_ids.borrow_mut();
+        if ids.is_empty() {
+            *ids = first..first + BLOCK;
+        }
+        true
+    }
+}

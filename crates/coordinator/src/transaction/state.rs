@@ -1,0 +1,111 @@
+//! The stored state of a transactional id.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ailurus_partition::Outcome;
+use serde::{Deserialize, Serialize};
+
+/// Partition numbers by topic name.
+pub type Partitions = BTreeMap<String, BTreeSet<i32>>;
+
+/// A producer id with its epoch.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Producer {
+    /// The producer id.
+    pub id: i64,
+    /// The producer epoch.
+    pub epoch: i16,
+}
+
+/// The version of the transaction protocol that a request belongs to.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum TransactionVersion {
+    /// The client adds partitions itself, and keeps its epoch from one transaction to the next.
+    One,
+    /// Partitions are added by the first write, and each transaction has its own epoch (KIP-890).
+    Two,
+}
+
+/// The state of the latest transaction of an id.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum TransactionState {
+    /// The producer has not begun a transaction since it was initialized.
+    Empty,
+    /// The transaction is open.
+    Ongoing,
+    /// The outcome is decided, and the markers are being written.
+    Prepare(Outcome),
+    /// All markers are committed.
+    Complete(Outcome),
+}
+
+impl TransactionState {
+    /// Returns Kafka's name of the state.
+    pub fn name(self) -> &'static str {
+        match self {
+            TransactionState::Empty => "Empty",
+            TransactionState::Ongoing => "Ongoing",
+            TransactionState::Prepare(Outcome::Commit) => "PrepareCommit",
+            TransactionState::Prepare(Outcome::Abort) => "PrepareAbort",
+            TransactionState::Complete(Outcome::Commit) => "CompleteCommit",
+            TransactionState::Complete(Outcome::Abort) => "CompleteAbort",
+        }
+    }
+
+    /// Returns the outcome, if it is decided.
+    pub(crate) fn outcome(self) -> Option<Outcome> {
+        match self {
+            TransactionState::Prepare(outcome) | TransactionState::Complete(outcome) => Some(outcome),
+            TransactionState::Empty | TransactionState::Ongoing => None,
+        }
+    }
+
+    /// Returns whether markers are being written.
+    pub(crate) fn is_ending(self) -> bool {
+        matches!(self, TransactionState::Prepare(_))
+    }
+
+    /// Returns whether no partition can have an open transaction of this id.
+    pub(crate) fn is_idle(self) -> bool {
+        matches!(self, TransactionState::Empty | TransactionState::Complete(_))
+    }
+}
+
+/// The producer of a transactional id, and its latest transaction.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Transaction {
+    /// The current producer. Markers carry this id and epoch.
+    pub producer: Producer,
+    /// The earlier id and epoch of the same instance of the application, which may not have learnt
+    /// the current ones yet. `None` once it has begun a transaction, or has been replaced.
+    pub previous: Option<Producer>,
+    /// The producer id that follows after the markers, because the epochs are used up.
+    pub next_id: Option<i64>,
+    /// The time after which an open transaction is aborted, in milliseconds.
+    pub timeout_ms: i32,
+    /// The state.
+    pub state: TransactionState,
+    /// The version of the protocol in which the transaction was last changed.
+    pub version: TransactionVersion,
+    /// The partitions that need a marker. Empty unless the state is Ongoing or Prepare.
+    pub partitions: Partitions,
+    /// The start of the transaction in milliseconds since 1970, or -1 if the state is Empty.
+    pub started_ms: i64,
+    /// The time of the last change in milliseconds since 1970.
+    pub updated_ms: i64,
+}
+
+impl Transaction {
+    /// Returns the id and epoch with which the producer begins its next transaction.
+    pub(crate) fn successor(&self) -> Producer {
+        self.next_id.map_or(self.producer, |id| Producer { id, epoch: 0 })
+    }
+
+    /// Returns whether the transaction has all of these partitions.
+    pub(crate) fn contains(&self, partitions: &Partitions) -> bool {
+        let has = |(topic, wanted): (&String, &BTreeSet<i32>)| {
+            wanted.iter().all(|number| self.partitions.get(topic).is_some_and(|known| known.contains(number)))
+        };
+        partitions.iter().all(has)
+    }
+}

@@ -1,0 +1,299 @@
+//! The transactional ids of one partition of `__transaction_state`, as a pure state machine.
+//!
+//! Operations add records to [`Effects`], and only [`TransactionStm::replay`] changes the stored
+//! state. Beside it there are the deadlines of open transactions, and the memory that the ids use.
+//!
+//! # Delayed requests in version 1 of the protocol
+//!
+//! All transactions of a producer have the same epoch there. An EndTxn that the client has given up
+//! and sent again could arrive during the next transaction, and end it half-way. But a client that
+//! gives a request up also opens a new connection. So an EndTxn is refused if its connection is
+//! older than one that has added partitions to the open transaction.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Bound, Range};
+use std::rc::Rc;
+
+use super::format::TransactionRecord;
+use super::request::{Enlistment, TransactionError};
+use super::rules::{End, Init, new_producer};
+use super::state::{Producer, Transaction, TransactionState, TransactionVersion};
+use crate::clock::{Now, Tick};
+use crate::format::codec::string_fits;
+
+/// Delay before a timeout is decided again if the log has refused its record, in milliseconds.
+const TIMEOUT_RETRY_MS: u64 = 1000;
+/// Maximum number of ids that one decision aborts or removes, so that each step is short.
+const STEP_IDS_MAX: usize = 500;
+/// Maximum memory of one id in bytes. It limits the size of a record, and is enough for more than
+/// 100,000 partitions.
+const ID_BYTES_MAX: u64 = 2 << 20;
+/// Number of inactive ids that are removed for a new one when the memory is used up.
+const DISPLACED_MAX: usize = 16;
+
+/// The settings on which decisions depend.
+#[derive(Clone, Copy)]
+pub(super) struct TransactionConfig {
+    /// `transaction.max.timeout.ms`.
+    pub(super) timeout_ms_max: i32,
+    /// `transactional.id.expiration.ms`.
+    pub(super) expiration_ms: i64,
+    /// Memory for all ids of the shard, in bytes. New ids get three quarters of it, so that known
+    /// producers can still open transactions.
+    pub(super) bytes_max: u64,
+}
+
+/// The results of a decision.
+#[derive(Default, Debug)]
+pub(super) struct Effects {
+    /// Records to append and then to replay.
+    pub(super) records: Vec<TransactionRecord>,
+    /// The ids whose markers must be sent once the records are committed.
+    pub(super) ending: Vec<Rc<str>>,
+    /// The ids whose transactions were aborted because of their timeouts.
+    pub(super) timed_out: Vec<Rc<str>>,
+    /// Whether requests that wait for the end of a transaction should be decided again.
+    pub(super) wakes: bool,
+}
+
+/// The numbers of ids and of their transactions, for metrics.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub struct TransactionCounts {
+    /// Transactional ids.
+    pub ids: usize,
+    /// Transactions that are open.
+    pub ongoing: usize,
+    /// Transactions whose markers are being written.
+    pub ending: usize,
+}
+
+/// The transactional ids of one slice.
+pub(super) struct TransactionStm {
+    config: TransactionConfig,
+    slots: BTreeMap<Rc<str>, Slot>,
+    /// The deadline of each open transaction.
+    deadlines: BTreeSet<(Tick, Rc<str>)>,
+    /// The time of the last change of each id that has no transaction.
+    idle: BTreeSet<(i64, Rc<str>)>,
+    /// Memory used by all ids of the shard, in bytes.
+    held: Rc<Cell<u64>>,
+}
+
+struct Slot {
+    transaction: Transaction,
+    /// The time of the entry in `deadlines`.
+    deadline: Option<Tick>,
+    /// The time at which the producer's newest known connection was accepted.
+    connected_at: Tick,
+}
+
+impl TransactionStm {
+    /// Creates a slice without ids, which adds its memory to the shard's counter `held`.
+    pub(super) fn new(config: TransactionConfig, held: Rc<Cell<u64>>) -> Self {
+        TransactionStm { config, slots: BTreeMap::new(), deadlines: BTreeSet::new(), idle: BTreeSet::new(), held }
+    }
+
+    /// Handles InitProducerId. `ids` are unused producer ids.
+    pub(super) fn init(
+        &self,
+        now: Now,
+        id: &str,
+        request: Init,
+        ids: &mut Range<i64>,
+        effects: &mut Effects,
+    ) -> Result<Producer, TransactionError> {
+        if id.is_empty() || !string_fits(id) {
+            return Err(TransactionError::InvalidId);
+        }
+        if !(1..=self.config.timeout_ms_max).contains(&request.timeout_ms) {
+            return Err(TransactionError::InvalidTimeout);
+        }
+        let Some(current) = self.get(id) else {
+            self.make_room(now, id, effects)?;
+            let producer = new_producer(ids)?;
+            effects.store(id, Some(Transaction::initialized(producer, request, now.unix_ms)));
+            return Ok(producer);
+        };
+        let next = current.init(request, ids, now.unix_ms)?;
+        let Transaction { producer, state, .. } = *next.as_ref().unwrap_or(current);
+        effects.store(id, next);
+        if state.is_ending() { Err(TransactionError::Ending) } else { Ok(producer) }
+    }
+
+    /// Checks that there is memory for a new id. If there is none, ids are removed that have been
+    /// idle for longer than any transaction may last, as if they had expired.
+    fn make_room(&self, now: Now, id: &str, effects: &mut Effects) -> Result<(), TransactionError> {
+        let needed = id_bytes(id);
+        if self.held.get() + needed <= self.config.bytes_max / 4 * 3 {
+            return Ok(());
+        }
+        let inactive = self.idle_for(now, self.config.timeout_ms_max.into()).take(DISPLACED_MAX);
+        let freed: u64 = inactive.inspect(|id| effects.remove(id)).map(|id| id_bytes(id)).sum();
+        if freed >= needed { Ok(()) } else { Err(TransactionError::NoMemory) }
+    }
+
+    /// Adds partitions to a transaction, or verifies them. `connected_at` is the time at which the
+    /// request's connection was accepted, if the producer has sent the request to this broker.
+    pub(super) fn enlist(
+        &mut self,
+        now: Now,
+        request: &Enlistment,
+        connected_at: Option<Tick>,
+        effects: &mut Effects,
+    ) -> Result<(), TransactionError> {
+        let slot = self.slots.get_mut(request.id.as_str()).ok_or(TransactionError::UnknownProducer)?;
+        let next = slot.transaction.enlist(request, now.unix_ms)?;
+        if let Some(next) = &next {
+            let (before, after) = (bytes(&request.id, &slot.transaction), bytes(&request.id, next));
+            if after > ID_BYTES_MAX || self.held.get() + after - before > self.config.bytes_max {
+                return Err(TransactionError::NoMemory);
+            }
+        }
+        if slot.transaction.state.is_idle() {
+            slot.connected_at = Tick::default();
+        }
+        slot.connected_at = slot.connected_at.max(connected_at.unwrap_or_default());
+        effects.store(&request.id, next);
+        Ok(())
+    }
+
+    /// Handles EndTxn. Returns the id and epoch for the producer's next transaction.
+    pub(super) fn end(
+        &self,
+        now: Now,
+        id: &str,
+        (request, connected_at): (End, Tick),
+        ids: &mut Range<i64>,
+        effects: &mut Effects,
+    ) -> Result<Producer, TransactionError> {
+        let slot = self.slots.get(id).ok_or(TransactionError::UnknownProducer)?;
+        let next = slot.transaction.end(request, ids, now.unix_ms)?;
+        let may_be_delayed = request.version == TransactionVersion::One && connected_at < slot.connected_at;
+        if next.is_some() && may_be_delayed && !ailurus_rt::planted!("end a transaction on an old connection") {
+            return Err(TransactionError::OldConnection);
+        }
+        let successor = next.as_ref().unwrap_or(&slot.transaction).successor();
+        effects.store(id, next);
+        Ok(successor)
+    }
+
+    /// Completes a transaction whose markers are all committed.
+    pub(super) fn complete(&self, now: Now, id: &str, effects: &mut Effects) {
+        let transaction = self.get(id).expect("an id is not removed while its transaction ends");
+        effects.store(id, Some(transaction.completed(now.unix_ms)));
+    }
+
+    /// Aborts transactions that have timed out.
+    pub(super) fn abort_overdue(&mut self, now: Now, effects: &mut Effects) {
+        let due = self.deadlines.iter().take_while(|(deadline, _)| *deadline <= now.tick).take(STEP_IDS_MAX);
+        for (deadline, id) in due.cloned().collect::<Vec<_>>() {
+            let slot = self.slots.get_mut(&id).expect("an id with a deadline has a slot");
+            let retry = now.tick.plus_ms(TIMEOUT_RETRY_MS);
+            slot.deadline = Some(retry);
+            self.deadlines.remove(&(deadline, id.clone()));
+            self.deadlines.insert((retry, id.clone()));
+            effects.store(&id, Some(slot.transaction.timed_out(now.unix_ms)));
+            effects.timed_out.push(id);
+        }
+    }
+
+    /// Removes some of the ids that have expired, and returns their number.
+    pub(super) fn expire(&self, now: Now, effects: &mut Effects) -> usize {
+        self.idle_for(now, self.config.expiration_ms).take(STEP_IDS_MAX).inspect(|id| effects.remove(id)).count()
+    }
+
+    /// Returns the earliest deadline of an open transaction.
+    pub(super) fn first_deadline(&self) -> Option<Tick> {
+        self.deadlines.first().map(|(deadline, _)| *deadline)
+    }
+
+    /// Returns the state of an id.
+    pub(super) fn get(&self, id: &str) -> Option<&Transaction> {
+        self.slots.get(id).map(|slot| &slot.transaction)
+    }
+
+    /// Returns the ids after `id` in their order, with their states. No id is empty.
+    pub(super) fn after(&self, id: &str) -> impl Iterator<Item = (&Rc<str>, &Transaction)> + use<'_> {
+        let later = self.slots.range::<str, _>((Bound::Excluded(id), Bound::Unbounded));
+        later.map(|(id, slot)| (id, &slot.transaction))
+    }
+
+    /// Returns the numbers of ids and transactions.
+    pub(super) fn counts(&self) -> TransactionCounts {
+        let (ids, ongoing) = (self.slots.len(), self.deadlines.len());
+        TransactionCounts { ids, ongoing, ending: ids - ongoing - self.idle.len() }
+    }
+
+    /// Applies a record of the log, live or while the slice loads.
+    pub(super) fn replay(&mut self, now: Now, record: TransactionRecord, effects: &mut Effects) {
+        let id: Rc<str> = record.id.into();
+        let before = self.remove(&id);
+        effects.wakes |= before.as_ref().is_some_and(|slot| slot.transaction.state.is_ending());
+        let Some(transaction) = record.value else { return };
+        let deadline = (transaction.state == TransactionState::Ongoing)
+            .then(|| before.as_ref().and_then(|slot| slot.deadline).unwrap_or_else(|| deadline(now, &transaction)));
+        self.deadlines.extend(deadline.map(|deadline| (deadline, id.clone())));
+        if transaction.state.is_idle() {
+            self.idle.insert((transaction.updated_ms, id.clone()));
+        } else if transaction.state.is_ending() {
+            effects.ending.push(id.clone());
+        }
+        self.held.set(self.held.get() + bytes(&id, &transaction));
+        // The connections of a loaded transaction are unknown, so all present ones count as old.
+        let connected_at = before.map_or(now.tick, |slot| slot.connected_at);
+        self.slots.insert(id, Slot { transaction, deadline, connected_at });
+    }
+
+    fn remove(&mut self, id: &Rc<str>) -> Option<Slot> {
+        let slot = self.slots.remove(id)?;
+        self.idle.remove(&(slot.transaction.updated_ms, id.clone()));
+        if let Some(deadline) = slot.deadline {
+            self.deadlines.remove(&(deadline, id.clone()));
+        }
+        self.held.set(self.held.get() - bytes(id, &slot.transaction));
+        Some(slot)
+    }
+
+    /// Returns the ids that have had no transaction for at least `ms`, the oldest first.
+    fn idle_for(&self, now: Now, ms: i64) -> impl Iterator<Item = &Rc<str>> {
+        self.idle.iter().take_while(move |(since, _)| now.unix_ms.saturating_sub(*since) >= ms).map(|(_, id)| id)
+    }
+}
+
+impl Drop for TransactionStm {
+    fn drop(&mut self) {
+        let own: u64 = self.slots.iter().map(|(id, slot)| bytes(id, &slot.transaction)).sum();
+        self.held.set(self.held.get() - own);
+    }
+}
+
+impl Effects {
+    /// Adds the record for the next state of an id, if it has one.
+    fn store(&mut self, id: &str, next: Option<Transaction>) {
+        self.records.extend(next.map(|next| TransactionRecord { id: id.to_owned(), value: Some(next) }));
+    }
+
+    fn remove(&mut self, id: &str) {
+        self.records.push(TransactionRecord { id: id.to_owned(), value: None });
+    }
+}
+
+/// Returns the deadline of an open transaction. The clock of the coordinator that opened it may
+/// have been ahead, so no more than the whole timeout remains.
+fn deadline(now: Now, transaction: &Transaction) -> Tick {
+    let elapsed = now.unix_ms.saturating_sub(transaction.started_ms).max(0);
+    now.tick.plus_ms(u64::try_from(i64::from(transaction.timeout_ms).saturating_sub(elapsed)).unwrap_or(0))
+}
+
+/// Returns the memory of an id without partitions, in bytes: its entries in two maps, which may be
+/// half empty, and its text.
+fn id_bytes(id: &str) -> u64 {
+    400 + id.len() as u64
+}
+
+/// Returns the memory of an id with its partitions, in bytes.
+fn bytes(id: &str, transaction: &Transaction) -> u64 {
+    let topics = transaction.partitions.iter().map(|(topic, numbers)| 256 + topic.len() + 12 * numbers.len());
+    id_bytes(id) + topics.sum::<usize>() as u64
+}

@@ -1,0 +1,140 @@
+//! Asks the transaction coordinator before a batch opens a transaction in its partition (KIP-890).
+//!
+//! The partition issues a guard first, which any later marker of the producer invalidates. A batch
+//! that is appended with a valid guard therefore belongs to the transaction that the coordinator
+//! has confirmed, and the marker of that transaction is still to come.
+//!
+//! All of this happens within the request's turn, so later batches of the connection cannot
+//! overtake the first one.
+
+use std::rc::Rc;
+
+use ailurus_cluster::Cluster;
+use ailurus_coordinator::transaction::{
+    Enlist, Enlistment, Partitions, Producer, TransactionError, TransactionVersion,
+};
+use ailurus_model::TopicIdPartition;
+use ailurus_partition::{Guard, Partition, Verified};
+use ailurus_rt as rt;
+use ailurus_wire::ErrorCode;
+use ailurus_wire::produce::ProduceResponse;
+
+use super::response::{Failure, fill};
+use super::verify::Item;
+use crate::errors;
+use crate::partitions::ask_leaders;
+use crate::request::Request;
+
+/// The first version whose clients know TRANSACTION_ABORTABLE.
+const ABORTABLE_VERSION_MIN: i16 = 11;
+/// The first version that adds its partitions to the transaction.
+const ADDS_VERSION_MIN: i16 = 12;
+/// Number of times that a request is verified. The marker of the previous transaction may arrive
+/// during the first verification, which must then be repeated.
+const VERIFICATIONS_MAX: usize = 2;
+
+/// Obtains the permissions that the transactional batches among `items` need. Enters the refused
+/// batches in `response`, and returns the others.
+pub(crate) async fn enlist(
+    request: &Request,
+    id: Option<&str>,
+    mut items: Vec<Item>,
+    response: &mut ProduceResponse,
+) -> Vec<Item> {
+    let mut producers = items.iter().filter_map(producer_of);
+    let Some(producer) = producers.next() else { return items };
+    let refused = match id {
+        None => Failure::because(ErrorCode::TransactionalIdAuthorizationFailed, "the request has no transactional id"),
+        Some(_) if producers.any(|other| other != producer) => {
+            Failure::because(ErrorCode::InvalidProducerIdMapping, "the batches have different producer ids or epochs")
+        }
+        Some(id) => {
+            for _ in 0..VERIFICATIONS_MAX {
+                let unverified = unverified(request.cluster(), producer, &items).await;
+                if unverified.is_empty() {
+                    break;
+                }
+                verify(request, id, producer, &unverified, &mut items, response).await;
+            }
+            return items;
+        }
+    };
+    let transactional = items.extract_if(.., |item| producer_of(item).is_some());
+    fill(response, transactional.map(|item| (item.place, Err(refused.clone()))));
+    items
+}
+
+fn producer_of(item: &Item) -> Option<Producer> {
+    let header = &item.batch.header;
+    header.is_transactional().then_some(Producer { id: header.producer_id, epoch: header.producer_epoch })
+}
+
+/// Returns the places in `items` of the batches that would be refused for lack of a permission,
+/// each with a new guard. Partitions that this broker does not lead refuse their batches later.
+async fn unverified(cluster: &Cluster, producer: Producer, items: &[Item]) -> Vec<(usize, Guard)> {
+    let transactional = items.iter().enumerate().filter(|(_, item)| producer_of(item).is_some());
+    let (places, wanted): (Vec<_>, _) =
+        transactional.map(|(place, item)| (place, Ok((item.target, item.verified.as_deref().copied())))).unzip();
+    let guard = move |partition: Rc<Partition>, verified: Option<Verified>| {
+        let is_verified = verified.is_some_and(|verified| partition.is_valid(producer.id, verified.guard));
+        std::future::ready(Ok(partition.transaction_guard(producer.id, producer.epoch).filter(|_| !is_verified)))
+    };
+    let guards = ask_leaders(cluster, wanted, None, guard).await;
+    places.into_iter().zip(guards).filter_map(|(place, guard)| Some((place, guard.ok()??))).collect()
+}
+
+/// Asks the coordinator about the `unverified` batches. They get their permissions, or are moved
+/// from `items` to `response`.
+async fn verify(
+    request: &Request,
+    id: &str,
+    producer: Producer,
+    unverified: &[(usize, Guard)],
+    items: &mut Vec<Item>,
+    response: &mut ProduceResponse,
+) {
+    let how = if request.version() >= ADDS_VERSION_MIN { Enlist::Add(TransactionVersion::Two) } else { Enlist::Verify };
+    let partitions = named(request.cluster(), unverified.iter().map(|(place, _)| items[*place].target));
+    match request.transactions().enlist(Enlistment { id: id.to_owned(), producer, how, partitions }).await {
+        Ok(opened_at) => {
+            for (place, guard) in unverified {
+                items[*place].verified = Some(Box::new(Verified { guard: *guard, opened_at }));
+            }
+        }
+        Err(error) => {
+            if error == TransactionError::NoMemory {
+                request.log_refusal("the memory for transactions is used up");
+            }
+            let (code, message) = errors::of_enlistment(error, request.version() >= ABORTABLE_VERSION_MIN);
+            let mut place = 0..;
+            let is_refused = |_: &mut Item| unverified.binary_search_by_key(&place.next(), |(it, _)| Some(*it)).is_ok();
+            let refused: Vec<Item> = items.extract_if(.., is_refused).collect();
+            fill(response, refused.iter().map(|item| (item.place, Err(Failure::because(code, message)))));
+            if code == ErrorCode::NotEnoughReplicas {
+                note_refused(request.cluster(), refused).await;
+            }
+        }
+    }
+}
+
+/// Tells the partitions that these batches will be sent again, so that no later one overtakes them.
+async fn note_refused(cluster: &Cluster, items: Vec<Item>) {
+    let wanted = items.into_iter().map(|item| Ok((item.target, item.batch))).collect();
+    let note = |partition: Rc<Partition>, batch| {
+        partition.refused(&batch, rt::unix_ms());
+        std::future::ready(Ok(()))
+    };
+    ask_leaders(cluster, wanted, None, note).await;
+}
+
+/// Returns the partitions by the names of their topics. A topic that was deleted meanwhile is left
+/// out; it gets no markers, and needs none.
+fn named(cluster: &Cluster, ids: impl Iterator<Item = TopicIdPartition>) -> Partitions {
+    let (state, mut partitions) = (cluster.state(), Partitions::new());
+    for id in ids {
+        if let Some(topic) = state.topic_by_id(id.topic) {
+            partitions.entry(topic.name.to_string()).or_default().insert(id.partition.0);
+        }
+    }
+    partitions
+}

@@ -78,6 +78,7 @@ func (s *suite) scenario() {
 	step("two members and a rebalance, cooperative", func() { s.rebalance("cooperative", kgo.CooperativeStickyBalancer()) })
 	step("commits resumed by another process", s.resume)
 	step("idempotent production", s.idempotent)
+	step("transactions", s.transactions)
 	step("a record too large", s.tooLarge)
 	step("delete topics", s.deleteTopics)
 }
@@ -285,6 +286,48 @@ func (s *suite) idempotent() {
 		check(found, "once", n)
 	}
 	require(s.total(topic) == count, "there are %d records", s.total(topic))
+}
+
+// transactions copies records of the source with their offsets. Only committed transactions become visible,
+// and a second producer fences the first.
+func (s *suite) transactions() {
+	name := s.create("transactions")
+	producing := []kgo.Opt{kgo.TransactionalID(name), kgo.RecordPartitioner(kgo.ManualPartitioner())}
+	write := func(client *kgo.Client, value string) {
+		must(client.BeginTransaction())
+		for partition := range int32(partitions) {
+			must(client.ProduceSync(s.ctx, &kgo.Record{Topic: name, Partition: partition, Value: []byte(value)}).FirstErr())
+		}
+	}
+	first, err := kgo.NewGroupTransactSession(append(producing, kgo.SeedBrokers(s.bootstrap), kgo.ConsumerGroup(name), kgo.ConsumeTopics(s.source()), fromStart)...)
+	must(err)
+	defer first.Close()
+	for _, value := range []string{"committed", "aborted"} {
+		s.take(first.Client(), 10)
+		write(first.Client(), value)
+		committed, err := first.End(s.ctx, value == "committed")
+		require(err == nil && committed == (value == "committed"), "%s: %v, %v", value, committed, err)
+	}
+	write(first.Client(), "fenced")
+	second := s.client(producing...)
+	defer second.Close()
+	write(second, "last")
+	err = first.Client().EndTransaction(s.ctx, kgo.TryCommit)
+	require(errors.Is(err, kerr.ProducerFenced), "not fenced: %v", err)
+	must(second.EndTransaction(s.ctx, kgo.TryCommit))
+
+	reader := s.client(kgo.ConsumeTopics(name), fromStart, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	defer reader.Close()
+	values := [partitions]string{}
+	for _, found := range s.take(reader, 2*partitions) {
+		values[found.Partition] += string(found.Value) + " "
+	}
+	require(slices.Equal(values[:], slices.Repeat([]string{"committed last "}, partitions)), "visible: %q", values)
+	offsets, err := s.admin.FetchOffsets(s.ctx, name)
+	must(err)
+	var consumed int64
+	offsets.Each(func(at kadm.OffsetResponse) { consumed += at.At })
+	require(consumed == 10, "committed offsets: %v", offsets)
 }
 
 func (s *suite) tooLarge() {

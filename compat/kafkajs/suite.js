@@ -182,6 +182,37 @@ async function idempotent() {
   assert.equal(ends.reduce((sum, { offset }) => sum + Number(offset), 0), COUNT, "more than was produced");
 }
 
+/** Only the records and offsets of committed transactions become visible. A second producer fences the first. */
+async function transactions() {
+  const topic = await create(`${run}-transactions`);
+  const partitions = [...Array(PARTITIONS).keys()];
+  const [first, second] = [1, 2].map(() => kafka.producer({ ...producerConfig, transactionalId: topic, maxInFlightRequests: 1 }));
+  const write = async (producer, value, offset) => {
+    const transaction = await producer.transaction();
+    await transaction.send({ topic, messages: partitions.map((partition) => ({ partition, value })) });
+    await transaction.sendOffsets({ consumerGroupId: topic, topics: [{ topic, partitions: [{ partition: 0, offset }] }] });
+    return transaction;
+  };
+  const committed = async () => {
+    const [{ partitions: offsets }] = await admin.fetchOffsets({ groupId: topic, topics: [topic] });
+    return offsets.find(({ partition }) => partition === 0).offset;
+  };
+  await first.connect();
+  await (await write(first, "committed", "1")).commit();
+  await (await write(first, "aborted", "2")).abort();
+  const fenced = await write(first, "fenced", "3");
+  await second.connect();
+  const last = await write(second, "last", "4");
+  await assert.rejects(fenced.commit(), { type: "INVALID_PRODUCER_EPOCH" });
+  assert.equal(await committed(), "1");
+  await last.commit();
+  await until("the last offset is committed", async () => (await committed()) === "4");
+  const found = await consume(topic, `${topic}-reader`, 2 * PARTITIONS);
+  const wanted = partitions.flatMap((partition) => [`${partition} committed`, `${partition} last`]);
+  assert.deepEqual(found.map(({ partition, message }) => `${partition} ${message.value}`).sort(), wanted);
+  await Promise.all([first.disconnect(), second.disconnect()]);
+}
+
 async function deleteTopics() {
   const mine = (await admin.listTopics()).filter((name) => name.startsWith(run));
   await admin.deleteTopics({ topics: mine });
@@ -305,6 +336,7 @@ async function scenario() {
   await step("two members and a rebalance", rebalance);
   await step("commits resumed by another process", resume);
   await step("idempotent production", idempotent);
+  await step("transactions", transactions);
   await step("delete topics", deleteTopics);
   await admin.disconnect();
 }

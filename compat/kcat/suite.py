@@ -118,6 +118,25 @@ def idempotent(kcat: Kcat, run: str) -> None:
     check(kcat.consume(topic, "-e", "-o", "beginning"), records("once"))
 
 
+def transactions(kcat: Kcat, topic: str) -> None:
+    """kcat writes its input in one transaction. A second kcat fences one whose input is still open.
+    """
+    transactional = ["-X", f"transactional.id={topic}"]
+    uncommitted = lambda: kcat.consume(topic, "-e", "-o", "beginning", "-X", "isolation.level=read_uncommitted")
+    kcat.produce(topic, records("first")[:100], *transactional)
+    command = [*kcat.base, "-P", "-t", topic, *transactional]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as zombie:
+        # kcat reads its input in blocks, so a few lines would not be sent.
+        print("fenced\n" * 2000, end="", file=zombie.stdin, flush=True)
+        until("the open transaction has records", lambda: len(uncommitted()) > 100)
+        assert all(line.payload != "fenced" for line in kcat.consume(topic, "-e", "-o", "beginning"))
+        kcat.produce(topic, records("last")[:100], *transactional)
+        errors = zombie.communicate(timeout=PATIENCE)[1]
+    assert zombie.returncode != 0 and re.search("fenced|old epoch", errors), errors[-500:]
+    visible = lambda: sorted((line.key, line.payload) for line in kcat.consume(topic, "-e", "-o", "beginning"))
+    until("exactly the committed records are visible", lambda: visible() == sorted(records("first")[:100] + records("last")[:100]))
+
+
 def seek_by_offset(kcat: Kcat, topic: str) -> None:
     whole = by_partition(kcat.consume(topic, "-e", "-o", "beginning"))
     for p, lines in whole.items():
@@ -224,6 +243,7 @@ def main() -> None:
         step(f"10,000 records, {codec}", codec_round_trip, kcat, run, codec)
     step("acks 0, 1 and all", acks, kcat, run)
     step("idempotent production", idempotent, kcat, run)
+    step("transactions", transactions, kcat, f"{run}-transactions")
     step("seek by offset", seek_by_offset, kcat, f"{run}-none")
     step("seek by time", seek_by_time, kcat, run)
     step("two members and a rebalance", rebalance, kcat, f"{run}-none", f"{run}-pair")

@@ -34,6 +34,7 @@ def main() -> None:
     step("two members and a rebalance", rebalance, client, source, f"{run}-pair")
     step("commits resumed by another process", resume, client, name, source, f"{run}-resumed")
     step("idempotent production", idempotent, client, run)
+    step("transactions", transactions, client, f"{run}-transactions")
     step("delete topics", delete_topics, client, run)
 
 
@@ -164,8 +165,34 @@ def idempotent(client: base.Client, run: str) -> None:
             places[key] = (partition, offset)
 
 
+def transactions(client: base.Client, name: str) -> None:
+    """Only the records and offsets of committed transactions become visible. A second producer
+    fences the first one. The topic, the group and the transactional id have the same name.
+    """
+    client.create_topic(name, PARTITIONS)
+    first = client.transactional(name)
+    for offset, value in enumerate([b"committed", b"aborted"], 1):
+        first.write(name, value, name, offset)
+        first.end(commit=value == b"committed")
+    first.write(name, b"fenced", name, 3)
+    second = client.transactional(name)
+    try:
+        first.end(commit=True)
+        raise AssertionError("a fenced producer has committed")
+    except base.Fenced:
+        first.close()
+    assert client.committed(name, name, 1) == {0: 1}
+    second.write(name, b"last", name, 4)
+    second.end(commit=True)
+    second.close()
+    found = client.read(name, {p: 0 for p in range(PARTITIONS)}, 2 * PARTITIONS)
+    wanted = [(p, value) for p in range(PARTITIONS) for value in (b"committed", b"last")]
+    assert sorted((r.partition, r.value) for r in found) == wanted, found
+    base.wait_until("the last offset is committed", lambda: client.committed(name, name, 1) == {0: 4})
+
+
 def delete_topics(client: base.Client, run: str) -> None:
-    mine = [run, f"{run}-idempotent", *(f"{run}-{codec}" for codec in records.CODECS)]
+    mine = [run, f"{run}-idempotent", f"{run}-transactions", *(f"{run}-{codec}" for codec in records.CODECS)]
     for topic in mine:
         client.delete_topic(topic)
     base.wait_until("the topics are gone", lambda: not set(mine) & set(client.topics()))

@@ -4,8 +4,8 @@ import asyncio
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
-from aiokafka.errors import CommitFailedError, IllegalGenerationError, RebalanceInProgressError, TopicAlreadyExistsError
-from records import Record
+from aiokafka.errors import CommitFailedError, IllegalGenerationError, ProducerFenced, RebalanceInProgressError, TopicAlreadyExistsError
+from records import PARTITIONS, Record
 
 from . import base
 
@@ -82,6 +82,7 @@ class Client(base.Client):
             group_id=group,
             enable_auto_commit=False,
             auto_offset_reset="earliest",
+            isolation_level="read_committed",
             heartbeat_interval_ms=300,
         )
         await consumer.start()
@@ -134,8 +135,42 @@ class Client(base.Client):
         await consumer.stop()
         return found
 
+    def transactional(self, id):
+        return Transactional(self.bootstrap, id)
+
     def member(self, topic, group):
         return Member(self, topic, group)
+
+
+class Transactional(base.Transactional):
+    """The producer lives across calls, so it has an event loop of its own."""
+
+    def __init__(self, bootstrap, id):
+        self.runner = asyncio.Runner()
+        self._run(self._start(bootstrap, id))
+
+    def _run(self, work):
+        return self.runner.run(asyncio.wait_for(work, base.PATIENCE))
+
+    async def _start(self, bootstrap, id):
+        self.producer = AIOKafkaProducer(bootstrap_servers=bootstrap, transactional_id=id)
+        await self.producer.start()
+
+    def write(self, topic, value, group, offset):
+        self._run(self.producer.begin_transaction())
+        for partition in range(PARTITIONS):
+            self._run(self.producer.send_and_wait(topic, value, partition=partition))
+        self._run(self.producer.send_offsets_to_transaction({TopicPartition(topic, 0): offset}, group))
+
+    def end(self, commit):
+        try:
+            self._run(self.producer.commit_transaction() if commit else self.producer.abort_transaction())
+        except ProducerFenced as failure:
+            raise base.Fenced from failure
+
+    def close(self):
+        self._run(self.producer.stop())
+        self.runner.close()
 
 
 def _next_offsets(topic, records):

@@ -22,6 +22,27 @@ class TopicExists(Exception):
     """The broker reported that the topic exists."""
 
 
+class Fenced(Exception):
+    """The broker reported that a newer producer has the same transactional id."""
+
+
+class Transactional:
+    """An initialized transactional producer."""
+
+    def write(self, topic: str, value: bytes, group: str, offset: int) -> None:
+        """Begins a transaction. Writes the value to each partition, and adds the offset of the
+        group for partition 0.
+        """
+        raise NotImplementedError
+
+    def end(self, commit: bool) -> None:
+        """Commits or aborts the transaction. May raise `Fenced`."""
+        raise NotImplementedError
+
+    def close(self) -> None:
+        """Releases the connections, if the client needs to be told."""
+
+
 class Client:
     """A client library, connected to one broker."""
 
@@ -48,7 +69,7 @@ class Client:
         raise NotImplementedError
 
     def read(self, topic: str, starts: dict[int, int], count: int) -> list[Record]:
-        """Reads partitions from these offsets until `count` records have been received."""
+        """Reads partitions from these offsets until `count` committed records have been received."""
         raise NotImplementedError
 
     def ends(self, topic: str, partitions: int) -> dict[int, int]:
@@ -67,6 +88,9 @@ class Client:
 
     def committed(self, topic: str, group: str, partitions: int) -> dict[int, int]:
         """Returns the committed offset of each partition."""
+        raise NotImplementedError
+
+    def transactional(self, id: str) -> Transactional:
         raise NotImplementedError
 
     def member(self, topic: str, group: str) -> "Member":

@@ -4,7 +4,7 @@ import time
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
-from records import Record
+from records import PARTITIONS, Record
 
 from . import base
 
@@ -119,8 +119,35 @@ class Client(base.Client):
         consumer.close()
         return {tp.partition: max(tp.offset, 0) for tp in found}
 
+    def transactional(self, id):
+        return Transactional(self, id)
+
     def member(self, topic, group):
         return Member(self._consumer(group), topic)
+
+
+class Transactional(base.Transactional):
+    def __init__(self, client, id):
+        self.client = client
+        self.producer = Producer({"bootstrap.servers": client.bootstrap, "transactional.id": id})
+        self.producer.init_transactions(base.PATIENCE)
+
+    def write(self, topic, value, group, offset):
+        self.producer.begin_transaction()
+        for partition in range(PARTITIONS):
+            self.producer.produce(topic, value, partition=partition)
+        assert self.producer.flush(base.PATIENCE) == 0, "records are left unsent"
+        consumer = self.client._consumer(group)
+        self.producer.send_offsets_to_transaction([TopicPartition(topic, 0, offset)], consumer.consumer_group_metadata(), base.PATIENCE)
+        consumer.close()
+
+    def end(self, commit):
+        try:
+            (self.producer.commit_transaction if commit else self.producer.abort_transaction)(base.PATIENCE)
+        except KafkaException as failure:
+            if failure.args[0].code() == KafkaError._FENCED:
+                raise base.Fenced from failure
+            raise
 
 
 def _next_offsets(topic, records):

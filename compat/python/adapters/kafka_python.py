@@ -5,8 +5,9 @@ import time
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import KafkaAdminClient, NewTopic
 from kafka.errors import CommitFailedError, IllegalGenerationError, RebalanceInProgressError, TopicAlreadyExistsError
+from kafka.errors import InvalidProducerEpochError, ProducerFencedError
 from kafka.structs import OffsetAndMetadata
-from records import Record
+from records import PARTITIONS, Record
 
 from . import base
 
@@ -60,6 +61,7 @@ class Client(base.Client):
             group_id=group,
             enable_auto_commit=False,
             auto_offset_reset="earliest",
+            isolation_level="read_committed",
             # The default of three seconds between heartbeats would delay each rebalance by that
             # time.
             heartbeat_interval_ms=300,
@@ -107,8 +109,32 @@ class Client(base.Client):
         consumer.close()
         return found
 
+    def transactional(self, id):
+        return Transactional(KafkaProducer(bootstrap_servers=self.bootstrap, transactional_id=id))
+
     def member(self, topic, group):
         return Member(self._consumer(group), topic)
+
+
+class Transactional(base.Transactional):
+    def __init__(self, producer):
+        self.producer = producer
+        producer.init_transactions()
+
+    def write(self, topic, value, group, offset):
+        self.producer.begin_transaction()
+        for future in [self.producer.send(topic, value, partition=partition) for partition in range(PARTITIONS)]:
+            future.get(base.PATIENCE)
+        self.producer.send_offsets_to_transaction({TopicPartition(topic, 0): OffsetAndMetadata(offset, "", -1)}, group)
+
+    def end(self, commit):
+        try:
+            self.producer.commit_transaction() if commit else self.producer.abort_transaction()
+        except (InvalidProducerEpochError, ProducerFencedError) as failure:
+            raise base.Fenced from failure
+
+    def close(self):
+        self.producer.close()
 
 
 def _next_offsets(topic, records):

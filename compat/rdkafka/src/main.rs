@@ -8,7 +8,11 @@
 //! Record `n` is sent to partition `n % 4`. The record at (partition, offset) is therefore number
 //! `offset * 4 + partition`, and every consumer can check a record by its position alone.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a program beside the broker, not a part of it")]
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "a program beside the broker, not a part of it"
+)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
@@ -25,7 +29,7 @@ use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::message::{BorrowedMessage, DeliveryResult, Header, Headers, Message, OwnedHeaders};
-use rdkafka::producer::{BaseRecord, Producer, ProducerContext, ThreadedProducer};
+use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer, ProducerContext, ThreadedProducer};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use rdkafka::types::RDKafkaErrorCode;
 
@@ -48,6 +52,8 @@ fn main() {
     }
 }
 
+type Transactional = ThreadedProducer<DefaultProducerContext>;
+
 /// One run against one broker. The names of its topics and groups contain the name of the run.
 #[derive(Clone)]
 struct Suite {
@@ -67,6 +73,7 @@ impl Suite {
         step("two members and a rebalance, cooperative", || self.rebalance("cooperative-sticky"));
         step("commits resumed by another process", || self.resume());
         step("idempotent production", || self.idempotent());
+        step("transactions", || self.transactions());
         step("delete topics", || self.delete_topics());
     }
 
@@ -188,6 +195,30 @@ impl Suite {
         assert_eq!(self.total(&topic), COUNT);
     }
 
+    /// Only the records and offsets of committed transactions become visible. A second producer
+    /// fences the first one.
+    fn transactions(&self) {
+        let name = self.create("transactions");
+        let first = self.transactional(&name);
+        self.write(&first, &name, "committed", 1);
+        first.commit_transaction(PATIENCE).expect("committed");
+        self.write(&first, &name, "aborted", 2);
+        first.abort_transaction(PATIENCE).expect("aborted");
+        self.write(&first, &name, "fenced", 3);
+        let second = self.transactional(&name);
+        let refusal = first.commit_transaction(PATIENCE).expect_err("fenced");
+        assert_eq!(refusal.rdkafka_error_code(), Some(RDKafkaErrorCode::Fenced));
+        assert_eq!(self.committed(&name), [1; PARTITIONS]);
+        self.write(&second, &name, "last", 4);
+        second.commit_transaction(PATIENCE).expect("committed");
+        assert_eq!(self.committed(&name), [4; PARTITIONS]);
+        let mut values = vec![Vec::new(); PARTITIONS];
+        self.read(&self.assigned(&name, Offset::Beginning), 2 * PARTITIONS, |found| {
+            values[place(found).0].push(String::from_utf8_lossy(found.payload().expect("a value")).into_owned());
+        });
+        assert_eq!(values, [["committed", "last"]; PARTITIONS]);
+    }
+
     fn delete_topics(&self) {
         let mine = |suite: &Suite| -> Vec<String> {
             let all = suite.admin().inner().fetch_metadata(None, PATIENCE).expect("metadata");
@@ -221,6 +252,25 @@ impl Suite {
         config.set("group.id", group).set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
         more.iter().for_each(|(name, value)| _ = config.set(*name, *value));
         config.create().expect("a consumer")
+    }
+
+    fn transactional(&self, id: &str) -> Transactional {
+        let producer: Transactional = self.config().set("transactional.id", id).create().expect("a producer");
+        producer.init_transactions(PATIENCE).expect("initialized");
+        producer
+    }
+
+    /// Begins a transaction. Writes the value to each partition of the topic `name`, and adds the
+    /// offset of the group `name` for each partition of the source.
+    fn write(&self, producer: &Transactional, name: &str, value: &str, offset: i64) {
+        producer.begin_transaction().expect("begun");
+        for partition in 0..PARTITIONS as i32 {
+            producer.send(BaseRecord::<(), _>::to(name).partition(partition).payload(value)).expect("queued");
+        }
+        producer.flush(PATIENCE).expect("all sent");
+        let group = self.consumer(name, &[]).group_metadata().expect("a group");
+        let offsets = self.all_partitions(&self.source(), Offset::Offset(offset));
+        producer.send_offsets_to_transaction(&offsets, &group, PATIENCE).expect("offsets");
     }
 
     fn assigned(&self, topic: &str, offset: Offset) -> BaseConsumer {

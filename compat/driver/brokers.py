@@ -81,6 +81,10 @@ class Process(Broker):
         """
         raise NotImplementedError
 
+    def configure(self, name: str, value: str) -> None:
+        """Changes a setting for the next start."""
+        raise NotImplementedError
+
     def start(self) -> None:
         """Starts the process without waiting until it serves."""
         with self.log.open("ab") as log:
@@ -152,6 +156,9 @@ class Ailurus(Process):
             *settings,
         ]
 
+    def configure(self, name: str, value: str) -> None:
+        self.settings = self.settings | {name: value}
+
     def ask(self, *words: object) -> typing.Any:
         """Runs an `ailurus` command against this broker, and returns its parsed output."""
         return json.loads(tools.output(self.program, *words, "--bootstrap", self.address, "--format", "json"))
@@ -186,6 +193,10 @@ class Kafka(Process):
     def command(self, shards: object = None) -> list[str]:
         return [*self.java, "kafka.Kafka", str(self.properties)]
 
+    def configure(self, name: str, value: str) -> None:
+        with self.properties.open("a") as file:  # the last line for a name counts
+            file.write(f"{name}={value}\n")
+
     def _properties(self, settings: dict[str, str]) -> str:
         controller = self.controllers[self.id]
         values = {
@@ -200,6 +211,8 @@ class Kafka(Process):
             "offsets.topic.num.partitions": "4",
             "transaction.state.log.replication.factor": "1",
             "transaction.state.log.min.isr": "1",
+            "share.coordinator.state.topic.replication.factor": "1",
+            "share.coordinator.state.topic.min.isr": "1",
             "group.initial.rebalance.delay.ms": "0",
             **settings,
         }

@@ -4,6 +4,9 @@ broker.
 Each test file runs in its own process, and never with `-Q`, which skips subtests and reports a
 pass. A test passes only if it reports so. `librdkafka/skip.txt` has the reason for each test that
 does not run, and `librdkafka/known.txt` for each test that fails.
+
+A *unit* is the work of one process: the number of a file, then `+848` if its consumers use the
+group protocol of KIP-848, then `/` and the name of a subtest if only that subtest runs.
 """
 
 import collections
@@ -27,11 +30,15 @@ FOLDER = tools.CACHE / "librdkafka"
 #: Number of tests that run at once. Most tests wait much and compute little.
 AT_ONCE = 7
 TEST_SECONDS = 200
+#: The limit for the files in full.txt.
+SLOW_TEST_SECONDS = 1200
 #: The tests that take longest. They run first, so that none of them runs alone at the end.
 SLOW = ["0077", "0045", "0089", "0076", "0091", "0026", "0094", "0102", "0122", "0113", "0033", "0093", "0018"]
-#: The broker version that the tests assume, which selects the tested features. Versions above 4.2
-#: would include share groups.
-KAFKA_VERSION = "4.1.0"
+#: The broker version that the tests assume, which selects the tested features.
+KAFKA_VERSION = "4.2.0"
+KIP_848 = "+848"
+#: The units that run with KIP-848 without `--full`, too.
+KIP_848_SHORT = ["0018+848", "0056+848", "0069+848", "0103+848", "0113+848/x_incremental_rebalances", "0118+848"]
 PASSED_MIN = 60
 #: Most tests ask a function in test.c for a topic with one replica. This replacement makes the
 #: function ask for the default of the cluster instead. The library is not changed.
@@ -85,6 +92,14 @@ def _build_runner(out: typing.TextIO) -> None:
     tools.run(out, "make", "-j2", "-C", "tests", "test-runner", cwd=FOLDER)
 
 
+def build_java(jars: pathlib.Path, out: typing.TextIO) -> None:
+    """Compiles the Java clients that tests 0098 and 0113 start."""
+    sources = FOLDER / "tests" / "java"
+    (sources / "run-class.sh").chmod(0o755)
+    if not any(sources.glob("*.class")):
+        tools.run(out, "javac", "-cp", f"{jars}/*", *sorted(sources.glob("*.java")))
+
+
 def kafka_scripts(jars: pathlib.Path) -> pathlib.Path:
     """Returns a folder with replacements for Kafka's scripts, which some tests call. They start the
     same classes from the published jars.
@@ -95,10 +110,11 @@ def kafka_scripts(jars: pathlib.Path) -> pathlib.Path:
         "kafka-topics.sh": "org.apache.kafka.tools.TopicCommand",
         "kafka-configs.sh": "org.apache.kafka.tools.ConfigCommand",
         "kafka-acls.sh": "org.apache.kafka.tools.AclCommand",
+        "kafka-run-class.sh": "",
     }
     for name, main in commands.items():
         script = folder / "bin" / name
-        script.write_text(f"#!/bin/sh\nexec java -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp '{jars}/*' {main} \"$@\"\n")
+        script.write_text(f"#!/bin/sh\nexec java -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp '{jars}/*':\"$CLASSPATH\" {main} \"$@\"\n")
         script.chmod(0o755)
     return folder
 
@@ -117,17 +133,34 @@ def numbers() -> list[str]:
     return sorted({number for number, flags in rows if not re.search("LOCAL|MANUAL", flags)})
 
 
-def run(address: str, brokers: int, scripts: pathlib.Path, only: list[str], out: typing.TextIO) -> collections.Counter:
+def uses_group(number: str) -> bool:
+    """Returns whether a test file has members of consumer groups or commits offsets."""
+    [source] = [*(FOLDER / "tests").glob(f"{number}-*.c"), *(FOLDER / "tests").glob(f"{number}-*.cpp")]
+    return "share_consumer" not in source.name and bool(re.search(r"subscribe\(|_commit\(", source.read_text(errors="replace")))
+
+
+def units(skip: dict[str, str], only: list[str], full: bool) -> list[str]:
+    """Returns the units to run, the slowest first."""
+    slow = reasons("full.txt")
+    chosen = [number for number in numbers() if number not in skip] + parts()
+    chosen += [unit[:4] + KIP_848 + unit[4:] for unit in chosen if uses_group(unit[:4])]
+    chosen = [unit for unit in chosen if unit not in skip]
+    if only:
+        chosen = [unit for unit in chosen if unit in only or unit.partition("/")[0] in only]
+    elif not full:
+        chosen = [unit for unit in chosen if unit in KIP_848_SHORT or (KIP_848 not in unit and unit not in slow)]
+    order = [*(unit for unit in slow if "/" not in unit), *SLOW]
+    return sorted(chosen, key=lambda unit: order.index(unit[:4]) if unit[:4] in order else len(order))
+
+
+def run(address: str, brokers: int, scripts: pathlib.Path, only: list[str], full: bool, out: typing.TextIO) -> collections.Counter:
     """Runs all tests that are not in skip.txt and writes the table. Fails if fewer tests pass than
     required.
     """
     skip, known = reasons("skip.txt"), reasons("known.txt")
     if brokers < 3:
         skip |= dict.fromkeys(CLUSTER_ONLY, "needs three brokers")
-    chosen = [number for number in (only or numbers()) if number not in skip]
-    chosen += [part for part in parts() if not only or part.partition("/")[0] in only]
-    chosen.sort(key=lambda number: SLOW.index(number[:4]) if number[:4] in SLOW else len(SLOW))
-    results = run_all(address, scripts, chosen, AT_ONCE)
+    results = run_all(address, scripts, units(skip, only, full), AT_ONCE)
     # Many tests measure time, which is unreliable on two busy cores. Failed tests are therefore
     # repeated once on their own.
     again = {unit_of(result) for result in results if result.state == "failed" and result.name not in known}
@@ -135,8 +168,10 @@ def run(address: str, brokers: int, scripts: pathlib.Path, only: list[str], out:
         results = [result for result in results if unit_of(result) not in again]
         alone = run_all(address, scripts, sorted(again), 1)
         results += [dataclasses.replace(result, reason=f"second try, alone. {result.reason}") for result in alone]
-    count = collections.Counter(result.state for result in results if "/" not in result.name)
-    write_table(results, skip, known, out)
+    count = collections.Counter(result.state for result in results if "/" not in result.name and KIP_848 not in result.name)
+    if not results:
+        raise tools.Failed("no test has run")
+    write_table(results, skip | ({} if full else reasons("full.txt")), known, out)
     surprises = [result.name for result in results if result.state == "failed" and result.name not in known]
     if surprises:
         raise tools.Failed(f"{count['passed']} passed; failed and not in known.txt: {', '.join(surprises)}")
@@ -153,9 +188,9 @@ def run_all(address: str, scripts: pathlib.Path, chosen: list[str], at_once: int
 
 
 def unit_of(result: Result) -> str:
-    """Returns the argument that repeats this result: a number, or a number with a subtest."""
-    number, slash, part = result.name.partition("/")
-    return number[:4] + slash + part
+    """Returns the unit that repeats this result."""
+    name, slash, part = result.name.partition("/")
+    return name[:4] + (KIP_848 if name.endswith(KIP_848) else "") + slash + part
 
 
 def parts() -> list[str]:
@@ -166,12 +201,15 @@ def parts() -> list[str]:
 
 def run_one(address: str, scripts: pathlib.Path, unit: str) -> list[Result]:
     """Runs one test file, or one of its subtests, in its own process and folder."""
-    number, _, part = unit.partition("/")
+    head, _, part = unit.partition("/")
+    number, protocol = head[:4], head[4:]
+    limit = SLOW_TEST_SECONDS if number in reasons("full.txt") else TEST_SECONDS
     folder = tools.LOGS / "librdkafka" / re.sub(r"\W+", "-", unit).strip("-")
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     with contextlib.suppress(FileExistsError):
         (folder.parent / "src").symlink_to(FOLDER / "src")  # test 0053 expects a schema there
+    (folder / "java").symlink_to(FOLDER / "tests" / "java")
     conf = {"metadata.broker.list": address, "test.topic.random": "true", "test.timeout.multiplier": "3"}
     (folder / "test.conf").write_text("".join(f"{name}={value}\n" for name, value in conf.items()))
     report = folder / "report.json"
@@ -180,6 +218,7 @@ def run_one(address: str, scripts: pathlib.Path, unit: str) -> list[Result]:
         "LD_LIBRARY_PATH": f"{FOLDER}/src:{FOLDER}/src-cpp",
         "TESTS": number,
         "TEST_KAFKA_VERSION": KAFKA_VERSION,
+        "TEST_CONSUMER_GROUP_PROTOCOL": "consumer" if protocol else "classic",
         "TEST_REPORT": str(report),
         "KAFKA_PATH": str(scripts),
         "BROKERS": address,
@@ -200,15 +239,15 @@ def run_one(address: str, scripts: pathlib.Path, unit: str) -> list[Result]:
             start_new_session=True,
         )
         try:
-            code = child.wait(TEST_SECONDS)
+            code = child.wait(limit)
         except subprocess.TimeoutExpired:
             os.killpg(child.pid, signal.SIGKILL)
             child.wait()
-            return [Result(unit, "failed", TEST_SECONDS, f"not done after {TEST_SECONDS} s")]
+            return [Result(unit, "failed", limit, f"not done after {limit} s")]
     seconds = time.monotonic() - started
     if not report.exists():
         return [Result(unit, "failed", seconds, f"ended with {code}: {last_words(folder / 'log')}")]
-    results = list(read_report(report, number, folder / "log"))
+    results = [dataclasses.replace(result, name=result.name + protocol) for result in read_report(report, number, folder / "log")]
     if not part:
         return results
     # If no subtest has the name of the part, nothing was tested, which must count as a failure.

@@ -9,10 +9,12 @@ import sys
 import typing
 import urllib.request
 
-from . import brokers, embedded, librdkafka, small, tools
+from . import brokers, embedded, kgo, librdkafka, small, tools
 from .brokers import Broker
 
 SUITE_SECONDS = 240
+#: With the default of five seconds between heartbeats, tests of groups would mostly wait.
+SHORT_HEARTBEATS = {f"group.{kind}.{bound}heartbeat.interval.ms": "500" for kind in ("consumer", "share") for bound in ("min.", "")}
 
 
 @dataclasses.dataclass
@@ -101,6 +103,21 @@ class GoSuite(Suite):
         tools.run(out, self.program, broker.address, timeout=SUITE_SECONDS)
 
 
+class KgoSuite(Suite):
+    """franz-go's own tests."""
+
+    passed = 0
+
+    def prepare(self, out: typing.TextIO) -> None:
+        kgo.build(out)
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        self.passed = kgo.run(broker.address, options.brokers, options.full, options.only.split(",") if options.only else [], out)
+
+    def remark(self) -> str:
+        return f", {self.passed} tests passed"
+
+
 class RustSuite(Suite):
     """The crate rdkafka: compat/rdkafka, a workspace of its own."""
 
@@ -126,12 +143,14 @@ class LibrdkafkaSuite(Suite):
 
     def prepare(self, out: typing.TextIO) -> None:
         tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
+        tools.need_program(out, "javac", "openjdk-17-jdk-headless")
         librdkafka.build(out)
+        librdkafka.build_java(tools.CACHE / "java", out)
 
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
         scripts = librdkafka.kafka_scripts(tools.CACHE / "java")
         only = options.only.split(",") if options.only else []
-        self.passed = librdkafka.run(broker.address, options.brokers, scripts, only, out)["passed"]
+        self.passed = librdkafka.run(broker.address, options.brokers, scripts, only, options.full, out)["passed"]
 
     def remark(self) -> str:
         return f", {self.passed} tests passed (target/compat/librdkafka.md)"
@@ -213,6 +232,33 @@ class FaultsSuite(Suite):
         words = [broker.program, "--brokers", max(3, options.brokers), "--rounds", rounds]
         words += ["--seed", options.seed] if options.seed is not None else []
         tools.run(out, "unshare", "--net", "--mount", tools.python(out), "-u", folder / "faults.py", *words, timeout=30 * rounds)
+
+
+class TornSuite(Suite):
+    """The checker for torn transactions: compat/torn."""
+
+    owns_broker = True
+    #: The time during which rounds of faults begin. The short form has one round.
+    seconds, seconds_full = 1, 3600
+    summary = tools.LOGS / "torn.txt"
+
+    def prepare(self, out: typing.TextIO) -> None:
+        tools.need_program(out, "go", "golang")
+        tools.python(out)
+        for program in ("torn", "proxy"):
+            tools.run(out, "go", "build", "-o", tools.CACHE / f"franz-{program}", f"./{program}", cwd=tools.COMPAT / "franz")
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        folder, seconds = tools.COMPAT / "torn", options.seconds or (self.seconds_full if options.full else self.seconds)
+        tools.run(out, sys.executable, "-m", "unittest", "discover", folder)
+        words = ["--brokers", options.brokers, "--seconds", seconds, "--summary", self.summary]
+        words += [] if options.oracle else ["--program", broker.program]
+        words += ["--seed", options.seed] if options.seed is not None else []
+        words += ["--tear"] if options.only == "tear" else []
+        tools.run(out, tools.python(out), "-u", folder / "torn.py", *words, timeout=seconds + 4 * SUITE_SECONDS)
+
+    def remark(self) -> str:
+        return f": {self.summary.read_text()}"
 
 
 class BalanceSuite(Suite):
@@ -326,6 +372,7 @@ def _all() -> list[Suite]:
         PythonSuite("aiokafka", "aiokafka"),
         NodeSuite("kafkajs", "kafkajs"),
         GoSuite("franz-go", "franz-go"),
+        KgoSuite("kgo", "franz-go's own tests", SHORT_HEARTBEATS),
         RustSuite("rdkafka", "the Rust crate rdkafka (librdkafka)"),
         JavaSuite("java", "the Java client 4.x, its Admin and its console producer and consumer"),
         PackageSuite("package", "the Debian package: installed, started, upgraded, removed"),
@@ -333,6 +380,7 @@ def _all() -> list[Suite]:
         CrashSuite("crash", "kill -9 under producers and a group; nothing acknowledged is lost"),
         CrashShardsSuite("crash-shards", "the same, with another number of shards after each kill"),
         FaultsSuite("faults", "a cluster is killed, paused, cut and emptied under three clients (Linux, as root)"),
+        TornSuite("torn", "transactions stay whole while brokers and clients are killed and requests arrive late"),
         BalanceSuite("balance", "brokers and shards come and go under three clients (Linux, as root)"),
         ScenarioSuite("streams", "the smoke test of Kafka Streams while brokers are killed", script="streams/smoke.py", project="streams"),
         ScenarioSuite("streams-eos", "EosTestDriver of Kafka Streams while brokers are killed", script="streams/eos/eos.py", project="streams/eos"),
@@ -352,6 +400,8 @@ def _all() -> list[Suite]:
                 "group.initial.rebalance.delay.ms": "500",
                 # Test 0101 reads from a follower.
                 "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
+                # The tests of share groups wait for locks to expire.
+                "group.share.min.record.lock.duration.ms": "1000",
             },
         ),
     ]

@@ -92,6 +92,13 @@ const STEPS: &[Step] = &[
         summary: last_line,
     },
     Step {
+        name: "torn",
+        about: "an hour of transactions on three brokers, with kills, pauses, zombies and late requests; none is torn",
+        command: "compat/run --full --brokers 3 torn",
+        minutes_max: 90,
+        summary: last_suite,
+    },
+    Step {
         name: "clients",
         about: "the main Kafka clients, unmodified",
         command: "compat/run kcat confluent kafka-python aiokafka kafkajs franz-go rdkafka java",
@@ -108,8 +115,22 @@ const STEPS: &[Step] = &[
     Step {
         name: "librdkafka-cluster",
         about: "librdkafka's own tests with three brokers and replicated topics",
-        command: "compat/run --brokers 3 librdkafka",
+        command: "compat/run --full --brokers 3 librdkafka",
         minutes_max: 120,
+        summary: last_suite,
+    },
+    Step {
+        name: "kgo",
+        about: "franz-go's own tests, with transactions, KIP-848 groups and share groups",
+        command: "compat/run --full kgo",
+        minutes_max: 90,
+        summary: last_suite,
+    },
+    Step {
+        name: "kgo-cluster",
+        about: "franz-go's own tests with three brokers and replicated topics",
+        command: "compat/run --full --brokers 3 kgo",
+        minutes_max: 90,
         summary: last_suite,
     },
     Step {

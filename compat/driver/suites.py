@@ -187,6 +187,22 @@ class MetricsSuite(Suite):
                 raise tools.Failed("promtool reports an error in /metrics")
 
 
+class TelemetrySuite(Suite):
+    """The metrics of clients: compat/telemetry/suite.py."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        tools.need_program(out, "promtool", "prometheus")
+        tools.python(out)
+        tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        program, url = tools.COMPAT / "telemetry" / "suite.py", f"http://127.0.0.1:{broker.admin_port}/metrics"
+        with brokers.started(broker):
+            tools.run(out, tools.python(out), "-u", program, broker.address, url, timeout=SUITE_SECONDS)
+
+
 class CrashSuite(Suite):
     """kill -9 under real producers: compat/crash/crash.py."""
 
@@ -377,6 +393,7 @@ def _all() -> list[Suite]:
         JavaSuite("java", "the Java client 4.x, its Admin and its console producer and consumer"),
         PackageSuite("package", "the Debian package: installed, started, upgraded, removed"),
         MetricsSuite("metrics", "promtool on /metrics and on the alert rules"),
+        TelemetrySuite("telemetry", "kafka-client-metrics, and the metrics of two clients in /metrics", {"telemetry.enable": "true"}),
         CrashSuite("crash", "kill -9 under producers and a group; nothing acknowledged is lost"),
         CrashShardsSuite("crash-shards", "the same, with another number of shards after each kill"),
         FaultsSuite("faults", "a cluster is killed, paused, cut and emptied under three clients (Linux, as root)"),

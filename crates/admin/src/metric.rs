@@ -4,13 +4,14 @@
 //! (`kafka_server_brokertopicmetrics_messagesin_total`). All others start with `ailurus_`. The name
 //! of a counter ends in `_total`.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// One metric with the samples of all its label values.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Family {
     /// The full name in Prometheus.
-    pub name: &'static str,
+    pub name: Cow<'static, str>,
     /// One sentence for the `# HELP` line.
     pub help: &'static str,
     /// The type of the metric.
@@ -28,13 +29,15 @@ pub enum Kind {
     Gauge,
     /// A distribution.
     Histogram,
+    /// A number from another program. Its name need not follow the rules for counters or gauges.
+    Untyped,
 }
 
 /// One value with its labels.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sample {
     /// Label names and values, in output order.
-    pub labels: Vec<(&'static str, String)>,
+    pub labels: Vec<(Cow<'static, str>, String)>,
     /// The value.
     pub number: Number,
 }
@@ -46,7 +49,7 @@ pub enum Number {
     Count(u64),
     /// A fractional value of a [`Kind::Counter`], such as seconds.
     Amount(f64),
-    /// The value of a [`Kind::Gauge`].
+    /// The value of a [`Kind::Gauge`] or a [`Kind::Untyped`].
     Level(f64),
     /// The value of a [`Kind::Histogram`].
     Spread(Histogram),
@@ -75,17 +78,17 @@ impl Family {
     /// Creates an empty family of counters. `name` must end in `_total`.
     pub fn counter(name: &'static str, help: &'static str) -> Self {
         assert!(name.ends_with("_total"), "the counter {name} must end in _total");
-        Family { name, help, kind: Kind::Counter, samples: Vec::new() }
+        Family { name: name.into(), help, kind: Kind::Counter, samples: Vec::new() }
     }
 
     /// Creates an empty family of gauges.
     pub fn gauge(name: &'static str, help: &'static str) -> Self {
-        Family { name, help, kind: Kind::Gauge, samples: Vec::new() }
+        Family { name: name.into(), help, kind: Kind::Gauge, samples: Vec::new() }
     }
 
     /// Creates an empty family of histograms.
     pub fn histogram(name: &'static str, help: &'static str) -> Self {
-        Family { name, help, kind: Kind::Histogram, samples: Vec::new() }
+        Family { name: name.into(), help, kind: Kind::Histogram, samples: Vec::new() }
     }
 
     /// Adds a sample with an integer to a family of counters.
@@ -117,22 +120,22 @@ impl Family {
     }
 }
 
-fn owned(labels: &[(&'static str, &dyn ToString)]) -> Vec<(&'static str, String)> {
-    labels.iter().map(|(name, value)| (*name, value.to_string())).collect()
+fn owned(labels: &[(&'static str, &dyn ToString)]) -> Vec<(Cow<'static, str>, String)> {
+    labels.iter().map(|(name, value)| (Cow::Borrowed(*name), value.to_string())).collect()
 }
 
 /// Merges families of the same name from several shards or sources, as the text format requires,
 /// and sorts the families by name.
 pub(crate) fn merge(families: Vec<Family>) -> Vec<Family> {
-    let mut by_name: BTreeMap<&'static str, Family> = BTreeMap::new();
+    let mut by_name: BTreeMap<Cow<'static, str>, Family> = BTreeMap::new();
     for family in families {
-        match by_name.get_mut(family.name) {
+        match by_name.get_mut(&family.name) {
             Some(known) => {
                 assert_eq!(known.kind, family.kind, "two sources disagree about what {} is", family.name);
                 known.samples.extend(family.samples);
             }
             None => {
-                by_name.insert(family.name, family);
+                by_name.insert(family.name.clone(), family);
             }
         }
     }

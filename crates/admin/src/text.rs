@@ -60,20 +60,25 @@ fn write_family(out: &mut String, family: &Family, format: Format) -> fmt::Resul
         Kind::Counter => "counter",
         Kind::Gauge => "gauge",
         Kind::Histogram => "histogram",
+        Kind::Untyped if format == Format::OpenMetrics => "unknown",
+        Kind::Untyped => "untyped",
     };
     let (name, quote) = match format {
-        Format::Prometheus => (family.name, "\""),
-        Format::OpenMetrics => (family.name.strip_suffix("_total").unwrap_or(family.name), "\\\""),
+        Format::Prometheus => (&*family.name, "\""),
+        Format::OpenMetrics => {
+            let of_counter = family.name.strip_suffix("_total").filter(|_| family.kind == Kind::Counter);
+            (of_counter.unwrap_or(&family.name), "\\\"")
+        }
     };
     let help = family.help.replace('\\', "\\\\").replace('\n', "\\n").replace('"', quote);
     writeln!(out, "# HELP {name} {help}\n# TYPE {name} {kind}")?;
     for sample in &family.samples {
         match &sample.number {
-            Number::Count(count) => write_sample(out, family.name, "", sample, None, count)?,
+            Number::Count(count) => write_sample(out, &family.name, "", sample, None, count)?,
             Number::Amount(number) | Number::Level(number) => {
-                write_sample(out, family.name, "", sample, None, number)?;
+                write_sample(out, &family.name, "", sample, None, number)?;
             }
-            Number::Spread(spread) => write_histogram(out, family.name, sample, spread)?,
+            Number::Spread(spread) => write_histogram(out, &family.name, sample, spread)?,
         }
     }
     Ok(())
@@ -100,7 +105,7 @@ fn write_sample(
     number: &dyn fmt::Display,
 ) -> fmt::Result {
     write!(out, "{name}{suffix}")?;
-    let labels = sample.labels.iter().map(|(name, value)| (*name, value.as_str())).chain(bound.map(|b| ("le", b)));
+    let labels = sample.labels.iter().map(|(name, value)| (&**name, value.as_str())).chain(bound.map(|b| ("le", b)));
     let mut separator = '{';
     for (label, value) in labels {
         let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
@@ -154,6 +159,13 @@ process_cpu_seconds_total 1.25
             .replace("HELP process_cpu_seconds_total", "HELP process_cpu_seconds")
             .replace("TYPE process_cpu_seconds_total", "TYPE process_cpu_seconds");
         assert_eq!(encode(families, Format::OpenMetrics), open_metrics + "# EOF\n");
+    }
+
+    #[test]
+    fn an_untyped_family_keeps_its_whole_name() {
+        let family = Family { kind: Kind::Untyped, ..Family::gauge("x_total", "X").level(&[], 1.0) };
+        assert!(encode(vec![family.clone()], Format::Prometheus).contains("# TYPE x_total untyped\nx_total 1\n"));
+        assert!(encode(vec![family], Format::OpenMetrics).contains("# TYPE x_total unknown\nx_total 1\n"));
     }
 
     #[test]

@@ -33,7 +33,7 @@ pub(crate) enum Kind {
     /// A broker, by id, or `all` for all brokers.
     #[value(alias = "brokers")]
     Broker,
-    /// A consumer group, by name.
+    /// A consumer group or a share group, by name.
     #[value(alias = "groups")]
     Group,
 }
@@ -74,6 +74,7 @@ pub(crate) struct Describe {
 #[command(after_help = "Examples:\n  \
     ailurus config alter topic orders --set retention.ms=7d\n  \
     ailurus config alter broker all --set message.max.bytes=8MiB\n  \
+    ailurus config alter group jobs --set share.record.lock.duration.ms=1m\n  \
     ailurus config alter topic orders --delete retention.ms")]
 pub(crate) struct Alter {
     /// Type of the resource.
@@ -262,6 +263,7 @@ fn report(resource: &Resource, entries: &[ConfigEntry], docs: bool) -> (Value, V
 pub(crate) fn source(source: ConfigSource) -> &'static str {
     match source {
         ConfigSource::Topic => "topic",
+        ConfigSource::Group => "group",
         ConfigSource::DynamicBroker => "broker, at run time",
         ConfigSource::DynamicDefault => "all brokers, at run time",
         ConfigSource::Static => "broker, at start",

@@ -27,6 +27,7 @@ mod banner;
 mod boot;
 mod broken;
 mod cli;
+mod client_metrics;
 mod cluster;
 mod cluster_metrics;
 mod config;

@@ -18,7 +18,7 @@ use ailurus_storage::StorageStats;
 use ailurus_wire::ApiKey;
 
 use crate::gather::gather;
-use crate::{cluster_metrics, lag, probes};
+use crate::{client_metrics, cluster_metrics, lag, probes};
 
 /// The first bucket of a histogram of times, up to 2^10 ns, about a microsecond.
 const BUCKET_FIRST: usize = 9;
@@ -84,6 +84,7 @@ struct Face {
 /// Returns all data sources of the admin HTTP server. Must be called on a shard.
 pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> Sources {
     let outside = Outside::get();
+    let clients = outside.clone();
     let (shards, faces, groups, health) = (outside.clone(), outside.clone(), outside.clone(), outside);
     let process: Source =
         Box::new(|| Box::pin(async { Ok(process_families(&proc_file("stat"), &proc_file("status"))) }));
@@ -96,6 +97,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> 
             ),
             ("cluster", Box::new(move || cluster_metrics::gather_all(health.clone(), cluster))),
             ("groups", Box::new(move || lag::gather_lag(groups.clone(), cluster, kafka))),
+            ("telemetry", Box::new(move || client_metrics::gather_all(clients.clone(), kafka))),
             ("kafka", Box::new(move || gather(faces.clone(), kafka, async |part| ask_face(&part), face_families))),
         ],
         health: probes::serving(cluster),
@@ -538,7 +540,7 @@ mod tests {
     fn the_process_is_read_from_proc() {
         let stat = "42 (a b) c) S 1 2 3 4 5 6 7 8 9 10 150 50 0 0 20 0 5 0 99";
         let families = process_families(stat, "Name:\tx\nVmRSS:\t  2048 kB\n");
-        let levels: Vec<_> = families.iter().map(|family| (family.name, family.samples[0].number.clone())).collect();
+        let levels: Vec<_> = families.iter().map(|family| (&*family.name, family.samples[0].number.clone())).collect();
         assert_eq!(levels[1], ("process_resident_memory_bytes", ailurus_admin::Number::Level(2097152.0)));
         assert_eq!(levels[2], ("process_cpu_seconds_total", ailurus_admin::Number::Amount(2.0)));
         assert_eq!(process_families("", "").len(), 1);
@@ -579,7 +581,9 @@ mod tests {
         families.extend(cluster_metrics::health_families(&health));
         families.extend(cluster_metrics::balance_families(0, 1, 0));
         families.extend(cluster_metrics::counter_families(Vec::new()));
-        families.sort_by_key(|family| family.name);
+        let scrape = ailurus_kafka::telemetry::Scrape { pushes: [(0, 0)].into(), ..Default::default() };
+        families.extend(client_metrics::own_families(&scrape));
+        families.sort_by_key(|family| family.name.clone());
         families
     }
 
@@ -588,7 +592,7 @@ mod tests {
         let mut page = String::from(PAGE_HEAD);
         for family in all_families() {
             let labels: Vec<&str> =
-                family.samples.iter().flat_map(|sample| sample.labels.iter().map(|(name, _)| *name)).collect();
+                family.samples.iter().flat_map(|sample| sample.labels.iter().map(|(name, _)| &**name)).collect();
             let mut labels: Vec<String> = labels.iter().map(|label| format!("`{label}`")).collect();
             labels.dedup();
             labels.sort();
@@ -630,9 +634,9 @@ of kafka_exporter. All other names begin with `ailurus_`. Counters begin at 0 wh
         let exists = |name: &str| {
             families.iter().any(|family| match family.kind {
                 Kind::Histogram => {
-                    ["_bucket", "_sum", "_count"].iter().any(|end| name.strip_suffix(end) == Some(family.name))
+                    ["_bucket", "_sum", "_count"].iter().any(|end| name.strip_suffix(end) == Some(&family.name))
                 }
-                Kind::Counter | Kind::Gauge => name == family.name,
+                Kind::Counter | Kind::Gauge | Kind::Untyped => name == family.name,
             })
         };
         let mut found = 0;

@@ -93,6 +93,8 @@ impl std::fmt::Display for Resource {
 pub enum ConfigSource {
     /// Set on the topic.
     Topic,
+    /// Set on the group.
+    Group,
     /// Set dynamically on this broker.
     DynamicBroker,
     /// Set dynamically as the default of all brokers.
@@ -113,6 +115,7 @@ impl ConfigSource {
             3 => ConfigSource::DynamicDefault,
             4 => ConfigSource::Static,
             5 => ConfigSource::Default,
+            8 => ConfigSource::Group,
             other => ConfigSource::Other(other),
         }
     }
@@ -121,6 +124,7 @@ impl ConfigSource {
     pub fn name(self) -> &'static str {
         match self {
             ConfigSource::Topic => "DYNAMIC_TOPIC_CONFIG",
+            ConfigSource::Group => "DYNAMIC_GROUP_CONFIG",
             ConfigSource::DynamicBroker => "DYNAMIC_BROKER_CONFIG",
             ConfigSource::DynamicDefault => "DYNAMIC_DEFAULT_BROKER_CONFIG",
             ConfigSource::Static => "STATIC_BROKER_CONFIG",

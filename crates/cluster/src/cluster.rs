@@ -172,8 +172,7 @@ impl Cluster {
         self.view.group_config(group)
     }
 
-    /// Returns the current telemetry subscriptions. Calls return the same allocation until a
-    /// subscription may have changed.
+    /// Returns the current telemetry subscriptions.
     pub fn subscriptions(&self) -> Rc<[Subscription]> {
         self.view.subscriptions()
     }

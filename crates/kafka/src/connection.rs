@@ -32,8 +32,9 @@ use ailurus_rt::{self as rt, Closer, Conn, ConnRx, ConnTx, Foreign, Lane, LocalB
 use crate::dispatch;
 use crate::intake::{self, End};
 use crate::liveness::Liveness;
+use crate::origin::Origin;
 use crate::quota::{self, AddressPlace};
-use crate::request::{Answer, Client, Order, Request};
+use crate::request::{Answer, Order, Request};
 use crate::shard::KafkaShard;
 
 /// Largest number of outstanding responses with which a connection still reads its next request.
@@ -119,21 +120,22 @@ impl Replies {
 
 /// Serves a connection until it ends.
 pub(crate) async fn serve(shard: Rc<KafkaShard>, conn: Conn) {
-    let client = Client { host: conn.peer().ip(), connected_at: rt::now() };
+    let origin = Origin::new(conn.peer(), rt::now());
     let Some(place) = admit(&shard, &conn).await else { return };
-    serve_admitted(shard, conn, client, place).await;
+    serve_admitted(shard, conn, place, origin).await;
 }
 
 /// Serves a connection until it ends or moves to another shard.
-async fn serve_admitted(shard: Rc<KafkaShard>, conn: Conn, client: Client, place: Foreign<AddressPlace>) {
+async fn serve_admitted(shard: Rc<KafkaShard>, conn: Conn, place: Foreign<AddressPlace>, origin: Origin) {
+    let origin = Rc::new(origin);
     let (rx, tx) = conn.split();
     let liveness = Rc::new(Liveness::new(rx.closer()));
     let Some(_registered) = shard.connections().register(&liveness) else { return };
     let replies = Rc::new(Replies::default());
     let mut writer = rt::spawn(rt::TaskClass::Kafka, write(replies.clone(), tx, liveness.clone()));
-    let end = liveness.unless_gone(pin!(read(&shard, rx, &replies, &liveness, client))).await;
+    let end = liveness.unless_gone(pin!(read(&shard, rx, &replies, &liveness, &origin))).await;
     if let Some(Err(End::Refused(reason))) = end {
-        shard.refusals().note(client.host, None, reason);
+        shard.refusals().note(origin.address().ip(), None, reason);
     }
     if matches!(end, Some(Err(End::Refused(_) | End::Cut))) {
         let refused = &shard.stats().refused_connections;
@@ -142,7 +144,7 @@ async fn serve_admitted(shard: Rc<KafkaShard>, conn: Conn, client: Client, place
     replies.end();
     if let Some(Ok(Some(rx))) = end {
         if let Some(Some(tx)) = liveness.unless_gone(Pin::new(&mut writer)).await {
-            return move_away(&shard, Conn::join(rx, tx), client, place);
+            return move_away(&shard, Conn::join(rx, tx), place, Rc::unwrap_or_clone(origin));
         }
     } else if !matches!(end, None | Some(Err(End::Gone))) {
         liveness.unless_gone(pin!(last_answers(&mut writer, liveness.closer()))).await;
@@ -153,11 +155,11 @@ async fn serve_admitted(shard: Rc<KafkaShard>, conn: Conn, client: Client, place
 }
 
 /// Continues a connection on the active shard with the fewest connections.
-fn move_away(shard: &KafkaShard, conn: Conn, client: Client, place: Foreign<AddressPlace>) {
+fn move_away(shard: &KafkaShard, conn: Conn, place: Foreign<AddressPlace>, origin: Origin) {
     let shards = shard.sharded();
     conn.move_to(rt::net::better_shard().unwrap_or(rt::this_shard()), Lane::Kafka, move |conn| -> LocalBoxFuture<()> {
         conn.admit(usize::MAX);
-        Box::pin(serve_admitted(shards.local(), conn, client, place))
+        Box::pin(serve_admitted(shards.local(), conn, place, origin))
     });
 }
 
@@ -211,11 +213,11 @@ async fn read(
     mut rx: ConnRx,
     replies: &Rc<Replies>,
     liveness: &Rc<Liveness>,
-    client: Client,
+    origin: &Rc<Origin>,
 ) -> Result<Option<ConnRx>, End> {
     let (mut active_shards, mut retry_at) = (rt::active_shards(), rt::Instant::ZERO);
     while let Some((frame, permit)) = intake::next_frame(shard, &mut rx, liveness).await? {
-        let request = Request::new(shard.clone(), frame, permit, client);
+        let request = Request::new(shard.clone(), frame, permit, origin.clone());
         let (request, Order { turn_end, earlier }) =
             request.map_err(|_| End::Refused("the request header is malformed"))?;
         let answer = answer(replies.clone(), request);

@@ -6,7 +6,8 @@ use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 use crate::api::api_versions::not_served;
 use crate::api::{
     api_versions, balance, configs, damage, delete_records, fetch, find_coordinator, groups, health, list_offsets,
-    log_dirs, metadata, offsets, produce, producers, quorum, reassignments, topics, transactions, unconfigured,
+    log_dirs, metadata, offsets, produce, producers, quorum, reassignments, telemetry, topics, transactions,
+    unconfigured,
 };
 use crate::refusals::why_not_served;
 use crate::request::{Answer, Request};
@@ -64,7 +65,7 @@ fn unsupported(request: &Request) -> Answer {
         request.log_refusal(format!("{api} version {version} is not supported"));
         return Answer::Close;
     }
-    let response = api_versions::unsupported_version();
+    let response = api_versions::unsupported_version(request);
     let encoded = encode_response(header.correlation_id, 0, &response);
     encoded.map_or(Answer::Close, |parts| Answer::Send(parts, Vec::new()))
 }
@@ -133,6 +134,12 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::DeleteAcls => handle!(unconfigured::delete_acls),
         ApiKey::DescribeClientQuotas => handle!(unconfigured::describe_client_quotas),
         ApiKey::DescribeUserScramCredentials => handle!(unconfigured::describe_user_scram_credentials),
+        ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry if !request.shard().settings().telemetry_enable => {
+            request.log_refusal("the client sends telemetry, and telemetry.enable is false");
+            Ok(Answer::Close)
+        }
+        ApiKey::GetTelemetrySubscriptions => Box::pin(async { handle!(telemetry::get_subscriptions) }).await,
+        ApiKey::PushTelemetry => Box::pin(async { handle!(telemetry::push) }).await,
         ApiKey::FindCoordinator => handle!(find_coordinator::find_coordinator),
         ApiKey::JoinGroup => handle!(groups::join_group),
         ApiKey::SyncGroup => handle!(groups::sync_group),

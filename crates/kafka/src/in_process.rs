@@ -16,9 +16,15 @@ use bytes::Bytes;
 
 use crate::dispatch;
 use crate::nodes::{Endpoint, Nodes};
-use crate::request::{Answer, Client, Request};
+use crate::origin::Origin;
+use crate::request::{Answer, Request};
 use crate::server::start_shards;
 use crate::shard::KafkaShard;
+
+thread_local! {
+    /// The client of all requests. As on a connection, it is not allocated for each request.
+    static ORIGIN: Rc<Origin> = Rc::new(Origin::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now()));
+}
 
 /// Starts the Kafka server's part on each shard, without listeners. Must be called on shard 0.
 pub async fn start(cluster: Sharded<Cluster>, groups: Groups) -> Sharded<KafkaShard> {
@@ -36,8 +42,7 @@ pub async fn answer(shard: Rc<KafkaShard>, frame: Bytes) -> Option<Vec<Bytes>> {
     let length = frame.len() - LENGTH_BYTES;
     let memory = shard.admission().for_frame(length as u64).all().clone();
     let permit = memory.acquire((rt::net::footprint(length) as u64).min(memory.largest())).await;
-    let client = Client { host: Ipv4Addr::LOCALHOST.into(), connected_at: rt::now() };
-    let request = Request::new(shard, frame.slice(LENGTH_BYTES..), permit, client);
+    let request = Request::new(shard, frame.slice(LENGTH_BYTES..), permit, ORIGIN.with(Rc::clone));
     let (request, order) = request.expect("the caller made a valid frame");
     // No earlier response has to be sent first.
     drop(order);

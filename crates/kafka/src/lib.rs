@@ -23,6 +23,7 @@
 //! - `brokers`: the nodes and leaders that responses name; `partitions`: finds partitions and asks
 //!   their leaders; `entries`: requests that name an item more than once; `errors`: Kafka's code
 //!   for each refusal; `succession`: responses wait for the next leader of a partition.
+//! - [`telemetry`]: the metrics that clients send; `origin`: the client of a connection.
 //! - [`stats`]: metrics; `refusals`: log lines about refused clients; [`in_process`]: requests
 //!   without sockets, for benchmarks.
 
@@ -38,6 +39,7 @@ pub mod in_process;
 mod intake;
 mod liveness;
 pub mod nodes;
+mod origin;
 mod partitions;
 mod quota;
 mod refusals;
@@ -47,6 +49,7 @@ pub mod shard;
 pub mod stats;
 mod succession;
 mod sweeper;
+pub mod telemetry;
 #[cfg(test)]
 mod tests;
 

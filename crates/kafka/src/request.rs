@@ -25,6 +25,7 @@ use bytes::Bytes;
 
 use crate::brokers::Brokers;
 use crate::nodes::Nodes;
+use crate::origin::Origin;
 use crate::shard::KafkaShard;
 
 /// The outcome of a request.
@@ -49,19 +50,11 @@ impl Answer {
     }
 }
 
-/// The client at the other end of a connection.
-#[derive(Clone, Copy)]
-pub(crate) struct Client {
-    pub(crate) host: IpAddr,
-    /// The time at which the connection was accepted.
-    pub(crate) connected_at: Instant,
-}
-
 /// A request that is being handled.
 pub(crate) struct Request {
     shard: Rc<KafkaShard>,
     header: RequestHeader,
-    client: Client,
+    origin: Rc<Origin>,
     received: Instant,
     /// The part of the frame after the header. Empty once it has been decoded.
     body: Bytes,
@@ -99,7 +92,7 @@ impl Request {
         shard: Rc<KafkaShard>,
         frame: Bytes,
         permit: Permit,
-        client: Client,
+        origin: Rc<Origin>,
     ) -> Result<(Request, Order), WireError> {
         let mut body = frame;
         let header = RequestHeader::decode(&mut body)?;
@@ -108,7 +101,7 @@ impl Request {
         let request = Request {
             shard,
             header,
-            client,
+            origin,
             received: rt::now(),
             body,
             permit: Some(permit),
@@ -168,12 +161,17 @@ impl Request {
 
     /// Returns the client's address.
     pub(crate) fn client_host(&self) -> IpAddr {
-        self.client.host
+        self.origin.address().ip()
     }
 
     /// Returns when the request's connection was accepted.
     pub(crate) fn connected_at(&self) -> Instant {
-        self.client.connected_at
+        self.origin.connected_at()
+    }
+
+    /// Returns the client of the request's connection.
+    pub(crate) fn origin(&self) -> &Origin {
+        &self.origin
     }
 
     /// Returns when the whole request had been read.
@@ -189,7 +187,7 @@ impl Request {
 
     /// Logs that the broker does not serve this request, or refuses what it asks for, and why.
     pub(crate) fn log_refusal(&self, reason: impl Into<Cow<'static, str>>) {
-        self.shard.refusals().note(self.client.host, self.header.client_id.as_deref(), reason);
+        self.shard.refusals().note(self.client_host(), self.header.client_id.as_deref(), reason);
     }
 
     /// Returns whether this broker is cut off from the cluster. If so, the connection is closed in

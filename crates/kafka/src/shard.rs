@@ -19,6 +19,7 @@ use crate::nodes::Nodes;
 use crate::quota::AddressQuota;
 use crate::refusals::Refusals;
 use crate::stats::KafkaStats;
+use crate::telemetry::{self, Instances};
 
 /// The part of the Kafka server that runs on one shard.
 pub struct KafkaShard {
@@ -34,12 +35,15 @@ pub struct KafkaShard {
     waits: Waits,
     stats: KafkaStats,
     refusals: Refusals,
+    /// Used only on the shard [`telemetry::OWNER`].
+    telemetry: RefCell<Instances>,
 }
 
 impl KafkaShard {
     pub(crate) fn new(cluster: Rc<Cluster>, groups: Groups, transactions: Transactions, nodes: Arc<Nodes>) -> Self {
         let slots = cluster.settings().max_incremental_fetch_session_cache_slots as usize;
         KafkaShard {
+            telemetry: RefCell::new(Instances::new(cluster.settings().telemetry_memory_bytes as usize)),
             sessions: RefCell::new(Sessions::new(
                 slots / usize::from(rt::shard_count()),
                 cluster.limits().session_bytes,
@@ -120,6 +124,15 @@ impl KafkaShard {
 
     pub(crate) fn refusals(&self) -> &Refusals {
         &self.refusals
+    }
+
+    /// Borrows the clients that send metrics. The borrow must not be held across an await.
+    ///
+    /// # Panics
+    /// On a shard other than [`telemetry::OWNER`].
+    pub fn telemetry(&self) -> RefMut<'_, Instances> {
+        assert_eq!(rt::this_shard(), telemetry::OWNER, "one shard knows all client instances");
+        self.telemetry.borrow_mut()
     }
 
     /// Returns the metrics of this shard since the broker started.

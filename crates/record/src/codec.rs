@@ -79,7 +79,7 @@ impl Default for Limits {
 
 impl Codec {
     /// Returns the codec for the three codec bits of a batch's attributes, if there is one.
-    pub(crate) fn from_id(id: u8) -> Option<Codec> {
+    pub fn from_id(id: u8) -> Option<Codec> {
         match id {
             0 => Some(Codec::None),
             1 => Some(Codec::Gzip),

@@ -50,6 +50,17 @@ fn served() -> Vec<ApiVersion> {
     apis.map(version).collect()
 }
 
+/// Returns the APIs that this broker offers with its settings. Clients send telemetry to every
+/// broker that advertises it.
+fn advertised(request: &Request) -> Vec<ApiVersion> {
+    let mut apis = served();
+    if !request.shard().settings().telemetry_enable {
+        let telemetry = [ApiKey::GetTelemetrySubscriptions, ApiKey::PushTelemetry].map(ApiKey::code);
+        apis.retain(|api| !telemetry.contains(&api.api_key));
+    }
+    apis
+}
+
 /// The level of `metadata.version` that Kafka calls 4.0-IV3. Tools derive the broker's version from
 /// it. Kafka 4.0 is the latest release of which this broker serves all versions of the APIs that
 /// producers, consumers and groups use. `inter.broker.protocol.version` names the same release.
@@ -100,8 +111,11 @@ pub(crate) async fn api_versions(request: &mut Request, body: ApiVersionsRequest
     if request.version() >= 3 && !(named(&body.client_software_name) && named(&body.client_software_version)) {
         return ApiVersionsResponse { error_code: ErrorCode::InvalidRequest, ..Default::default() };
     }
+    if request.version() >= 3 {
+        request.origin().set_software(&body.client_software_name, &body.client_software_version);
+    }
     ApiVersionsResponse {
-        api_keys: served(),
+        api_keys: advertised(request),
         supported_features: supported_features(request.version()),
         // Clients keep the levels of the highest epoch that they have seen.
         finalized_features_epoch: request.cluster().state().revision().0 as i64,
@@ -111,8 +125,12 @@ pub(crate) async fn api_versions(request: &mut Request, body: ApiVersionsRequest
 }
 
 /// Returns the response to a request of an unknown version. It is sent in version 0 (KIP-511).
-pub(crate) fn unsupported_version() -> ApiVersionsResponse {
-    ApiVersionsResponse { error_code: ErrorCode::UnsupportedVersion, api_keys: served(), ..Default::default() }
+pub(crate) fn unsupported_version(request: &Request) -> ApiVersionsResponse {
+    ApiVersionsResponse {
+        error_code: ErrorCode::UnsupportedVersion,
+        api_keys: advertised(request),
+        ..Default::default()
+    }
 }
 
 /// Returns whether `text` is a valid name or version of client software by Kafka's rule: letters,

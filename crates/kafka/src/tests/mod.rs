@@ -17,6 +17,7 @@ mod nodes;
 mod partitions;
 mod produce;
 mod sockets;
+mod telemetry;
 mod trio;
 
 use std::net::Ipv4Addr;

@@ -6,6 +6,7 @@ use std::io::{self, BufRead, Read};
 use super::snappy::{self, SnappyReader};
 use super::{Codec, Limits, lz4};
 use crate::RecordError;
+use crate::workspace::Workspace;
 
 impl Codec {
     /// Decompresses a small batch of at most `content_max` bytes into one buffer, if that is
@@ -42,6 +43,30 @@ impl Codec {
                 Some(0) => return Ok(out),
                 Some(read) => out.extend_from_slice(&chunk[..read]),
             }
+        }
+    }
+
+    /// Like [`Codec::decompress`], with the memory and the pauses of `workspace`. The permit covers
+    /// the result.
+    pub async fn decompress_in<W: Workspace>(
+        self,
+        bytes: &[u8],
+        limits: &Limits,
+        workspace: &W,
+    ) -> Result<(Vec<u8>, W::Permit), RecordError> {
+        let need = self.need(bytes, limits);
+        let needed = need.memory + need.content;
+        let permit = workspace.memory(needed).await.ok_or(RecordError::Memory { needed })?;
+        let mut stream = Decompressor::new(self, bytes, limits)?;
+        let mut out = Vec::with_capacity(need.content as usize);
+        let mut chunk = vec![0; limits.window_bytes];
+        loop {
+            match stream.read(&mut chunk)? {
+                None => {}
+                Some(0) => return Ok((out, permit)),
+                Some(read) => out.extend_from_slice(&chunk[..read]),
+            }
+            workspace.pause().await;
         }
     }
 }

@@ -130,7 +130,7 @@ settings! {
     max_incremental_fetch_session_cache_slots: i32 = "max.incremental.fetch.session.cache.slots" { default: Some("1000"), valid: AtLeast(0), example: "10000" }
 
     "Shortest session timeout that a member of a group can choose."
-    group_min_session_timeout_ms: i32 = "group.min.session.timeout.ms" { unit: Milliseconds, default: Some("6000"), valid: AtLeast(1), example: "1000" }
+    group_min_session_timeout_ms: i32 = "group.min.session.timeout.ms" { unit: Milliseconds, default: Some("6000"), valid: AtLeast(0), example: "1000" }
     "Longest session timeout that a member of a group can choose."
     group_max_session_timeout_ms: i32 = "group.max.session.timeout.ms" { unit: Milliseconds, default: Some("1800000"), valid: AtLeast(1), example: "300000" }
     "How long the first join of an empty group waits for more members."
@@ -227,4 +227,6 @@ settings! {
     telemetry_enable: bool = "telemetry.enable" { default: Some("false"), example: "true" }
     "Maximum size of the metrics that a client sends at a time, before and after decompression."
     telemetry_max_bytes: i32 = "telemetry.max.bytes" { unit: Bytes, default: Some("1048576"), valid: Between(1, 16 << 20), example: "262144" }
+    "Memory for the latest metrics of all clients, in addition to `memory.bytes`. When it is used up, the metrics of further clients are refused. A scrape briefly needs about three times as much."
+    telemetry_memory_bytes: i64 = "telemetry.memory.bytes" { unit: Bytes, default: Some("16777216"), valid: AtLeast(1 << 20), example: "134217728" }
 }

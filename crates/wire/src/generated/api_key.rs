@@ -121,6 +121,10 @@ pub enum ApiKey {
     ConsumerGroupHeartbeat = 68,
     /// Describes consumer groups (KIP-848).
     ConsumerGroupDescribe = 69,
+    /// Asks which metrics the client should send, and how often (KIP-714).
+    GetTelemetrySubscriptions = 71,
+    /// Sends the metrics of a client (KIP-714).
+    PushTelemetry = 72,
     /// Lists the resources that have configurations (KIP-1142). Version 0 lists those of client
     /// metrics only.
     ListConfigResources = 74,
@@ -210,6 +214,8 @@ impl ApiKey {
         ApiKey::ListTransactions,
         ApiKey::ConsumerGroupHeartbeat,
         ApiKey::ConsumerGroupDescribe,
+        ApiKey::GetTelemetrySubscriptions,
+        ApiKey::PushTelemetry,
         ApiKey::ListConfigResources,
         ApiKey::DescribeTopicPartitions,
         ApiKey::ShareGroupHeartbeat,
@@ -280,6 +286,8 @@ ApiKey::DescribeTransactions => Facts { name: "DescribeTransactions", versions: 
 ApiKey::ListTransactions => Facts { name: "ListTransactions", versions: (0, 2), advertised: (0, 2), flexible: Some(0) },
 ApiKey::ConsumerGroupHeartbeat => Facts { name: "ConsumerGroupHeartbeat", versions: (0, 1), advertised: (0, 1), flexible: Some(0) },
 ApiKey::ConsumerGroupDescribe => Facts { name: "ConsumerGroupDescribe", versions: (0, 1), advertised: (0, 1), flexible: Some(0) },
+ApiKey::GetTelemetrySubscriptions => Facts { name: "GetTelemetrySubscriptions", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+ApiKey::PushTelemetry => Facts { name: "PushTelemetry", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::ListConfigResources => Facts { name: "ListConfigResources", versions: (0, 1), advertised: (0, 1), flexible: Some(0) },
 ApiKey::DescribeTopicPartitions => Facts { name: "DescribeTopicPartitions", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::ShareGroupHeartbeat => Facts { name: "ShareGroupHeartbeat", versions: (1, 1), advertised: (1, 1), flexible: Some(0) },

@@ -39,6 +39,7 @@ pub mod elect_leaders;
 pub mod end_txn;
 pub mod fetch;
 pub mod find_coordinator;
+pub mod get_telemetry_subscriptions;
 pub mod heartbeat;
 pub mod incremental_alter_configs;
 pub mod init_producer_id;
@@ -55,6 +56,7 @@ pub mod offset_delete;
 pub mod offset_fetch;
 pub mod offset_for_leader_epoch;
 pub mod produce;
+pub mod push_telemetry;
 pub mod recover_partition;
 pub mod sasl_authenticate;
 pub mod sasl_handshake;
@@ -124,6 +126,8 @@ DescribeTransactions describe_transactions DescribeTransactionsRequest DescribeT
 ListTransactions list_transactions ListTransactionsRequest ListTransactionsResponse,
 ConsumerGroupHeartbeat consumer_group_heartbeat ConsumerGroupHeartbeatRequest ConsumerGroupHeartbeatResponse,
 ConsumerGroupDescribe consumer_group_describe ConsumerGroupDescribeRequest ConsumerGroupDescribeResponse,
+GetTelemetrySubscriptions get_telemetry_subscriptions GetTelemetrySubscriptionsRequest GetTelemetrySubscriptionsResponse,
+PushTelemetry push_telemetry PushTelemetryRequest PushTelemetryResponse,
 ListConfigResources list_config_resources ListConfigResourcesRequest ListConfigResourcesResponse,
 DescribeTopicPartitions describe_topic_partitions DescribeTopicPartitionsRequest DescribeTopicPartitionsResponse,
 ShareGroupHeartbeat share_group_heartbeat ShareGroupHeartbeatRequest ShareGroupHeartbeatResponse,
@@ -200,6 +204,8 @@ DescribeTransactions describe_transactions DescribeTransactionsRequest DescribeT
 ListTransactions list_transactions ListTransactionsRequest ListTransactionsResponse,
 ConsumerGroupHeartbeat consumer_group_heartbeat ConsumerGroupHeartbeatRequest ConsumerGroupHeartbeatResponse,
 ConsumerGroupDescribe consumer_group_describe ConsumerGroupDescribeRequest ConsumerGroupDescribeResponse,
+GetTelemetrySubscriptions get_telemetry_subscriptions GetTelemetrySubscriptionsRequest GetTelemetrySubscriptionsResponse,
+PushTelemetry push_telemetry PushTelemetryRequest PushTelemetryResponse,
 ListConfigResources list_config_resources ListConfigResourcesRequest ListConfigResourcesResponse,
 DescribeTopicPartitions describe_topic_partitions DescribeTopicPartitionsRequest DescribeTopicPartitionsResponse,
 ShareGroupHeartbeat share_group_heartbeat ShareGroupHeartbeatRequest ShareGroupHeartbeatResponse,

@@ -12,7 +12,7 @@
 mod enlist;
 mod owner;
 mod response;
-mod verify;
+pub(super) mod verify;
 
 use std::rc::Rc;
 use std::sync::Arc;

@@ -1,0 +1,50 @@
+//! What the broker knows about the client at the other end of a connection.
+
+use std::cell::RefCell;
+use std::net::SocketAddr;
+
+use ailurus_rt::Instant;
+
+/// The part of a client's name for itself or its software that is kept, in bytes. Telemetry matches
+/// these names with regular expressions, and repeats the client id in each series.
+const NAME_BYTES_MAX: usize = 255;
+
+/// The client of one connection.
+#[derive(Clone)]
+pub(crate) struct Origin {
+    address: SocketAddr,
+    connected_at: Instant,
+    /// The name and the version from the latest ApiVersions request (KIP-511).
+    software: RefCell<Option<(String, String)>>,
+}
+
+impl Origin {
+    pub(crate) fn new(address: SocketAddr, connected_at: Instant) -> Self {
+        Origin { address, connected_at, software: RefCell::new(None) }
+    }
+
+    /// Returns the address that the client connects from.
+    pub(crate) fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Returns when the connection was accepted.
+    pub(crate) fn connected_at(&self) -> Instant {
+        self.connected_at
+    }
+
+    /// Returns the name and the version of the client's software. As in Kafka, both are `unknown`
+    /// until the client has named them.
+    pub(crate) fn software(&self) -> (String, String) {
+        self.software.borrow().clone().unwrap_or_else(|| ("unknown".to_owned(), "unknown".to_owned()))
+    }
+
+    pub(crate) fn set_software(&self, name: &str, version: &str) {
+        self.software.replace(Some((shortened(name), shortened(version))));
+    }
+}
+
+/// Returns the first [`NAME_BYTES_MAX`] bytes of a name.
+pub(crate) fn shortened(name: &str) -> String {
+    name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned()
+}

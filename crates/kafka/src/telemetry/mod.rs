@@ -1,0 +1,26 @@
+//! Client telemetry (KIP-714): the broker asks clients for their metrics, and keeps the latest ones
+//! for the next scrape.
+//!
+//! The shard that receives a request does the work whose cost the client decides: it matches the
+//! subscriptions, decompresses and decodes. One shard, the [`OWNER`], knows all client instances
+//! and keeps their reports. Nothing is stored on disk.
+//!
+//! Reading order:
+//! - `terms`: what the subscriptions ask of one client.
+//! - `protobuf`, `otlp`: decoding of the metrics; `report`: the result, with names that are valid
+//!   in Prometheus.
+//! - `instances`: the known clients, their throttling, expiry and memory.
+
+mod instances;
+pub(crate) mod otlp;
+pub(crate) mod protobuf;
+pub(crate) mod report;
+pub(crate) mod terms;
+
+use ailurus_model::ShardId;
+
+pub use instances::{Instances, Scrape};
+pub use report::{Labels, Report};
+
+/// The shard that knows the client instances. It is active with any number of shards.
+pub const OWNER: ShardId = ShardId(0);

@@ -40,11 +40,11 @@ KIP_848 = "+848"
 #: The units that run with KIP-848 without `--full`, too.
 KIP_848_SHORT = ["0018+848", "0056+848", "0069+848", "0103+848", "0113+848/x_incremental_rebalances", "0118+848"]
 PASSED_MIN = 60
-#: Most tests ask a function in test.c for a topic with one replica. This replacement makes the
-#: function ask for the default of the cluster instead. The library is not changed.
+#: Most tests ask a function in test.c for a topic with one or three replicas. This replacement makes
+#: the function ask for the default of the cluster instead. The library is not changed.
 REPLICATION_PATCH = (
     "rd_kafka_NewTopic_new(topicname, partition_cnt, replication_factor,",
-    "rd_kafka_NewTopic_new(topicname, partition_cnt, replication_factor == 1 ? -1 : replication_factor,",
+    "rd_kafka_NewTopic_new(topicname, partition_cnt, replication_factor == 1 || replication_factor == 3 ? -1 : replication_factor,",
 )
 #: Tests that run only with at least three brokers.
 CLUSTER_ONLY = ["0101"]
@@ -93,7 +93,7 @@ def _build_runner(out: typing.TextIO) -> None:
 
 
 def build_java(jars: pathlib.Path, out: typing.TextIO) -> None:
-    """Compiles the Java clients that tests 0098 and 0113 start."""
+    """Compiles the Java clients that test 0098 starts."""
     sources = FOLDER / "tests" / "java"
     (sources / "run-class.sh").chmod(0o755)
     if not any(sources.glob("*.class")):

@@ -17,6 +17,7 @@ use crate::driver::{SliceDriver, is_there};
 use crate::error::GroupError;
 use crate::group_log::GroupLog;
 use crate::request::CommitRequest;
+use crate::share::budget::Budget;
 use crate::slice::Slice;
 use crate::slices::Slices;
 
@@ -66,6 +67,16 @@ impl Coordinator {
 
     pub(crate) fn cluster(&self) -> &Rc<Cluster> {
         &self.cluster
+    }
+
+    /// Returns the gate that is closed when the coordinator stops.
+    pub(crate) fn gate(&self) -> &rt::Gate {
+        &self.gate
+    }
+
+    /// Returns the memory of this shard's groups.
+    pub(crate) fn budget(&self) -> Budget {
+        Budget::new(self.held.clone(), self.cluster.limits().group_bytes)
     }
 
     /// Returns the partition that stores this group, or `None` if `__consumer_offsets` does not

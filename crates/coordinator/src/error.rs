@@ -85,6 +85,10 @@ errors! {
     InvalidRegularExpression,
     /// The version of the request cannot express what the group requires.
     UnsupportedVersion,
+    /// A later leader of the partition has claimed the share-partition.
+    FencedLeaderEpoch,
+    /// The claim on a share-partition has ended.
+    FencedStateEpoch,
 }
 
 impl GroupError {

@@ -18,6 +18,7 @@ use crate::driver::SliceDriver;
 use crate::error::GroupError;
 use crate::group::{Answer, Effects};
 use crate::lag::{GroupLag, Readable};
+use crate::relay;
 use crate::request::{
     CommitRequest, DescribedGroup, FetchRequest, FetchedTopics, HeartbeatRequest, JoinReply, JoinRequest, LeaveReply,
     LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest, PartitionErrors, Refuse, SyncReply, SyncRequest,
@@ -45,6 +46,7 @@ impl Groups {
     pub async fn start(cluster: Sharded<Cluster>) -> Self {
         let parts = Sharded::start(move |_| Coordinator::new(cluster.local())).await;
         parts.map(Lane::Cluster, |part: &Rc<Coordinator>| part.start()).await;
+        parts.map(Lane::Cluster, move |_| relay::listen(parts)).await;
         Groups { parts }
     }
 
@@ -52,7 +54,11 @@ impl Groups {
     /// before the cluster is stopped.
     pub async fn stop(self) {
         self.parts.map_async(Lane::Cluster, |part: Rc<Coordinator>| async move { part.close().await }).await;
-        self.parts.stop().await;
+        relay::stop(self.parts).await;
+    }
+
+    pub(crate) fn parts(&self) -> Sharded<Coordinator> {
+        self.parts
     }
 
     /// Returns the partition of `__consumer_offsets` that stores this group, or `None` if the topic
@@ -240,7 +246,7 @@ impl Groups {
     }
 
     /// Runs `ask` with the group's slice and the coordinator of the shard that owns it.
-    async fn on_part<R, F>(
+    pub(crate) async fn on_part<R, F>(
         &self,
         group_id: &str,
         ask: impl FnOnce(Rc<Coordinator>, Rc<SliceDriver>) -> F + Send + 'static,

@@ -32,6 +32,7 @@
 //! - `group_log`: log lines about groups; `driver`: the runtime of a slice of groups;
 //!   `coordinator`: all such slices of a shard
 //! - `lag`: consumer lag
+//! - [`share`]: share groups, with a reading order of their own
 //! - `groups`: the interface for the Kafka API and the admin HTTP server
 
 mod catalog;
@@ -50,6 +51,7 @@ mod pending;
 mod relay;
 mod request;
 mod runtime;
+pub mod share;
 mod slice;
 mod slice_log;
 mod slices;

@@ -401,4 +401,25 @@ pub struct ListedGroup {
     pub protocol_type: String,
     /// The group's state.
     pub state: GroupState,
+    /// The group's type.
+    pub group_type: GroupType,
+}
+
+/// The protocol with which the members of a group talk to their coordinator.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum GroupType {
+    /// JoinGroup and SyncGroup.
+    Classic,
+    /// ShareGroupHeartbeat (KIP-932).
+    Share,
+}
+
+impl GroupType {
+    /// Returns Kafka's name of the type.
+    pub fn name(self) -> &'static str {
+        match self {
+            GroupType::Classic => "classic",
+            GroupType::Share => "share",
+        }
+    }
 }

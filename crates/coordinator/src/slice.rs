@@ -33,10 +33,12 @@ use crate::group::{Cx, Effects, Group, Joining, group_bytes};
 use crate::lag::{GroupLag, Readable};
 use crate::pending::{OffsetKey, Pending, PendingOffset, pending_bytes};
 use crate::request::{
-    CommitRequest, DescribedGroup, FetchRequest, FetchedPartition, FetchedTopics, GroupState, HeartbeatRequest,
-    JoinReply, JoinRequest, LeaveReply, LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest, PartitionErrors,
-    SyncReply, SyncRequest, Token,
+    CommitRequest, DescribedGroup, FetchRequest, FetchedPartition, FetchedTopics, GroupState, GroupType,
+    HeartbeatRequest, JoinReply, JoinRequest, LeaveReply, LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest,
+    PartitionErrors, SyncReply, SyncRequest, Token,
 };
+use crate::share::budget::Budget;
+use crate::share::groups::{Decision, ShareGroups, records};
 
 /// Returns the partition of `__consumer_offsets` that stores this group, out of `partitions`. The
 /// result must equal Kafka's, because tools compute it too: it uses Java's string hash over UTF-16
@@ -69,6 +71,8 @@ pub struct Slice {
     config: Rc<GroupConfig>,
     catalog: Rc<dyn Catalog>,
     groups: HashMap<Rc<str>, Slot>,
+    /// The share groups. No id is both here and in `groups`.
+    shares: ShareGroups,
     /// The time at which each group must be checked next. Never later than the group's next
     /// deadline.
     timers: BTreeSet<(Tick, Rc<str>)>,
@@ -98,10 +102,12 @@ impl Slice {
     /// shared with other slices.
     pub(crate) fn with_held(config: Rc<GroupConfig>, held: Rc<Cell<u64>>) -> Self {
         let catalog = Rc::new(MemoryCatalog::default());
+        let shares = ShareGroups::new(Budget::new(held.clone(), config.group_bytes_max));
         Slice {
             config,
             catalog,
             groups: HashMap::default(),
+            shares,
             timers: BTreeSet::new(),
             next_place: 0,
             pending: Pending::default(),
@@ -113,6 +119,29 @@ impl Slice {
     pub fn with_catalog(mut self, catalog: Rc<dyn Catalog>) -> Self {
         self.catalog = catalog;
         self
+    }
+
+    pub(crate) fn shares(&self) -> &ShareGroups {
+        &self.shares
+    }
+
+    pub(crate) fn shares_mut(&mut self) -> &mut ShareGroups {
+        &mut self.shares
+    }
+
+    /// Runs a decision about a share group, unless the id belongs to a group of another type.
+    pub(crate) fn decide_share(
+        &self,
+        group_id: &str,
+        effects: &mut Effects,
+        decide: impl FnOnce(&ShareGroups) -> Decision,
+    ) -> Result<(), GroupError> {
+        // Pending offsets create their group when their transaction commits.
+        if self.groups.contains_key(group_id) || !self.pending.keys_of(group_id).is_empty() {
+            return Err(GroupError::GroupIdNotFound);
+        }
+        effects.records.extend(records(group_id, decide(&self.shares)?));
+        Ok(())
     }
 
     /// Handles JoinGroup. `uuid` is a new random number from which a member id is made if the
@@ -136,6 +165,9 @@ impl Slice {
     fn check_join(&self, request: &JoinRequest) -> Result<(), GroupError> {
         if request.group_id.is_empty() {
             return Err(GroupError::InvalidGroupId);
+        }
+        if self.shares.contains(&request.group_id) {
+            return Err(GroupError::InconsistentGroupProtocol);
         }
         let bounds = self.config.min_session_timeout_ms..=self.config.max_session_timeout_ms;
         if !bounds.contains(&request.session_timeout_ms) {
@@ -217,6 +249,7 @@ impl Slice {
     pub fn commit(&mut self, now: Now, request: CommitRequest, effects: &mut Effects) -> PartitionErrors {
         let checked = match self.groups.get(request.group_id.as_str()) {
             Some(slot) => slot.group.check_commit(&request),
+            None if self.shares.contains(&request.group_id) => Err(GroupError::GroupIdNotFound),
             None if !string_fits(&request.group_id) => Err(GroupError::InvalidGroupId),
             None if request.generation < 0 => Ok(()),
             // The group no longer exists. The error makes the member join again.
@@ -256,7 +289,9 @@ impl Slice {
     ) -> Result<FetchedTopics, GroupError> {
         let fetched = match self.groups.get(request.group_id.as_str()) {
             Some(slot) => slot.group.offsets().fetch(request, there),
-            None if request.member_epoch >= 0 => return Err(GroupError::GroupIdNotFound),
+            None if request.member_epoch >= 0 || self.shares.contains(&request.group_id) => {
+                return Err(GroupError::GroupIdNotFound);
+            }
             None => Group::new(Rc::from("")).offsets().fetch(request, there),
         };
         Ok(self.without_unstable(request, fetched))
@@ -279,6 +314,9 @@ impl Slice {
 
     /// Handles DeleteGroups for one group.
     pub fn delete(&mut self, now: Now, group_id: &str, effects: &mut Effects) -> Result<(), GroupError> {
+        if self.shares.contains(group_id) {
+            return self.decide_share(group_id, effects, |shares| shares.delete(group_id));
+        }
         self.check_exists(group_id)?;
         self.with_group(now, group_id, effects, |group, cx| group.delete(cx))?;
         effects.records.extend(self.pending.keys_of(group_id).iter().map(|key| tombstone(key)));
@@ -307,21 +345,20 @@ impl Slice {
         let wanted = |names: &[String], name: &str| {
             names.is_empty() || names.iter().any(|wanted| wanted.eq_ignore_ascii_case(name))
         };
-        if !wanted(&filter.types, "classic") {
-            return Vec::new();
-        }
-        let groups = self.groups.values().map(|slot| &slot.group);
-        // A filter may have many more names than there are states. Compare them only once per
-        // state.
+        // A filter may have many more names than there are types and states. Compare them only once
+        // for each pair.
         let mut known = HashMap::default();
-        let mut is_wanted =
-            |state: GroupState| *known.entry(state.name()).or_insert_with(|| wanted(&filter.states, state.name()));
-        let listed = groups.filter(|group| is_wanted(group.state())).map(|group| ListedGroup {
+        let is_wanted = |group: &ListedGroup| {
+            let names = (group.group_type.name(), group.state.name());
+            *known.entry(names).or_insert_with(|| wanted(&filter.types, names.0) && wanted(&filter.states, names.1))
+        };
+        let groups = self.groups.values().map(|slot| &slot.group).map(|group| ListedGroup {
             group_id: group.id().to_string(),
             protocol_type: group.protocol_type().to_owned(),
             state: group.state(),
+            group_type: GroupType::Classic,
         });
-        let mut listed: Vec<_> = listed.collect();
+        let mut listed: Vec<_> = groups.chain(self.shares.list()).filter(is_wanted).collect();
         listed.sort_by(|one, other| one.group_id.cmp(&other.group_id));
         listed
     }
@@ -351,6 +388,7 @@ impl Slice {
         before: u64,
         effects: &mut Effects,
     ) {
+        effects.records.extend(records(group_id, self.shares.forget_topics(group_id, &deleted)));
         if self.groups.contains_key(group_id) {
             self.with_group(now, group_id, effects, |group, cx| group.offsets().forget_topics(cx, deleted, before));
             // A tombstone would also remove a pending offset of a new topic with the same name.
@@ -360,12 +398,14 @@ impl Slice {
 
     /// Returns whether the group has an offset of a topic for which `topics` returns true.
     pub(crate) fn has_offsets_of(&self, group_id: &str, topics: impl Fn(&str, TopicId) -> bool) -> bool {
-        self.groups.get(group_id).is_some_and(|slot| slot.group.offsets().has_offsets_of(topics))
+        !self.shares.forget_topics(group_id, &topics).is_empty()
+            || self.groups.get(group_id).is_some_and(|slot| slot.group.offsets().has_offsets_of(topics))
     }
 
     /// Processes the deadlines that have passed, once for each group. Deadlines that this call sets
     /// to the current time are processed by the next call.
     pub fn on_time(&mut self, now: Now, effects: &mut Effects) {
+        effects.records.extend(self.shares.on_time(now.tick));
         let due = self.timers.iter().take_while(|(due, _)| *due <= now.tick);
         let due: Vec<Rc<str>> = due.map(|(_, group_id)| group_id.clone()).collect();
         for group_id in due {
@@ -380,12 +420,12 @@ impl Slice {
     /// Returns the time at which [`Slice::on_time`] must be called next. An earlier call does no
     /// harm.
     pub fn next_deadline(&self) -> Option<Tick> {
-        self.timers.first().map(|(due, _)| *due)
+        self.timers.first().map(|(due, _)| *due).into_iter().chain(self.shares.next_deadline()).min()
     }
 
     /// Returns the ids of all groups, in no particular order.
     pub fn group_ids(&self) -> Vec<Rc<str>> {
-        self.groups.keys().cloned().collect()
+        self.groups.keys().chain(self.shares.ids()).cloned().collect()
     }
 
     /// Returns the state of a group, or `Dead` if it does not exist.
@@ -410,6 +450,7 @@ impl Slice {
         let (config, catalog) = (self.config.clone(), self.catalog.clone());
         let mut cx = Cx { now, config: &config, catalog: &*catalog, effects };
         match record {
+            Record::Share { group, change } => self.shares.replay(now.tick, group, change),
             Record::Group { group, value: None } if !self.groups.contains_key(group.as_str()) => {}
             Record::Offset { group, value: None, .. } if !self.groups.contains_key(group.as_str()) => {}
             Record::Group { group, value } => self.group(group).replay_group(&mut cx, value.as_ref()),
@@ -434,7 +475,8 @@ impl Slice {
 
     /// Completes loading, after all records have been applied.
     pub fn loaded(&mut self, now: Now, effects: &mut Effects) {
-        for group_id in self.group_ids() {
+        self.shares.loaded(now.tick);
+        for group_id in self.groups.keys().cloned().collect::<Vec<_>>() {
             self.with_group(now, &group_id, effects, |group, cx| group.loaded(cx));
             self.rearm(&group_id);
         }

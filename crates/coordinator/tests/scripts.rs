@@ -677,6 +677,7 @@ fn show_record(record: &Record) -> String {
             let at = value.commit_timestamp - BASE_UNIX_MS;
             format!("offset {group} {topic}/{partition}={}{epoch}{metadata} at={at}{until}", value.offset)
         }
+        Record::Share { .. } => unreachable!("these conversations have no share groups"),
         Record::Group { group, value: None } => format!("group {group} gone"),
         Record::Group { group, value: Some(value) } => {
             let option = |value: &Option<String>| value.clone().unwrap_or_else(|| "null".to_owned());

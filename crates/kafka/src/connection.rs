@@ -14,6 +14,7 @@
 //!   shard's sweeper closes all others (see `liveness`).
 //! - When a connection ends, its requests are dropped. The connection is counted until its requests
 //!   are gone.
+//! - The share sessions that a connection has opened end with it.
 //! - A receive operation is never abandoned while the connection is open. To end a receive
 //!   operation, the connection is shut down.
 
@@ -29,6 +30,7 @@ use std::time::Duration;
 use ailurus_base::sync::{Notify, oneshot};
 use ailurus_rt::{self as rt, Closer, Conn, ConnRx, ConnTx, Foreign, Lane, LocalBoxFuture, Task};
 
+use crate::api::share::session::close_all_of;
 use crate::dispatch;
 use crate::intake::{self, End};
 use crate::liveness::Liveness;
@@ -152,6 +154,9 @@ async fn serve_admitted(shard: Rc<KafkaShard>, conn: Conn, place: Foreign<Addres
     liveness.shut_down();
     writer.cancel().await;
     replies.cancel().await;
+    if let Some(tag) = origin.share_tag() {
+        Box::pin(close_all_of(shard.sharded(), tag)).await;
+    }
 }
 
 /// Continues a connection on the active shard with the fewest connections.

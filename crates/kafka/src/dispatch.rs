@@ -6,7 +6,7 @@ use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 use crate::api::api_versions::not_served;
 use crate::api::{
     api_versions, balance, configs, damage, delete_records, fetch, find_coordinator, groups, health, list_offsets,
-    log_dirs, metadata, offsets, produce, producers, quorum, reassignments, telemetry, topics, transactions,
+    log_dirs, metadata, offsets, produce, producers, quorum, reassignments, share, telemetry, topics, transactions,
     unconfigured,
 };
 use crate::refusals::why_not_served;
@@ -45,6 +45,8 @@ fn reads_latest_state(api: ApiKey) -> bool {
             | ApiKey::DescribeBalance
             | ApiKey::AlterBalance
             | ApiKey::OffsetDelete
+            | ApiKey::AlterShareGroupOffsets
+            | ApiKey::DeleteShareGroupOffsets
     )
 }
 
@@ -151,6 +153,17 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::OffsetCommit => handle!(offsets::offset_commit),
         ApiKey::OffsetFetch => handle!(offsets::offset_fetch),
         ApiKey::OffsetDelete => handle!(offsets::offset_delete),
+        ApiKey::ShareGroupHeartbeat => Box::pin(async { handle!(share::groups::share_group_heartbeat) }).await,
+        ApiKey::ShareGroupDescribe => Box::pin(async { handle!(share::groups::share_group_describe) }).await,
+        ApiKey::ShareFetch => Box::pin(async { handle!(share::fetch::share_fetch) }).await,
+        ApiKey::ShareAcknowledge => Box::pin(async { handle!(share::acknowledge::share_acknowledge) }).await,
+        ApiKey::DescribeShareGroupOffsets => {
+            Box::pin(async { handle!(share::offsets::describe_share_group_offsets) }).await
+        }
+        ApiKey::AlterShareGroupOffsets => Box::pin(async { handle!(share::offsets::alter_share_group_offsets) }).await,
+        ApiKey::DeleteShareGroupOffsets => {
+            Box::pin(async { handle!(share::offsets::delete_share_group_offsets) }).await
+        }
         // The message table contains APIs that are not served yet. Such a request is treated like
         // one of an unknown API. Every other API needs an arm above: the pattern names the APIs
         // that are not served, so a missing arm is a compile error.

@@ -5,12 +5,13 @@
 use ailurus_cluster::command::ConfigRefusal;
 use ailurus_cluster::plan::TopicRefusal;
 use ailurus_coordinator::GroupError;
+use ailurus_coordinator::share::ShareError;
 use ailurus_coordinator::transaction::{MarkerError, TransactionError};
 use ailurus_partition::{EpochMismatch, ReadError, Refusal, Refused};
 use ailurus_record::RecordError;
 use ailurus_replica::AckOutcome;
 use ailurus_settings::AlterError;
-use ailurus_wire::ErrorCode;
+use ailurus_wire::{ErrorCode, Str};
 
 /// An error code, and its reason as a text for users.
 pub(crate) type Explained = (ErrorCode, String);
@@ -67,6 +68,37 @@ pub(crate) fn of_marker(result: Result<(), MarkerError>) -> ErrorCode {
         Err(MarkerError::ProducerFenced) => ErrorCode::InvalidProducerEpoch,
         Err(MarkerError::CoordinatorFenced) => ErrorCode::TransactionCoordinatorFenced,
     }
+}
+
+/// Returns the error code and the error message of a response. `None` stands for success.
+pub(crate) fn fields(error: Option<Explained>) -> (ErrorCode, Option<Str>) {
+    error.map_or((ErrorCode::None, None), |(code, reason)| (code, Some(reason.into())))
+}
+
+/// Returns the code and the reason for a request that the coordinator of a share group has refused.
+pub(crate) fn of_share_group(error: GroupError) -> Explained {
+    let code = ErrorCode::from(error);
+    match error {
+        GroupError::GroupIdNotFound => of_share(ShareError::NoGroup),
+        GroupError::InvalidCommitOffsetSize => of_share(ShareError::NoMemory),
+        GroupError::GroupMaxSizeReached => {
+            (code, "the group has group.share.max.size members, or the broker's memory for groups is used up".into())
+        }
+        _ => (code, code.message().into()),
+    }
+}
+
+/// Returns the code and the reason for records that could not be acquired or acknowledged.
+pub(crate) fn of_share(error: ShareError) -> Explained {
+    let code = match error {
+        ShareError::NotLeader | ShareError::Fenced => ErrorCode::NotLeaderOrFollower,
+        ShareError::Read(error) => of_read(error),
+        ShareError::NoGroup => ErrorCode::GroupIdNotFound,
+        ShareError::Unconfirmed => ErrorCode::CoordinatorNotAvailable,
+        ShareError::NoMemory => ErrorCode::UnknownServerError,
+        ShareError::NotHeld | ShareError::NoRenewal => ErrorCode::InvalidRecordState,
+    };
+    (code, error.to_string())
 }
 
 /// Returns the code for a read that failed.

@@ -1,9 +1,9 @@
 //! What the broker knows about the client at the other end of a connection.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::net::SocketAddr;
 
-use ailurus_rt::Instant;
+use ailurus_rt::{self as rt, Instant};
 
 /// The part of a client's name for itself or its software that is kept, in bytes. Telemetry matches
 /// these names with regular expressions, and repeats the client id in each series.
@@ -16,11 +16,12 @@ pub(crate) struct Origin {
     connected_at: Instant,
     /// The name and the version from the latest ApiVersions request (KIP-511).
     software: RefCell<Option<(String, String)>>,
+    share_tag: Cell<Option<u64>>,
 }
 
 impl Origin {
     pub(crate) fn new(address: SocketAddr, connected_at: Instant) -> Self {
-        Origin { address, connected_at, software: RefCell::new(None) }
+        Origin { address, connected_at, software: RefCell::new(None), share_tag: Cell::new(None) }
     }
 
     /// Returns the address that the client connects from.
@@ -37,6 +38,18 @@ impl Origin {
     /// until the client has named them.
     pub(crate) fn software(&self) -> (String, String) {
         self.software.borrow().clone().unwrap_or_else(|| ("unknown".to_owned(), "unknown".to_owned()))
+    }
+
+    /// Returns the number by which share sessions know the connection, if it has opened one.
+    pub(crate) fn share_tag(&self) -> Option<u64> {
+        self.share_tag.get()
+    }
+
+    /// Like [`Origin::share_tag`], for a connection that opens a session now.
+    pub(crate) fn draw_share_tag(&self) -> u64 {
+        let tag = self.share_tag().unwrap_or_else(rt::random_u64);
+        self.share_tag.set(Some(tag));
+        tag
     }
 
     pub(crate) fn set_software(&self, name: &str, version: &str) {

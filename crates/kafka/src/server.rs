@@ -117,6 +117,7 @@ async fn close_connections(shard: &KafkaShard, patience: Duration) {
 
 /// Waits until no fetch from another shard is waiting or reading at this shard.
 async fn finish_waits(shard: &KafkaShard, patience: Duration) {
+    shard.share_partitions().close();
     let waits = shard.waits();
     if !within(patience, || waits.len() == 0).await {
         tracing::warn!(left = waits.len(), "stopping although some fetch requests are still waiting");

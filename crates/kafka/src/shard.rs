@@ -4,7 +4,9 @@ use std::cell::{OnceCell, RefCell, RefMut};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use ailurus_base::sync::Semaphore;
 use ailurus_cluster::Cluster;
+use ailurus_coordinator::share::SharePartitions;
 use ailurus_coordinator::transaction::{TransactionCounts, Transactions};
 use ailurus_coordinator::{GroupLag, Groups, Readable};
 use ailurus_rt::{self as rt, Sharded};
@@ -13,6 +15,7 @@ use ailurus_settings::BrokerConfig;
 use crate::admission::Admission;
 use crate::api::fetch::session::Sessions;
 use crate::api::fetch::waits::Waits;
+use crate::api::share::table::SessionTable;
 use crate::brokers::Brokers;
 use crate::connections::Connections;
 use crate::nodes::Nodes;
@@ -33,6 +36,9 @@ pub struct KafkaShard {
     address_quota: Rc<AddressQuota>,
     sessions: RefCell<Sessions>,
     waits: Waits,
+    share_partitions: SharePartitions,
+    share_sessions: RefCell<SessionTable>,
+    share_session_places: Rc<Semaphore>,
     stats: KafkaStats,
     refusals: Refusals,
     /// Used only on the shard [`telemetry::OWNER`].
@@ -42,8 +48,14 @@ pub struct KafkaShard {
 impl KafkaShard {
     pub(crate) fn new(cluster: Rc<Cluster>, groups: Groups, transactions: Transactions, nodes: Arc<Nodes>) -> Self {
         let slots = cluster.settings().max_incremental_fetch_session_cache_slots as usize;
+        let share_partitions = groups.share_partitions();
         KafkaShard {
             telemetry: RefCell::new(Instances::new(cluster.settings().telemetry_memory_bytes as usize)),
+            share_sessions: RefCell::new(SessionTable::new(share_partitions.budget().clone())),
+            share_session_places: Semaphore::new(
+                cluster.settings().group_share_max_share_sessions.unsigned_abs().into(),
+            ),
+            share_partitions,
             sessions: RefCell::new(Sessions::new(
                 slots / usize::from(rt::shard_count()),
                 cluster.limits().session_bytes,
@@ -116,6 +128,21 @@ impl KafkaShard {
 
     pub(crate) fn waits(&self) -> &Waits {
         &self.waits
+    }
+
+    pub(crate) fn share_partitions(&self) -> &SharePartitions {
+        &self.share_partitions
+    }
+
+    /// Borrows the share sessions whose home is this shard. The borrow must not be held across an
+    /// await.
+    pub(crate) fn share_sessions(&self) -> RefMut<'_, SessionTable> {
+        self.share_sessions.borrow_mut()
+    }
+
+    /// Returns the free places for share sessions. Those of shard 0 count for the whole broker.
+    pub(crate) fn share_session_places(&self) -> &Rc<Semaphore> {
+        &self.share_session_places
     }
 
     pub(crate) fn transactions(&self) -> Transactions {

@@ -51,6 +51,9 @@ pub enum FormatError {
     /// A variable-length number has more than five bytes.
     #[error("the length of the {0} has more than five bytes")]
     Varint(&'static str),
+    /// A value has no valid encoding, or a content that this broker never writes.
+    #[error("the {0} is malformed")]
+    Malformed(&'static str),
     /// The value has a version that this broker does not support.
     #[error("{what} has version {version}; 0 to {max} are known")]
     Version {

@@ -14,10 +14,13 @@
 //! is a tombstone. Keys of other versions belong to coordinators that this broker does not have
 //! (KIP-848, KIP-932). They are recognized and skipped.
 //!
+//! Share groups have records in a format of their own; see [`share`].
+//!
 //! Any client with write access to the topic can write such records. So records that this broker
 //! could not store or write again are errors.
 
 pub(crate) mod codec;
+pub mod share;
 
 use std::collections::BTreeSet;
 
@@ -27,6 +30,7 @@ use bytes::{BufMut, Bytes};
 pub use crate::format::codec::FormatError;
 pub(crate) use crate::format::codec::string_fits;
 use crate::format::codec::{Reader, put_bytes, put_compact_string, put_nullable, put_string, put_tags};
+use crate::format::share::ShareChange;
 
 /// A committed offset.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -106,6 +110,13 @@ pub enum Record {
         /// The state of the group. `None` for a tombstone.
         value: Option<GroupMetadata>,
     },
+    /// A share group has changed.
+    Share {
+        /// The group's id.
+        group: String,
+        /// The change.
+        change: ShareChange,
+    },
 }
 
 const OFFSET_KEY: i16 = 1;
@@ -126,6 +137,7 @@ impl Record {
     pub fn group(&self) -> &str {
         match self {
             Record::Offset { group, .. } | Record::Group { group, .. } => group,
+            Record::Share { group, .. } => group,
         }
     }
 
@@ -136,6 +148,7 @@ impl Record {
                 (offset_key(group, topic, *partition), value.as_ref().map(offset_value))
             }
             Record::Group { group, value } => (group_key(group), value.as_ref().map(group_value)),
+            Record::Share { group, change } => change.encode(group),
         }
     }
 
@@ -155,7 +168,9 @@ impl Record {
                 let group = key.string("group")?;
                 Ok(Some(Record::Group { group, value: value.map(read_group).transpose()? }))
             }
-            _ => Ok(None),
+            other => {
+                Ok(ShareChange::decode(other, &mut key, value)?.map(|(group, change)| Record::Share { group, change }))
+            }
         }
     }
 }

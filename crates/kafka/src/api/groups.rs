@@ -20,7 +20,7 @@ use crate::request::{Request, enqueued};
 
 /// The operations that Kafka 4 defines for groups: read, delete, describe, describe configs and
 /// alter configs, as one bit per AclOperation code.
-const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
+pub(crate) const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// Copies bytes, so that they do not keep the request's frame in memory.
 fn owned(bytes: &Bytes) -> Bytes {
@@ -226,7 +226,7 @@ pub(crate) async fn list_groups(
         group_id: group.group_id.into(),
         protocol_type: group.protocol_type.into(),
         group_state: Str::from_static(group.state.name()),
-        group_type: Str::from_static("classic"),
+        group_type: Str::from_static(group.group_type.name()),
     };
     list_groups::ListGroupsResponse {
         error_code: errors::of_group(listed.error),

@@ -20,6 +20,7 @@ pub(crate) mod produce;
 pub(crate) mod producers;
 pub(crate) mod quorum;
 pub(crate) mod reassignments;
+pub(crate) mod share;
 pub(crate) mod telemetry;
 pub(crate) mod topics;
 pub(crate) mod transactions;

@@ -46,7 +46,8 @@ impl<R> OwnerCall<R> {
             self.shard.sharded().on(self.owner, Lane::Kafka, move |owner: &Rc<KafkaShard>| owner.waits().end(key));
     }
 
-    async fn answer(&mut self) -> R {
+    /// Waits for the owner's answer.
+    pub(crate) async fn answer(&mut self) -> R {
         let answer = self.call.as_mut().expect("a call is answered once").await;
         self.call = None;
         answer

@@ -13,9 +13,9 @@
 //! A fetch that waits has released its frame. It keeps copies of the data that it needs, and memory
 //! is granted for them.
 
-mod calls;
+pub(crate) mod calls;
 mod locality;
-mod owner;
+pub(crate) mod owner;
 pub(crate) mod session;
 pub(crate) mod waits;
 
@@ -51,11 +51,11 @@ const HINTS_VERSION_MIN: i16 = 16;
 /// Bytes that a waiting fetch keeps for each of its partitions, besides the topic's name. This
 /// covers the wanted offsets and limits on this shard and at the owner, the entry in the plan, and
 /// the outstanding response.
-const KEPT_PER_PARTITION: u64 = 512;
+pub(crate) const KEPT_PER_PARTITION: u64 = 512;
 
 /// Maximum wait of a fetch if there is no memory left for waiting fetches. It is long enough that
 /// the client does not send requests without pause.
-const WAIT_WITHOUT_MEMORY: Duration = Duration::from_millis(100);
+pub(crate) const WAIT_WITHOUT_MEMORY: Duration = Duration::from_millis(100);
 
 /// Maximum time that such a fetch waits until the earlier responses of its connection have been
 /// sent. After that, the connection is closed.
@@ -108,7 +108,7 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
 
 /// Returns whether a shard has refused a partition that this broker leads, while replicas were
 /// relocated. `before` is the number of relocations when the fetch began.
-async fn has_relocated(cluster: &Cluster, refused: &[TopicIdPartition], before: u64) -> bool {
+pub(crate) async fn has_relocated(cluster: &Cluster, refused: &[TopicIdPartition], before: u64) -> bool {
     cluster.until_relocated(|paused| refused.contains(&paused)).await;
     let leads = |partition: &TopicIdPartition| cluster.leader(*partition).is_some_and(|(at, _)| at == cluster.node());
     cluster.relocations() > before && refused.iter().any(leads)

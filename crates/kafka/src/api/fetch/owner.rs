@@ -19,7 +19,7 @@ use crate::shard::KafkaShard;
 
 /// Bytes that a fetch reads when the memory for responses is used up. They are few enough for every
 /// possible connection to hold as many.
-const MEAGRE_BYTES: usize = 64 << 10;
+pub(crate) const MEAGRE_BYTES: usize = 64 << 10;
 
 /// The part of a fetch that concerns one owner.
 pub(crate) struct OwnerFetch {

@@ -1,0 +1,119 @@
+//! The requests of members and operators to the coordinators of share groups. Each runs on the
+//! shard that owns the group's slice, and is answered when everything before it is committed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use ailurus_model::{Offset, TopicId, TopicIdPartition};
+
+use super::groups::GroupProgress;
+use super::partitions::SharePartitions;
+use super::request::{DescribedShareGroup, MembershipRules, ShareHeartbeat, ShareHeartbeatReply};
+use crate::catalog::Catalog;
+use crate::coordinator::Coordinator;
+use crate::driver::SliceDriver;
+use crate::error::GroupError;
+use crate::group::Effects;
+use crate::groups::Groups;
+use crate::slice::Slice;
+
+impl Groups {
+    /// Creates the set of this shard's share-partitions. A shard must have only one.
+    pub fn share_partitions(&self) -> SharePartitions {
+        SharePartitions::new(self.parts())
+    }
+
+    /// Handles ShareGroupHeartbeat.
+    ///
+    /// # Errors
+    /// The error to return to the member.
+    pub async fn share_heartbeat(&self, request: ShareHeartbeat) -> Result<ShareHeartbeatReply, GroupError> {
+        let group_id = request.group_id.clone();
+        let heartbeat = move |part: Rc<Coordinator>, slice: Rc<SliceDriver>| async move {
+            let (cluster, group_id) = (&**part.cluster(), &request.group_id);
+            let rules = MembershipRules {
+                members_max: cluster.settings().group_share_max_size.unsigned_abs() as usize,
+                session_timeout_ms: cluster.group_config(group_id).share_session_timeout_ms.unsigned_abs(),
+            };
+            // No await separates the decision from its answer, which needs the replayed state.
+            let mut reply = slice
+                .carry_out(|slice, _, effects| {
+                    slice.decide_share(group_id, effects, |shares| shares.heartbeat(&request, rules, cluster))
+                })?
+                .and_then(|()| slice.step(|slice, now, _| slice.shares_mut().answer(now.tick, &request, cluster)));
+            slice.until_acked(&mut reply).await;
+            reply
+        };
+        self.on_part(&group_id, heartbeat).await
+    }
+
+    /// Handles ShareGroupDescribe for one group.
+    ///
+    /// # Errors
+    /// The error for the group.
+    pub async fn describe_share_group(&self, group_id: &str) -> Result<DescribedShareGroup, GroupError> {
+        self.administer(group_id, |slice, group_id, catalog, _| slice.shares().describe(group_id, catalog)).await
+    }
+
+    /// Returns the progress of a share group. A group that does not exist has none.
+    ///
+    /// # Errors
+    /// The error for the group.
+    pub async fn share_progress(&self, group_id: &str) -> Result<GroupProgress, GroupError> {
+        self.administer(group_id, |slice, group_id, catalog, _| Ok(slice.shares().progress(group_id, catalog))).await
+    }
+
+    /// Handles AlterShareGroupOffsets. The partitions must exist, and the offsets must not be
+    /// negative.
+    ///
+    /// # Errors
+    /// The error for the whole request.
+    pub async fn set_share_starts(
+        &self,
+        group_id: &str,
+        starts: BTreeMap<TopicIdPartition, Offset>,
+    ) -> Result<(), GroupError> {
+        assert!(starts.values().all(|start| *start >= Offset::ZERO), "the caller has checked the offsets");
+        let set = move |slice: &mut Slice, group_id: &str, catalog: &dyn Catalog, effects: &mut Effects| {
+            slice.decide_share(group_id, effects, |shares| shares.set_starts(group_id, &starts, catalog))
+        };
+        self.administer(group_id, set).await
+    }
+
+    /// Handles DeleteShareGroupOffsets. Returns those of the `topics` in which the group had
+    /// progress.
+    ///
+    /// # Errors
+    /// The error for the whole request.
+    pub async fn delete_share_progress(
+        &self,
+        group_id: &str,
+        topics: BTreeSet<TopicId>,
+    ) -> Result<BTreeSet<TopicId>, GroupError> {
+        let delete = move |slice: &mut Slice, group_id: &str, _: &dyn Catalog, effects: &mut Effects| {
+            let stored = slice.shares().stored_topics(group_id);
+            slice.decide_share(group_id, effects, |shares| shares.delete_topics(group_id, &topics))?;
+            Ok(&stored & &topics)
+        };
+        self.administer(group_id, delete).await
+    }
+
+    /// Runs an operator's request with a catalog that is not older than the one of this shard.
+    async fn administer<R: Send + 'static>(
+        &self,
+        group_id: &str,
+        verb: impl FnOnce(&mut Slice, &str, &dyn Catalog, &mut Effects) -> Result<R, GroupError> + Send + 'static,
+    ) -> Result<R, GroupError> {
+        if group_id.is_empty() {
+            return Err(GroupError::InvalidGroupId);
+        }
+        let (id, known) = (group_id.to_owned(), self.parts().local().cluster().revision());
+        let administer = move |part: Rc<Coordinator>, slice: Rc<SliceDriver>| async move {
+            part.until_commit(known).await?;
+            let reply = slice.ask(|slice, _, effects| verb(slice, &id, &**part.cluster(), effects)).await?;
+            // A coordinator that was replaced without knowing it would return an old state.
+            if slice.confirm_leadership().await { reply } else { Err(GroupError::NotCoordinator) }
+        };
+        self.on_part(group_id, administer).await
+    }
+}

@@ -1,0 +1,290 @@
+//! The share groups of one slice. This is a pure state machine: an operation returns the changes of
+//! one group, the slice writes them as records, and [`ShareGroups::replay`] applies them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use ailurus_model::{Offset, PartitionId, Term, TopicId, TopicIdPartition};
+
+use super::budget::Budget;
+use super::group::{ShareGroup, group_bytes};
+use super::progress::Progress;
+use super::request::{
+    DescribedShareGroup, JOIN, LEAVE, LeaderRequest, LeaderVerb, MembershipRules, ShareHeartbeat, ShareHeartbeatReply,
+};
+use crate::catalog::Catalog;
+use crate::clock::Tick;
+use crate::error::GroupError;
+use crate::format::Record;
+use crate::format::codec::string_fits;
+use crate::format::share::{ShareChange, SharePartitionState};
+use crate::request::{GroupState, GroupType, ListedGroup};
+
+/// Maximum size of the group ids in the records that one request may cause, in bytes. Each record
+/// repeats the id, no matter how few bytes the request needs for a partition.
+const REPEATED_BYTES_MAX: usize = 32 << 20;
+
+/// The changes of one group, or the reason why a request is refused.
+pub(crate) type Decision = Result<Vec<ShareChange>, GroupError>;
+
+/// The stored progress of a group in its partitions. `None` where it has none yet.
+pub type GroupProgress = BTreeMap<TopicIdPartition, Option<Progress>>;
+
+/// Returns the records for the changes of a group.
+pub(crate) fn records(group_id: &str, changes: Vec<ShareChange>) -> Vec<Record> {
+    changes.into_iter().map(|change| Record::Share { group: group_id.to_owned(), change }).collect()
+}
+
+/// The share groups of one slice, as described in the [module documentation](self).
+pub(crate) struct ShareGroups {
+    budget: Budget,
+    groups: BTreeMap<Rc<str>, Slot>,
+    /// The time at which each group must be checked next. Never later than its first deadline.
+    timers: BTreeSet<(Tick, Rc<str>)>,
+}
+
+struct Slot {
+    group: ShareGroup,
+    /// The time of the group's entry in `timers`.
+    armed: Option<Tick>,
+}
+
+impl ShareGroups {
+    pub(crate) fn new(budget: Budget) -> Self {
+        ShareGroups { budget, groups: BTreeMap::new(), timers: BTreeSet::new() }
+    }
+
+    pub(crate) fn contains(&self, group_id: &str) -> bool {
+        self.groups.contains_key(group_id)
+    }
+
+    pub(crate) fn ids(&self) -> impl Iterator<Item = &Rc<str>> {
+        self.groups.keys()
+    }
+
+    pub(crate) fn list(&self) -> impl Iterator<Item = ListedGroup> {
+        self.groups.iter().map(|(group_id, slot)| ListedGroup {
+            group_id: group_id.to_string(),
+            protocol_type: GroupType::Share.name().to_owned(),
+            state: if slot.group.is_empty() { GroupState::Empty } else { GroupState::Stable },
+            group_type: GroupType::Share,
+        })
+    }
+
+    fn group(&self, group_id: &str) -> Result<&ShareGroup, GroupError> {
+        self.groups.get(group_id).map(|slot| &slot.group).ok_or(GroupError::GroupIdNotFound)
+    }
+
+    fn empty_group(&self, group_id: &str) -> Result<&ShareGroup, GroupError> {
+        let group = self.group(group_id)?;
+        if group.is_empty() { Ok(group) } else { Err(GroupError::NonEmptyGroup) }
+    }
+
+    /// Decides with the group, or with an empty one if it does not exist. Refuses with `full` if
+    /// there is no memory for the changes.
+    fn decide_or_create(&self, group_id: &str, full: GroupError, decide: impl Fn(&ShareGroup) -> Decision) -> Decision {
+        let decide = |group: &ShareGroup| {
+            decide(group).and_then(|changes| if group.has_space(&changes) { Ok(changes) } else { Err(full) })
+        };
+        match self.group(group_id) {
+            Ok(group) => decide(group),
+            Err(_) => decide(&ShareGroup::new(self.budget.charge(group_bytes(group_id)))),
+        }
+    }
+
+    /// Decides about a ShareGroupHeartbeat. [`ShareGroups::answer`] must follow the replay.
+    pub(crate) fn heartbeat(
+        &self,
+        request: &ShareHeartbeat,
+        rules: MembershipRules,
+        catalog: &dyn Catalog,
+    ) -> Decision {
+        if request.defect().is_some() {
+            return Err(GroupError::InvalidRequest);
+        }
+        match request.member_epoch {
+            LEAVE => self.group(&request.group_id)?.leave(&request.member_id),
+            epoch if epoch != JOIN && !self.contains(&request.group_id) => Err(GroupError::GroupIdNotFound),
+            _ => {
+                let heartbeat = |group: &ShareGroup| group.heartbeat(request, rules, catalog);
+                self.decide_or_create(&request.group_id, GroupError::GroupMaxSizeReached, heartbeat)
+            }
+        }
+    }
+
+    /// Returns the reply to a heartbeat that has just been accepted and replayed.
+    pub(crate) fn answer(&mut self, now: Tick, request: &ShareHeartbeat, catalog: &dyn Catalog) -> ShareHeartbeatReply {
+        if request.member_epoch == LEAVE {
+            return ShareHeartbeatReply { member_epoch: LEAVE, assignment: None };
+        }
+        let slot = self.groups.get_mut(request.group_id.as_str()).expect("the heartbeat was accepted");
+        slot.group.answer(now, request, catalog)
+    }
+
+    pub(crate) fn describe(&self, group_id: &str, catalog: &dyn Catalog) -> Result<DescribedShareGroup, GroupError> {
+        Ok(self.group(group_id)?.describe(catalog))
+    }
+
+    /// Returns the progress in the partitions that the group has read or subscribes to.
+    pub(crate) fn progress(&self, group_id: &str, catalog: &dyn Catalog) -> GroupProgress {
+        let Ok(group) = self.group(group_id) else { return GroupProgress::new() };
+        let subscribed = group.topics().filter_map(|name| catalog.topic(name)).flat_map(|topic| {
+            (0..topic.partitions)
+                .map(move |number| TopicIdPartition { topic: topic.id, partition: PartitionId(number) })
+        });
+        let mut progress: GroupProgress = subscribed.map(|partition| (partition, None)).collect();
+        progress.extend(group.partitions().iter().map(|(partition, state)| (*partition, state.progress.clone())));
+        progress
+    }
+
+    /// Decides about a request of a partition's leader.
+    pub(crate) fn serve_leader(&self, request: &LeaderRequest) -> Decision {
+        let group = self.group(&request.group_id)?;
+        let stored = group.partitions().get(&request.partition);
+        let claimed = stored.filter(|stored| stored.claim == Some(request.claim));
+        let state = match (&request.verb, claimed) {
+            (LeaderVerb::Claim { .. } | LeaderVerb::Check, Some(_)) => return Ok(Vec::new()),
+            (LeaderVerb::Store { .. } | LeaderVerb::Check, None) => return Err(GroupError::FencedStateEpoch),
+            (LeaderVerb::Claim { topic, leader_epoch }, None) => {
+                if stored.is_some_and(|stored| stored.leader_epoch > *leader_epoch) {
+                    return Err(GroupError::FencedLeaderEpoch);
+                }
+                let (topic, progress) = (topic.clone(), stored.and_then(|stored| stored.progress.clone()));
+                SharePartitionState {
+                    topic,
+                    leader_epoch: *leader_epoch,
+                    claim: Some(request.claim),
+                    sequence: 0,
+                    progress,
+                }
+            }
+            (LeaderVerb::Store { sequence, .. }, Some(stored)) if *sequence <= stored.sequence => return Ok(Vec::new()),
+            (LeaderVerb::Store { progress, .. }, Some(_)) if !progress.is_valid() => {
+                return Err(GroupError::InvalidRequest);
+            }
+            (LeaderVerb::Store { sequence, progress }, Some(stored)) => {
+                let topic = stored.topic.clone();
+                SharePartitionState { topic, sequence: *sequence, progress: Some(progress.clone()), ..*stored }
+            }
+        };
+        let changes = vec![ShareChange::Partition(request.partition, Some(state))];
+        if group.has_space(&changes) { Ok(changes) } else { Err(GroupError::InvalidCommitOffsetSize) }
+    }
+
+    /// Returns the stored progress of a share-partition.
+    pub(crate) fn progress_in(&self, group_id: &str, partition: TopicIdPartition) -> Option<Progress> {
+        self.group(group_id).ok()?.partitions().get(&partition)?.progress.clone()
+    }
+
+    /// Decides about AlterShareGroupOffsets. Creates the group if it does not exist, and fences the
+    /// leaders of the partitions. Topics that were deleted meanwhile are left out.
+    pub(crate) fn set_starts(
+        &self,
+        group_id: &str,
+        starts: &BTreeMap<TopicIdPartition, Offset>,
+        catalog: &dyn Catalog,
+    ) -> Decision {
+        if !string_fits(group_id) {
+            return Err(GroupError::InvalidGroupId);
+        }
+        if starts.len() * group_id.len() > REPEATED_BYTES_MAX {
+            return Err(GroupError::InvalidRequest);
+        }
+        self.decide_or_create(group_id, GroupError::InvalidCommitOffsetSize, |group| {
+            let set = |(partition, start): (&TopicIdPartition, &Offset)| {
+                let topic = catalog.topic_by_id(partition.topic)?.name.to_string();
+                let leader_epoch = group.partitions().get(partition).map_or(Term(0), |stored| stored.leader_epoch);
+                let progress = Some(Progress::at(*start));
+                let state = SharePartitionState { topic, leader_epoch, claim: None, sequence: 0, progress };
+                Some(ShareChange::Partition(*partition, Some(state)))
+            };
+            let creation = (!self.contains(group_id)).then_some(ShareChange::Epoch(Some(0)));
+            match group.is_empty() {
+                true => Ok(creation.into_iter().chain(starts.iter().filter_map(set)).collect()),
+                false => Err(GroupError::NonEmptyGroup),
+            }
+        })
+    }
+
+    /// Returns the topics in which the group has a share-partition.
+    pub(crate) fn stored_topics(&self, group_id: &str) -> BTreeSet<TopicId> {
+        self.group(group_id).into_iter().flat_map(ShareGroup::partitions).map(|(id, _)| id.topic).collect()
+    }
+
+    /// Decides about DeleteShareGroupOffsets.
+    pub(crate) fn delete_topics(&self, group_id: &str, topics: &BTreeSet<TopicId>) -> Decision {
+        self.empty_group(group_id)?;
+        Ok(self.forget_topics(group_id, |_, id| topics.contains(&id)))
+    }
+
+    /// Decides about DeleteGroups.
+    pub(crate) fn delete(&self, group_id: &str) -> Decision {
+        self.empty_group(group_id)?;
+        let mut changes = self.forget_topics(group_id, |_, _| true);
+        changes.push(ShareChange::Epoch(None));
+        Ok(changes)
+    }
+
+    /// Returns the tombstones of the group's share-partitions in the topics for whose name and id
+    /// `is_gone` returns true.
+    pub(crate) fn forget_topics(&self, group_id: &str, is_gone: impl Fn(&str, TopicId) -> bool) -> Vec<ShareChange> {
+        let partitions = self.group(group_id).into_iter().flat_map(ShareGroup::partitions);
+        let gone = partitions.filter(|(partition, state)| is_gone(&state.topic, partition.topic));
+        gone.map(|(partition, _)| ShareChange::Partition(*partition, None)).collect()
+    }
+
+    /// Returns the time at which [`ShareGroups::on_time`] must be called next.
+    pub(crate) fn next_deadline(&self) -> Option<Tick> {
+        self.timers.first().map(|(due, _)| *due)
+    }
+
+    /// Decides to remove the members whose sessions have ended.
+    pub(crate) fn on_time(&mut self, now: Tick) -> Vec<Record> {
+        let due: Vec<_> = self.timers.iter().take_while(|(due, _)| *due <= now).map(|(_, id)| id.clone()).collect();
+        let expire = |group_id: Rc<str>| {
+            let group = &mut self.groups.get_mut(&group_id).expect("a removed group has no timer").group;
+            let (changes, deadline) = (group.expire(now), group.next_deadline());
+            self.arm(&group_id, deadline);
+            records(&group_id, changes)
+        };
+        due.into_iter().flat_map(expire).collect()
+    }
+
+    /// Applies a record of the log. After compaction, any record of a group may be its first one.
+    pub(crate) fn replay(&mut self, now: Tick, group_id: &str, change: &ShareChange) {
+        let is_tombstone =
+            matches!(change, ShareChange::Epoch(None) | ShareChange::Member(_, None) | ShareChange::Partition(_, None));
+        if !is_tombstone && !self.contains(group_id) {
+            let group = ShareGroup::new(self.budget.charge(group_bytes(group_id)));
+            self.groups.insert(Rc::from(group_id), Slot { group, armed: None });
+        }
+        let Some(slot) = self.groups.get_mut(group_id) else { return };
+        slot.group.replay(now, change);
+        match change {
+            ShareChange::Epoch(None) => {
+                self.arm(group_id, None);
+                self.groups.remove(group_id);
+            }
+            ShareChange::Member(..) => {
+                let deadline = slot.group.next_deadline();
+                self.arm(group_id, deadline);
+            }
+            ShareChange::Epoch(Some(_)) | ShareChange::Partition(..) => {}
+        }
+    }
+
+    /// Gives each member a whole session, after the slice was loaded.
+    pub(crate) fn loaded(&mut self, now: Tick) {
+        self.groups.values_mut().for_each(|slot| slot.group.restart_sessions(now));
+    }
+
+    fn arm(&mut self, group_id: &str, deadline: Option<Tick>) {
+        let (id, _) = self.groups.get_key_value(group_id).expect("the group exists");
+        let id = id.clone();
+        let slot = self.groups.get_mut(group_id).expect("the group exists");
+        if let Some(before) = std::mem::replace(&mut slot.armed, deadline) {
+            self.timers.remove(&(before, id.clone()));
+        }
+        self.timers.extend(deadline.map(|due| (due, id)));
+    }
+}

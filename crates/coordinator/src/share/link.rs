@@ -1,0 +1,74 @@
+//! The calls of one share-partition to the coordinator of its group, under one claim.
+
+use std::time::Duration;
+
+use ailurus_model::TopicIdPartition;
+use ailurus_rt::{self as rt, Sharded};
+
+use super::error::ShareError;
+use super::progress::Progress;
+use super::request::{LeaderRequest, LeaderVerb};
+use crate::coordinator::Coordinator;
+use crate::error::GroupError;
+use crate::format::share::Claim;
+use crate::relay;
+
+/// Time for which a call is repeated. It covers a failover of the coordinator. Two calls in a row
+/// still end before the 30 s after which clients give up a request.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Delay between two attempts.
+const RETRY: Duration = Duration::from_millis(50);
+
+/// The connection of a share-partition with its coordinator.
+pub(super) struct Link {
+    coordinators: Sharded<Coordinator>,
+    group_id: String,
+    partition: TopicIdPartition,
+    claim: Claim,
+    /// The number of the latest write.
+    sequence: u64,
+}
+
+impl Link {
+    /// Creates a link with a new claim, which the coordinator does not know yet.
+    pub(super) fn new(coordinators: Sharded<Coordinator>, group_id: &str, partition: TopicIdPartition) -> Self {
+        Link { coordinators, group_id: group_id.to_owned(), partition, claim: Claim(rt::random_u64()), sequence: 0 }
+    }
+
+    /// Returns when `progress` is committed.
+    pub(super) async fn store(&mut self, progress: Progress) -> Result<(), ShareError> {
+        self.sequence += 1;
+        self.ask(LeaderVerb::Store { sequence: self.sequence, progress }).await.map(|_| ())
+    }
+
+    /// Sends a request until the coordinator has answered it.
+    pub(super) async fn ask(&self, verb: LeaderVerb) -> Result<Option<Progress>, ShareError> {
+        let request =
+            LeaderRequest { group_id: self.group_id.clone(), partition: self.partition, claim: self.claim, verb };
+        let deadline = rt::now() + PATIENCE;
+        while rt::now() < deadline {
+            if let Some(answer) = self.attempt(request.clone()).await {
+                return answer;
+            }
+            rt::sleep(RETRY).await;
+        }
+        Err(ShareError::Unconfirmed)
+    }
+
+    /// Sends a request once. Returns `None` if it should be sent again.
+    async fn attempt(&self, request: LeaderRequest) -> Option<Result<Option<Progress>, ShareError>> {
+        let slice = self.coordinators.local().partition_of(&self.group_id)?;
+        let error = match relay::ask_leader(self.coordinators, slice, request).await? {
+            Ok(progress) => return progress.as_ref().is_none_or(Progress::is_valid).then_some(Ok(progress)),
+            Err(error) => error,
+        };
+        Some(Err(match error {
+            GroupError::GroupIdNotFound => ShareError::NoGroup,
+            GroupError::FencedLeaderEpoch => ShareError::NotLeader,
+            GroupError::FencedStateEpoch => ShareError::Fenced,
+            GroupError::InvalidCommitOffsetSize => ShareError::NoMemory,
+            _ => return None,
+        }))
+    }
+}

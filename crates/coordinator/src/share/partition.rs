@@ -1,0 +1,369 @@
+//! A share-partition at the leader of its partition: a window, and a task that loads it, ends its
+//! locks and stores its progress.
+//!
+//! The window changes at once, and the task stores it afterwards, with one write at a time. So all
+//! acknowledgements that arrive during a write share the next one. If a write fails, the
+//! share-partition *ends*, and the next fetch loads a new one from the stored progress.
+//!
+//! An operator may change the start offset while the group is empty, and the leader is not told.
+//! So the claim is *doubted* when a session adds the partition, or when it was last confirmed long
+//! ago. No record is acquired until the coordinator has resolved the doubt.
+
+use std::cell::{Cell, RefCell};
+use std::convert::Infallible;
+use std::ops::Range;
+use std::rc::{Rc, Weak};
+use std::time::Duration;
+
+use ailurus_base::sync::{Notify, Semaphore};
+use ailurus_cluster::Cluster;
+use ailurus_model::{Offset, Term};
+use ailurus_partition::{Partition, Waiter};
+use ailurus_rt::{self as rt, Instant};
+use ailurus_settings::{GroupConfig, IsolationLevel, OffsetReset};
+
+use super::budget::Charge;
+use super::delivery::{Acknowledgement, Holder};
+use super::error::ShareError;
+use super::link::Link;
+use super::progress::Progress;
+use super::request::LeaderVerb;
+use super::window::{NotHeld, Rules, SPAN_BYTES, Window};
+use crate::clock::Tick;
+use crate::runtime::now;
+
+/// Memory of a share-partition and its task, without the window's spans and the group's id.
+const FIXED_BYTES: u64 = 4096;
+
+/// Age of the coordinator's last answer at which the claim is doubted.
+const TRUST_MAX: Duration = Duration::from_secs(10);
+
+/// Time for which a share-partition reports its error to fetches, before it is loaded again.
+const ERROR_TIME: Duration = Duration::from_millis(500);
+
+/// Time without a fetch after which a share-partition without locks is dropped.
+const IDLE_MAX: Duration = Duration::from_secs(120);
+
+/// Number of ranges that one request may acknowledge even if the memory is used up, because
+/// acknowledgements are what frees the memory of a window.
+const RANGES_FREE: usize = 4;
+
+/// The size of a record that is assumed before the first read, in bytes.
+const RECORD_BYTES_GUESS: u64 = 128;
+
+/// Returns the memory of a share-partition without spans, in bytes.
+pub(super) fn fixed_bytes(group_id: &str) -> u64 {
+    // The id is here, in the link, and in the request that is on its way.
+    FIXED_BYTES + 4 * group_id.len() as u64
+}
+
+enum State {
+    Loading,
+    Ready(Window),
+    Ended(ShareError, Instant),
+}
+
+/// A share-partition, as described in the [module documentation](self).
+pub struct SharePartition {
+    cluster: Rc<Cluster>,
+    group_id: Rc<str>,
+    /// Not kept alive from here, so that a deleted partition frees its memory at once.
+    partition: Weak<Partition>,
+    leader_epoch: Term,
+    state: RefCell<State>,
+    charge: RefCell<Charge>,
+    /// The latest version of the window that is committed.
+    stored: Cell<u64>,
+    /// Number of doubts so far, and how many of them are resolved.
+    doubts: Cell<u64>,
+    resolved: Cell<u64>,
+    confirmed_at: Cell<Instant>,
+    used_at: Cell<Instant>,
+    /// Notified when the task has work, and when it has finished some.
+    changed: Notify,
+    /// The fetches that wait for available records. Each is notified once.
+    waiters: RefCell<Vec<Weak<Waiter>>>,
+    /// Held while the log is read, so that several fetches do not read the same batches.
+    pub(super) reading: Rc<Semaphore>,
+    /// The average size of the records that were last read, in bytes.
+    pub(super) record_bytes: Cell<u64>,
+}
+
+impl SharePartition {
+    /// Creates a share-partition for the term in which `partition` leads now.
+    pub(super) fn new(cluster: Rc<Cluster>, group_id: Rc<str>, partition: &Rc<Partition>, charge: Charge) -> Self {
+        SharePartition {
+            cluster,
+            group_id,
+            partition: Rc::downgrade(partition),
+            leader_epoch: partition.leader_epoch(),
+            state: RefCell::new(State::Loading),
+            charge: RefCell::new(charge),
+            stored: Cell::new(0),
+            doubts: Cell::new(0),
+            resolved: Cell::new(0),
+            confirmed_at: Cell::new(rt::now()),
+            used_at: Cell::new(rt::now()),
+            changed: Notify::new(),
+            waiters: RefCell::default(),
+            reading: Semaphore::new(1),
+            record_bytes: Cell::new(RECORD_BYTES_GUESS),
+        }
+    }
+
+    /// Returns the partition, as long as it leads in the term of this share-partition.
+    ///
+    /// # Errors
+    /// [`ShareError::NotLeader`].
+    pub fn partition(&self) -> Result<Rc<Partition>, ShareError> {
+        let leads = |partition: &Rc<Partition>| partition.is_leader() && partition.leader_epoch() == self.leader_epoch;
+        self.partition.upgrade().filter(leads).ok_or(ShareError::NotLeader)
+    }
+
+    pub(super) fn config(&self) -> Rc<GroupConfig> {
+        self.cluster.group_config(&self.group_id)
+    }
+
+    fn rules(&self) -> Rules {
+        let config = self.config();
+        Rules {
+            lock_ms: config.share_record_lock_duration_ms.unsigned_abs().into(),
+            deliveries_max: u8::try_from(config.share_delivery_count_limit).expect("the settings allow at most 25"),
+            in_flight_max: config.share_partition_max_record_locks.into(),
+        }
+    }
+
+    /// Returns whether a fetch must load a new share-partition in place of this one.
+    pub(super) fn is_outdated(&self) -> bool {
+        match *self.state.borrow() {
+            State::Ended(ShareError::Fenced | ShareError::Unconfirmed, _) => true,
+            State::Ended(_, at) => at.elapsed() >= ERROR_TIME,
+            State::Loading | State::Ready(_) => self.partition().is_err(),
+        }
+    }
+
+    /// Returns whether the share-partition can be dropped without a loss.
+    pub(super) fn is_idle(&self) -> bool {
+        let is_at_rest = |window: &Window| window.deadline().is_none() && window.version() == self.stored.get();
+        self.used_at.get().elapsed() >= IDLE_MAX && self.look(is_at_rest).unwrap_or(true)
+    }
+
+    /// Notes a fetch. `is_new` says whether its session has just added the partition.
+    pub(super) fn note_fetch(&self, is_new: bool) {
+        self.used_at.set(rt::now());
+        if is_new || (self.is_settled() && self.confirmed_at.get().elapsed() >= TRUST_MAX) {
+            self.doubts.set(self.doubts.get() + 1);
+            self.changed.notify_all();
+        }
+    }
+
+    fn is_settled(&self) -> bool {
+        match *self.state.borrow() {
+            State::Loading => false,
+            State::Ready(_) => self.resolved.get() == self.doubts.get(),
+            State::Ended(..) => true,
+        }
+    }
+
+    /// Waits until the share-partition is loaded and not doubted, or has ended.
+    pub async fn until_settled(&self) {
+        self.changed.until(|| self.is_settled().then_some(())).await;
+    }
+
+    /// Returns the first consecutive offsets from `from` on that a fetch can acquire now.
+    ///
+    /// # Errors
+    /// The reason why the share-partition has ended, unless the next fetch repairs it.
+    pub fn available(&self, from: Offset) -> Result<Option<Range<Offset>>, ShareError> {
+        let partition = self.partition()?;
+        let end = match self.config().share_isolation_level {
+            IsolationLevel::ReadUncommitted => partition.high_watermark(),
+            IsolationLevel::ReadCommitted => partition.last_stable_offset(),
+        };
+        let end = end.ok_or(ShareError::NotLeader)?;
+        let available = self.change(|window, now, rules| {
+            window.follow_log_start(partition.log_start());
+            window.expire(now, rules);
+            window.next_available(from, rules)
+        });
+        match available {
+            Ok(available) => {
+                let available = available.filter(|range| range.start < end && self.is_settled());
+                Ok(available.map(|range| range.start..range.end.min(end)))
+            }
+            Err(ShareError::Fenced | ShareError::Unconfirmed) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Notifies `waiter` once, when records may have become available for another reason than a
+    /// change of the log.
+    pub fn register(&self, waiter: &Rc<Waiter>) {
+        let mut waiters = self.waiters.borrow_mut();
+        waiters.retain(|other| other.strong_count() > 0 && other.as_ptr() != Rc::as_ptr(waiter));
+        waiters.push(Rc::downgrade(waiter));
+    }
+
+    fn wake_fetches(&self) {
+        self.waiters.take().iter().filter_map(Weak::upgrade).for_each(|waiter| waiter.notify());
+    }
+
+    /// Applies all acknowledgements or none. They must be in the order of their offsets. Returns a
+    /// future that completes when they are committed.
+    pub(super) fn acknowledge(
+        self: Rc<Self>,
+        holder: Holder,
+        acknowledgements: &[Acknowledgement],
+    ) -> Result<impl Future<Output = Result<(), ShareError>> + use<>, ShareError> {
+        if !self.config().share_renew_acknowledge_enable && acknowledgements.iter().any(Acknowledgement::renews) {
+            return Err(ShareError::NoRenewal);
+        }
+        let splits = acknowledgements.iter().flat_map(Acknowledgement::ranges).skip(RANGES_FREE).count() as u64;
+        if !self.charge.borrow().may_grow(2 * splits * SPAN_BYTES) {
+            return Err(ShareError::NoMemory);
+        }
+        let version = self.change(|window, now, rules| {
+            window.acknowledge(now, rules, holder, acknowledgements).map(|()| window.version())
+        });
+        // Without a window there are no locks.
+        let version = version.unwrap_or(Err(NotHeld)).map_err(|NotHeld| ShareError::NotHeld)?;
+        Ok(async move {
+            let outcome = || match *self.state.borrow() {
+                _ if self.stored.get() >= version => Some(Ok(())),
+                State::Ended(error, _) => Some(Err(error)),
+                State::Loading | State::Ready(_) => None,
+            };
+            self.changed.until(outcome).await
+        })
+    }
+
+    /// Makes the records of a session that has ended available.
+    pub(super) fn release(&self, holder: Holder) {
+        let _no_window_no_locks = self.change(|window, _, _| window.release(holder));
+    }
+
+    fn look<R>(&self, look: impl FnOnce(&Window) -> R) -> Option<R> {
+        match &*self.state.borrow() {
+            State::Ready(window) => Some(look(window)),
+            State::Loading | State::Ended(..) => None,
+        }
+    }
+
+    /// Changes the window, and notifies the task and the fetches for which the change matters.
+    pub(super) fn change<R>(&self, change: impl FnOnce(&mut Window, Tick, Rules) -> R) -> Result<R, ShareError> {
+        let (mut state, rules) = (self.state.borrow_mut(), self.rules());
+        let window = match &mut *state {
+            State::Ready(window) => window,
+            State::Loading => return Err(ShareError::Unconfirmed),
+            State::Ended(error, _) => return Err(*error),
+        };
+        let first_available =
+            |window: &Window| window.next_available(Offset::ZERO, rules).map_or(i64::MAX, |it| it.start.0);
+        let (work, available) = ((window.version(), window.deadline()), first_available(window));
+        let result = change(window, now().tick, rules);
+        self.charge.borrow_mut().set(fixed_bytes(&self.group_id) + window.bytes());
+        if work != (window.version(), window.deadline()) {
+            self.changed.notify_all();
+        }
+        if first_available(window) < available {
+            self.wake_fetches();
+        }
+        Ok(result)
+    }
+
+    /// Drops the window. Acknowledgements that are not committed yet fail with `error`.
+    pub(super) fn end(&self, error: ShareError) {
+        if !matches!(*self.state.borrow(), State::Ended(..)) {
+            self.state.replace(State::Ended(error, rt::now()));
+            self.charge.borrow_mut().set(fixed_bytes(&self.group_id));
+            self.changed.notify_all();
+            self.wake_fetches();
+        }
+    }
+
+    /// The task of the share-partition.
+    pub(super) async fn run(self: Rc<Self>, mut link: Link) {
+        let Err(error) = self.keep_stored(&mut link).await;
+        tracing::debug!(group = rt::log_excerpt(&self.group_id), %error, "a share-partition has ended");
+        self.end(error);
+    }
+
+    async fn keep_stored(&self, link: &mut Link) -> Result<Infallible, ShareError> {
+        let doubts = self.doubts.get();
+        let window = self.load(link).await?;
+        self.state.replace(State::Ready(window));
+        self.confirm(doubts, 0);
+        self.wake_fetches();
+        loop {
+            self.until_work().await?;
+            let (doubts, stored) = (self.doubts.get(), self.stored.get());
+            let (version, progress) =
+                self.change(|window, _, _| (window.version(), (window.version() > stored).then(|| window.progress())))?;
+            match progress {
+                Some(progress) => link.store(progress).await?,
+                None => _ = link.ask(LeaderVerb::Check).await?,
+            }
+            self.confirm(doubts, version);
+        }
+    }
+
+    /// Records the answer to a call that began after `doubts` doubts and at this version.
+    fn confirm(&self, doubts: u64, version: u64) {
+        self.confirmed_at.set(rt::now());
+        self.stored.set(version);
+        self.changed.notify_all();
+        if self.resolved.replace(doubts) != doubts {
+            self.wake_fetches();
+        }
+    }
+
+    /// Ends the locks that expire, until there is something to store or a doubt to resolve.
+    async fn until_work(&self) -> Result<(), ShareError> {
+        loop {
+            let (version, wait_ms) = self.change(|window, now, rules| {
+                window.expire(now, rules);
+                (window.version(), window.deadline().map(|deadline| deadline.0 - now.0))
+            })?;
+            if version > self.stored.get() || !self.is_settled() {
+                return Ok(());
+            }
+            match wait_ms {
+                Some(wait_ms) => _ = rt::timeout(Duration::from_millis(wait_ms), self.changed.notified()).await,
+                None => self.changed.notified().await,
+            }
+        }
+    }
+
+    async fn load(&self, link: &mut Link) -> Result<Window, ShareError> {
+        let topic = self.partition()?.id().topic;
+        let topic = self.cluster.state().topic_by_id(topic).ok_or(ShareError::NotLeader)?.name.to_string();
+        let stored = link.ask(LeaderVerb::Claim { topic, leader_epoch: self.leader_epoch }).await?;
+        let progress = match &stored {
+            Some(progress) => progress.clone(),
+            None => Progress::at(self.first_start().await?),
+        };
+        let window = Window::new(&progress, self.partition()?.replica().next_offset());
+        if stored != Some(window.progress()) {
+            link.store(window.progress()).await?;
+        }
+        Ok(window)
+    }
+
+    /// Returns the offset at which a group without progress begins.
+    async fn first_start(&self) -> Result<Offset, ShareError> {
+        // The operator may have set `share.auto.offset.reset` through another broker a moment ago.
+        // Without a controller, no such change can be pending for long.
+        self.cluster.catch_up().await;
+        let partition = self.partition()?;
+        let latest = partition.high_watermark().ok_or(ShareError::NotLeader)?;
+        match self.config().share_auto_offset_reset {
+            OffsetReset::Earliest => Ok(partition.log_start()),
+            OffsetReset::Latest => Ok(latest),
+            OffsetReset::ByDuration(age) => {
+                let since = rt::unix_ms().saturating_sub(i64::try_from(age.as_millis()).unwrap_or(i64::MAX));
+                let found = partition.offset_for_time(since.max(0)).await.map_err(ShareError::Read)?;
+                Ok(found.map_or(latest, |found| found.offset))
+            }
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! The share-partitions of one shard. Each is loaded by its first fetch, and dropped when its
+//! partition is no longer led here or no fetch uses it.
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_cluster::Cluster;
+use ailurus_model::TopicIdPartition;
+use ailurus_partition::Partition;
+use ailurus_rt::{self as rt, Sharded};
+
+use super::budget::Budget;
+use super::delivery::{Acknowledgement, Holder};
+use super::error::ShareError;
+use super::link::Link;
+use super::partition::{SharePartition, fixed_bytes};
+use crate::coordinator::Coordinator;
+
+/// Interval between two searches for share-partitions that can be dropped.
+const SWEEP: Duration = Duration::from_secs(5);
+
+type ByGroup = RefCell<BTreeMap<Rc<str>, BTreeMap<TopicIdPartition, Entry>>>;
+
+struct Entry {
+    share: Rc<SharePartition>,
+    _task: rt::Task<()>,
+}
+
+impl Drop for Entry {
+    fn drop(&mut self) {
+        self.share.end(ShareError::NotLeader);
+    }
+}
+
+/// The share-partitions of one shard. They must be dropped before the coordinators are stopped.
+pub struct SharePartitions {
+    cluster: Rc<Cluster>,
+    coordinators: Sharded<Coordinator>,
+    budget: Budget,
+    groups: Rc<ByGroup>,
+    /// Started with the first share-partition.
+    sweeper: OnceCell<rt::Task<()>>,
+}
+
+impl SharePartitions {
+    pub(super) fn new(coordinators: Sharded<Coordinator>) -> Self {
+        let local = coordinators.local();
+        let (cluster, budget) = (local.cluster().clone(), local.budget());
+        SharePartitions { cluster, coordinators, budget, groups: Rc::default(), sweeper: OnceCell::new() }
+    }
+
+    /// Returns the memory for the groups of this shard.
+    pub fn budget(&self) -> &Budget {
+        &self.budget
+    }
+
+    /// Returns the share-partition for a fetch, and begins to load it if necessary. `is_new` says
+    /// whether the fetch's session has just added the partition.
+    ///
+    /// # Errors
+    /// [`ShareError::NotLeader`] and [`ShareError::NoMemory`].
+    pub fn open(&self, group_id: &str, id: TopicIdPartition, is_new: bool) -> Result<Rc<SharePartition>, ShareError> {
+        let partition = self.led(id)?;
+        let share = match self.get(group_id, id) {
+            Some(share) => share,
+            None => self.load(group_id, &partition)?,
+        };
+        share.note_fetch(is_new);
+        Ok(share)
+    }
+
+    /// Applies all acknowledgements or none. They must be in the order of their offsets, without
+    /// overlaps. Returns a future that completes when they are committed.
+    ///
+    /// # Errors
+    /// [`ShareError`]. After an error of the future, it is unknown whether they are stored.
+    pub fn acknowledge(
+        &self,
+        group_id: &str,
+        id: TopicIdPartition,
+        holder: Holder,
+        acknowledgements: &[Acknowledgement],
+    ) -> Result<impl Future<Output = Result<(), ShareError>> + use<>, ShareError> {
+        self.led(id)?;
+        self.get(group_id, id).ok_or(ShareError::NotHeld)?.acknowledge(holder, acknowledgements)
+    }
+
+    /// Makes the records of a session that has ended available.
+    pub fn release(&self, group_id: &str, holder: Holder) {
+        let groups = self.groups.borrow();
+        groups.get(group_id).into_iter().flat_map(BTreeMap::values).for_each(|entry| entry.share.release(holder));
+    }
+
+    /// Drops all share-partitions. Acknowledgements that are not committed yet fail.
+    pub fn close(&self) {
+        self.groups.take();
+    }
+
+    fn led(&self, id: TopicIdPartition) -> Result<Rc<Partition>, ShareError> {
+        self.cluster.partition(id).filter(|partition| partition.is_leader()).ok_or(ShareError::NotLeader)
+    }
+
+    fn get(&self, group_id: &str, id: TopicIdPartition) -> Option<Rc<SharePartition>> {
+        Some(self.groups.borrow().get(group_id)?.get(&id)?.share.clone()).filter(|share| !share.is_outdated())
+    }
+
+    fn load(&self, group_id: &str, partition: &Rc<Partition>) -> Result<Rc<SharePartition>, ShareError> {
+        let bytes = fixed_bytes(group_id);
+        if !self.budget.has_space(bytes) {
+            return Err(ShareError::NoMemory);
+        }
+        let (group_id, id): (Rc<str>, _) = (Rc::from(group_id), partition.id());
+        let share = SharePartition::new(self.cluster.clone(), group_id.clone(), partition, self.budget.charge(bytes));
+        let share = Rc::new(share);
+        let task = rt::spawn(rt::TaskClass::Kafka, share.clone().run(Link::new(self.coordinators, &group_id, id)));
+        self.groups.borrow_mut().entry(group_id).or_default().insert(id, Entry { share: share.clone(), _task: task });
+        self.sweeper.get_or_init(|| rt::spawn(rt::TaskClass::Admin, sweep(self.groups.clone())));
+        Ok(share)
+    }
+}
+
+impl Drop for SharePartitions {
+    fn drop(&mut self) {
+        self.close();
+    }
+}
+
+async fn sweep(groups: Rc<ByGroup>) {
+    loop {
+        rt::sleep_coarse(SWEEP).await;
+        groups.borrow_mut().retain(|_, entries| {
+            entries.retain(|_, entry| !entry.share.is_outdated() && !entry.share.is_idle());
+            !entries.is_empty()
+        });
+    }
+}

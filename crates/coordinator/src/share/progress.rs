@@ -1,0 +1,120 @@
+//! The progress of a share group in one partition: the part of a share-partition that is stored.
+
+use std::ops::Range;
+
+use ailurus_model::Offset;
+use serde::{Deserialize, Serialize};
+
+/// Records are acquired at most this far beyond the start offset, even in the middle of a batch.
+/// The number exceeds the largest `share.partition.max.record.locks`, and bounds the stored state.
+pub(crate) const OFFSETS_MAX: i64 = 1 << 14;
+
+/// Maximum number of runs: one for each offset in flight, and a complete one behind them.
+const RUNS_MAX: usize = OFFSETS_MAX as usize + 1;
+
+/// Maximum size of an encoded [`Progress`], in bytes. A run takes at most two bytes for each of its
+/// offsets. The remainder is for the start offset and the last run, which may be very long.
+pub(crate) const PROGRESS_BYTES_MAX: u32 = 2 * RUNS_MAX as u32 + 64;
+
+/// How far the delivery of a record has come: the number of attempts that have failed, or
+/// [`Mark::COMPLETE`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Mark(pub u8);
+
+impl Mark {
+    /// The record is never delivered again.
+    pub const COMPLETE: Mark = Mark(u8::MAX);
+}
+
+/// Consecutive offsets with the same mark.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Run {
+    /// Number of offsets.
+    pub length: u64,
+    /// The mark of each offset.
+    pub mark: Mark,
+}
+
+/// The stored state of a share-partition. All offsets before `start` are complete. No attempt has
+/// failed for the offsets after the last run.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Progress {
+    /// The start offset: the first offset whose delivery is not complete.
+    pub start: Offset,
+    /// The offsets from `start` on.
+    pub runs: Vec<Run>,
+}
+
+impl Progress {
+    /// Returns the progress of a group that begins to read at `start`.
+    pub fn at(start: Offset) -> Self {
+        Progress { start, runs: Vec::new() }
+    }
+
+    /// Returns whether a leader can have written this value. The other methods require this.
+    pub(crate) fn is_valid(&self) -> bool {
+        let add = |end: i64, run: &Run| end.checked_add_unsigned(run.length).filter(|_| run.length > 0);
+        let within_limit =
+            |(range, mark): (Range<Offset>, Mark)| mark == Mark::COMPLETE || range.end.since(self.start) <= OFFSETS_MAX;
+        self.start >= Offset::ZERO
+            && self.runs.len() <= RUNS_MAX
+            && self.runs.iter().try_fold(self.start.0, add).is_some()
+            && self.ranges().all(within_limit)
+    }
+
+    /// Returns the offsets and the mark of each run.
+    pub(super) fn ranges(&self) -> impl Iterator<Item = (Range<Offset>, Mark)> {
+        self.runs.iter().scan(self.start, |end, run| {
+            let start = std::mem::replace(end, Offset(end.0.saturating_add_unsigned(run.length)));
+            Some((start..*end, run.mark))
+        })
+    }
+
+    /// Returns the number of offsets of `log` whose delivery is not complete (KIP-1226).
+    pub fn lag(&self, log: Range<Offset>) -> i64 {
+        let within_log = |range: Range<Offset>| range.end.min(log.end).since(range.start.max(log.start)).max(0);
+        let complete = self.ranges().filter(|(_, mark)| *mark == Mark::COMPLETE);
+        within_log(self.start..log.end) - complete.map(|(range, _)| within_log(range)).sum::<i64>()
+    }
+
+    /// Returns the memory of the runs, in bytes.
+    pub(super) fn bytes(&self) -> u64 {
+        size_of_val(self.runs.as_slice()) as u64
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn progress(start: i64, runs: &[(u64, u8)]) -> Progress {
+        let run = |(length, mark): &(u64, u8)| Run { length: *length, mark: Mark(*mark) };
+        Progress { start: Offset(start), runs: runs.iter().map(run).collect() }
+    }
+
+    #[test]
+    fn the_lag_counts_the_incomplete_offsets_of_the_log() {
+        let progress = progress(10, &[(2, 1), (3, 255), (1, 0), (4, 255)]);
+        let cases = [(0, 30, 13), (0, 20, 3), (0, 13, 2), (0, 5, 0), (14, 30, 11), (25, 30, 5)];
+        for (start, end, lag) in cases {
+            assert_eq!(progress.lag(Offset(start)..Offset(end)), lag, "{start}..{end}");
+        }
+    }
+
+    #[test]
+    fn values_that_no_leader_writes_are_invalid() {
+        assert!(progress(0, &[(1, 1), (1 << 60, 255)]).is_valid());
+        for runs in [&[(0, 1)][..], &[(u64::MAX, 255)], &[(OFFSETS_MAX as u64 + 1, 1)], &[(1, 255); RUNS_MAX + 1]] {
+            assert!(!progress(0, runs).is_valid());
+        }
+        assert!(!progress(-1, &[]).is_valid());
+    }
+
+    #[test]
+    fn the_largest_value_stays_within_its_limit() {
+        let mut largest = progress(1 << 62, &[(1, 200); RUNS_MAX - 1]);
+        largest.runs.push(Run { length: 1 << 61, mark: Mark::COMPLETE });
+        assert!(largest.is_valid());
+        assert!(postcard::to_allocvec(&largest).unwrap().len() <= PROGRESS_BYTES_MAX as usize);
+    }
+}

@@ -1,0 +1,101 @@
+//! Runs the conversations in `testdata/share/window.txt`, whose head describes the commands.
+
+use std::ops::Range;
+
+use ailurus_model::Offset;
+
+use crate::clock::Tick;
+use crate::share::delivery::{Acknowledgement, AcquireMode, Demand, Holder, Verdict};
+use crate::share::progress::{Mark, Progress};
+use crate::share::window::{Rules, Window};
+
+struct Stage {
+    window: Window,
+    rules: Rules,
+    now: Tick,
+}
+
+fn holder(name: &str) -> Holder {
+    Holder(name.as_bytes()[0].into())
+}
+
+fn range(text: &str) -> Range<Offset> {
+    let (first, last) = text.split_once('-').unwrap();
+    Offset(first.parse().unwrap())..Offset(last.parse().unwrap()).next()
+}
+
+fn acknowledgement(words: &[&str]) -> Acknowledgement {
+    let verdicts = [Verdict::Gap, Verdict::Accept, Verdict::Release, Verdict::Reject, Verdict::Renew];
+    let verdict = verdicts.into_iter().find(|verdict| format!("{verdict:?}").eq_ignore_ascii_case(words[1]));
+    let offsets = range(words[0]);
+    Acknowledgement::new(offsets.start.0, offsets.end.0 - 1, vec![verdict.unwrap()]).unwrap()
+}
+
+fn show(progress: &Progress) -> String {
+    let runs = progress.runs.iter().map(|run| match run.mark {
+        Mark::COMPLETE => format!(" {}*done", run.length),
+        Mark(failures) => format!(" {}*{failures}", run.length),
+    });
+    format!("{}{}", progress.start, runs.collect::<String>())
+}
+
+impl Stage {
+    fn new(deliveries_max: u8, in_flight_max: i64) -> Self {
+        let window = Window::new(&Progress::at(Offset::ZERO), Offset::ZERO);
+        Stage { window, rules: Rules { lock_ms: 100, deliveries_max, in_flight_max }, now: Tick(0) }
+    }
+
+    fn fetch(&mut self, mode: AcquireMode, member: &str, records: &str, batches: &[&str]) -> String {
+        let mut demand = Demand { holder: holder(member), mode, records: records.parse().unwrap(), range_length: 500 };
+        let mut acquired = Vec::new();
+        batches.iter().all(|batch| match batch.strip_prefix('!') {
+            Some(void) => self.window.skip(self.rules, range(void)),
+            None => self.window.acquire(self.now, self.rules, range(batch), &mut demand, &mut acquired),
+        });
+        let ranges =
+            acquired.iter().map(|it| format!("{}-{}#{}", it.offsets.start, it.offsets.end.0 - 1, it.deliveries));
+        ranges.reduce(|all, next| all + " " + &next).unwrap_or("nothing".into())
+    }
+
+    fn run(&mut self, words: &[&str]) -> String {
+        match words {
+            ["batch", member, records, batches @ ..] => {
+                return self.fetch(AcquireMode::BatchOptimized, member, records, batches);
+            }
+            ["record", member, records, batches @ ..] => {
+                return self.fetch(AcquireMode::RecordLimit, member, records, batches);
+            }
+            ["ack", member, ranges @ ..] => {
+                let all: Vec<_> = ranges.chunks(2).map(acknowledgement).collect();
+                if self.window.acknowledge(self.now, self.rules, holder(member), &all).is_err() {
+                    return "refused".into();
+                }
+            }
+            ["close", member] => self.window.release(holder(member)),
+            ["wait", ms] => {
+                self.now = self.now.plus_ms(ms.parse().unwrap());
+                self.window.expire(self.now, self.rules);
+            }
+            ["start", offset] => self.window.follow_log_start(Offset(offset.parse().unwrap())),
+            ["reload", end] => self.window = Window::new(&self.window.progress(), Offset(end.parse().unwrap())),
+            _ => panic!("unknown command {words:?}"),
+        }
+        "ok".into()
+    }
+}
+
+#[test]
+fn the_window_answers_as_written() {
+    let mut stage = Stage::new(0, 0);
+    let lines = (1..).zip(include_str!("../../../testdata/share/window.txt").lines());
+    for (number, line) in lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
+        let (command, expected) = line.split_once(" => ").unwrap_or((line, ""));
+        match command.split(' ').collect::<Vec<_>>()[..] {
+            ["new", limit, in_flight] => stage = Stage::new(limit.parse().unwrap(), in_flight.parse().unwrap()),
+            ref words => {
+                let answer = stage.run(words);
+                assert_eq!(format!("{answer} | {}", show(&stage.window.progress())), expected, "line {number}");
+            }
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! The decisions of a coordinator about the share group `g`, with a log of encoded records.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use ailurus_model::{Offset, PartitionId, Term, TopicId, TopicIdPartition};
+use bytes::Bytes;
+
+use crate::catalog::MemoryCatalog;
+use crate::clock::Tick;
+use crate::error::GroupError;
+use crate::format::Record;
+use crate::format::share::Claim;
+use crate::share::budget::Budget;
+use crate::share::groups::{Decision, ShareGroups, records};
+use crate::share::progress::{Mark, Progress, Run};
+use crate::share::request::{LeaderRequest, LeaderVerb, MembershipRules, ShareHeartbeat};
+
+const RULES: MembershipRules = MembershipRules { members_max: 3, session_timeout_ms: 1000 };
+const PARTITION: TopicIdPartition = TopicIdPartition { topic: TopicId(1), partition: PartitionId(0) };
+const MEMORY: u64 = 10_000;
+
+struct Stage {
+    groups: ShareGroups,
+    catalog: MemoryCatalog,
+    held: Rc<Cell<u64>>,
+    /// The log after a complete compaction.
+    log: BTreeMap<Bytes, Option<Bytes>>,
+    now: Tick,
+}
+
+impl Stage {
+    fn new() -> Self {
+        let (catalog, held) = (MemoryCatalog::default(), Rc::<Cell<u64>>::default());
+        catalog.set("t", PARTITION.topic, 2);
+        let groups = ShareGroups::new(Budget::new(held.clone(), MEMORY));
+        Stage { groups, catalog, held, log: BTreeMap::new(), now: Tick(0) }
+    }
+
+    fn replay(&mut self, key: &[u8], value: Option<&[u8]>) {
+        let Some(Record::Share { group, change }) = Record::decode(key, value).unwrap() else { panic!("another kind") };
+        self.groups.replay(self.now, &group, &change);
+    }
+
+    fn write(&mut self, records: Vec<Record>) {
+        for (key, value) in records.iter().map(Record::encode) {
+            self.replay(&key, value.as_deref());
+            self.log.insert(key, value);
+        }
+    }
+
+    fn decide(&mut self, decide: impl FnOnce(&Stage) -> Decision) -> Result<(), GroupError> {
+        decide(self).map(|changes| self.write(records("g", changes)))
+    }
+
+    /// Loads the compacted log, with the record of the group itself last.
+    fn reload(&mut self) {
+        let held = self.held.get();
+        self.groups = ShareGroups::new(Budget::new(self.held.clone(), MEMORY));
+        self.log.clone().iter().rev().for_each(|(key, value)| self.replay(key, value.as_deref()));
+        assert_eq!(self.held.get(), held);
+    }
+
+    fn wait(&mut self, ms: u64) {
+        self.now = self.now.plus_ms(ms);
+        let removals = self.groups.on_time(self.now);
+        self.write(removals);
+    }
+
+    /// Returns the member's epoch and its assignment if it gets one, or the error.
+    fn beat(&mut self, member: &str, member_epoch: i32, topics: &[&str]) -> String {
+        let topics = (!topics.is_empty()).then(|| topics.iter().map(|name| name.to_string()).collect());
+        let request = ShareHeartbeat {
+            group_id: "g".into(),
+            member_id: member.into(),
+            member_epoch,
+            topics,
+            ..Default::default()
+        };
+        if let Err(error) = self.decide(|stage| stage.groups.heartbeat(&request, RULES, &stage.catalog)) {
+            return error.to_string();
+        }
+        let reply = self.groups.answer(self.now, &request, &self.catalog);
+        let topics = reply.assignment.iter().flatten().map(|topic| format!(" {}:{:?}", topic.name, topic.partitions));
+        format!("{}{}", reply.member_epoch, topics.collect::<String>())
+    }
+
+    fn ask(&mut self, claim: u64, verb: LeaderVerb) -> Result<(), GroupError> {
+        let request = LeaderRequest { group_id: "g".into(), partition: PARTITION, claim: Claim(claim), verb };
+        self.decide(|stage| stage.groups.serve_leader(&request))
+    }
+
+    fn claim(&mut self, claim: u64, leader_epoch: i32) -> Result<(), GroupError> {
+        self.ask(claim, LeaderVerb::Claim { topic: "t".into(), leader_epoch: Term(leader_epoch) })
+    }
+
+    fn store(&mut self, claim: u64, sequence: u64, start: i64) -> Result<(), GroupError> {
+        self.ask(claim, LeaderVerb::Store { sequence, progress: Progress::at(Offset(start)) })
+    }
+
+    fn start(&self) -> Option<i64> {
+        self.groups.progress_in("g", PARTITION).map(|progress| progress.start.0)
+    }
+}
+
+#[test]
+fn heartbeats_follow_members_and_topics() {
+    let mut stage = Stage::new();
+    let conversation: [(_, _, &[&str], _); 15] = [
+        ("a", 1, &[], "GROUP_ID_NOT_FOUND"),
+        ("a", 0, &[], "INVALID_REQUEST"),
+        ("", 0, &["t"], "INVALID_REQUEST"),
+        ("a", 0, &["t", "u", "t"], "1 t:0..2"),
+        ("a", 1, &[], "1"),
+        ("b", 1, &[], "UNKNOWN_MEMBER_ID"),
+        ("b", 0, &["t"], "2 t:1..2"),
+        ("a", 1, &[], "2 t:0..1"),
+        // The reply was lost.
+        ("a", 1, &[], "2 t:0..1"),
+        ("a", 2, &[], "2"),
+        ("a", 1, &[], "FENCED_MEMBER_EPOCH"),
+        ("c", 0, &["t"], "3 t:1..2"),
+        ("d", 0, &["t"], "GROUP_MAX_SIZE_REACHED"),
+        ("c", 3, &["u"], "4"),
+        ("b", -1, &[], "-1"),
+    ];
+    for (member, epoch, topics, expected) in conversation {
+        assert_eq!(stage.beat(member, epoch, topics), expected, "{member} in epoch {epoch}");
+    }
+    assert_eq!(stage.beat("a", 2, &[]), "5 t:0..2");
+    stage.catalog.set("other", TopicId(9), 1);
+    assert_eq!(stage.beat("a", 5, &[]), "5");
+    stage.catalog.set("u", TopicId(2), 4);
+    assert_eq!(stage.beat("a", 5, &[]), "6 t:0..2 u:0..2");
+
+    stage.reload();
+    assert_eq!(stage.beat("a", 7, &[]), "FENCED_MEMBER_EPOCH");
+    stage.wait(999);
+    assert_eq!(stage.beat("a", 6, &[]), "6 t:0..2 u:0..2");
+    stage.wait(1);
+    assert_eq!(stage.beat("c", 4, &[]), "UNKNOWN_MEMBER_ID");
+    assert_eq!(stage.beat("a", 6, &[]), "7 t:0..2 u:0..4");
+}
+
+#[test]
+fn only_the_latest_claim_stores_progress() {
+    let (mut stage, fenced) = (Stage::new(), Err(GroupError::FencedStateEpoch));
+    assert_eq!(stage.claim(1, 5), Err(GroupError::GroupIdNotFound));
+    stage.beat("a", 0, &["t"]);
+    assert_eq!((stage.claim(1, 5), stage.store(1, 2, 20)), (Ok(()), Ok(())));
+    stage.reload();
+    assert_eq!((stage.claim(1, 5), stage.store(1, 1, 10)), (Ok(()), Ok(())), "requests arrive late");
+    assert_eq!((stage.claim(2, 4), stage.start()), (Err(GroupError::FencedLeaderEpoch), Some(20)));
+    assert_eq!((stage.claim(3, 5), stage.store(1, 3, 30), stage.start()), (Ok(()), fenced, Some(20)));
+
+    stage.beat("a", -1, &[]);
+    let starts = [(PARTITION, Offset(7))].into();
+    assert_eq!(stage.decide(|stage| stage.groups.set_starts("g", &starts, &stage.catalog)), Ok(()));
+    assert_eq!((stage.ask(3, LeaderVerb::Check), stage.store(3, 1, 40), stage.start()), (fenced, fenced, Some(7)));
+
+    assert_eq!((stage.claim(4, 6), stage.decide(|stage| stage.groups.delete("g"))), (Ok(()), Ok(())));
+    assert!(stage.log.values().all(Option::is_none) && stage.held.get() == 0);
+    stage.beat("a", 0, &["t"]);
+    assert_eq!((stage.store(4, 1, 50), stage.start()), (fenced, None));
+}
+
+#[test]
+fn members_and_progress_stay_within_the_memory() {
+    let mut stage = Stage::new();
+    let long = "x".repeat(MEMORY as usize);
+    assert_eq!((stage.beat("a", 0, &[&long]), stage.held.get()), ("GROUP_MAX_SIZE_REACHED".into(), 0));
+    stage.beat("a", 0, &["t"]);
+    let progress = Progress { start: Offset(1), runs: vec![Run { length: 1, mark: Mark(1) }; 1000] };
+    assert_eq!(stage.claim(1, 1), Ok(()));
+    assert_eq!(stage.ask(1, LeaderVerb::Store { sequence: 1, progress }), Err(GroupError::InvalidCommitOffsetSize));
+    let _all = Budget::new(stage.held.clone(), MEMORY).charge(MEMORY);
+    assert_eq!((stage.store(1, 2, 9), stage.beat("a", 1, &[])), (Ok(()), "1".into()), "nothing grows");
+}
+
+#[test]
+fn the_format_of_records_does_not_change() {
+    let mut stage = Stage::new();
+    stage.beat("a", 0, &["t"]);
+    let runs = vec![Run { length: 2, mark: Mark(1) }, Run { length: 300, mark: Mark::COMPLETE }];
+    stage.claim(7, 3).unwrap();
+    stage.ask(7, LeaderVerb::Store { sequence: 1, progress: Progress { start: Offset(5), runs } }).unwrap();
+    let hex = |bytes: &Bytes| format!("{bytes:x}");
+    let stored: Vec<_> = stage.log.iter().map(|(key, value)| (hex(key), hex(value.as_ref().unwrap()))).collect();
+    let expected = [
+        ("4000000167", "000002"),
+        ("4001000167000161", "0000000000e807010174"),
+        ("40020001670000000000000000000000000000000100000000", "0000017406010701010a020201ac02ff"),
+    ];
+    assert_eq!(stored, expected.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    for (key, value) in stage.log.iter().map(|(key, value)| (key, value.as_deref().unwrap())) {
+        assert!((0..value.len()).all(|length| Record::decode(key, Some(&value[..length])).is_err()));
+    }
+}

@@ -1,0 +1,188 @@
+//! Compares the window with a model that keeps one plain value for each offset.
+
+use ailurus_model::Offset;
+use proptest::prelude::*;
+use proptest::test_runner::{Config, RngSeed};
+
+use crate::clock::Tick;
+use crate::share::delivery::{Acknowledgement, AcquireMode, Acquired, Demand, Holder, Verdict};
+use crate::share::progress::{Mark, Progress};
+use crate::share::window::{Rules, Window};
+
+const RULES: Rules = Rules { lock_ms: 100, deliveries_max: 4, in_flight_max: 12 };
+const BATCH: usize = 5;
+const LOG_END: usize = 20 * BATCH;
+
+/// Every fourth batch has nothing to deliver.
+fn is_void(offset: usize) -> bool {
+    offset / BATCH % 4 == 2
+}
+
+#[derive(Clone, Debug)]
+enum Step {
+    Fetch(Holder, AcquireMode, i64),
+    /// Acknowledges offsets that begin this far after the start offset.
+    Acknowledge(Holder, usize, Vec<Verdict>),
+    Close(Holder),
+    Wait(u64),
+    MoveLogStart(usize),
+    Reload,
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    let holder = || (0..2u64).prop_map(Holder);
+    let mode = prop::sample::select(&[AcquireMode::BatchOptimized, AcquireMode::RecordLimit][..]);
+    let verdicts = &[Verdict::Gap, Verdict::Accept, Verdict::Release, Verdict::Reject, Verdict::Renew][..];
+    let verdicts = prop::collection::vec(prop::sample::select(verdicts), 1..4);
+    prop_oneof![
+        6 => (holder(), mode, 1..9i64).prop_map(|(holder, mode, records)| Step::Fetch(holder, mode, records)),
+        12 => (holder(), 0..12usize, verdicts).prop_map(|(holder, at, verdicts)| Step::Acknowledge(holder, at, verdicts)),
+        1 => holder().prop_map(Step::Close),
+        3 => (0..80u64).prop_map(Step::Wait),
+        1 => (0..3usize).prop_map(Step::MoveLogStart),
+        1 => Just(Step::Reload),
+    ]
+}
+
+#[derive(Clone, Copy, Default)]
+struct Record {
+    failures: u8,
+    lock: Option<(Holder, Tick)>,
+    is_complete: bool,
+}
+
+impl Record {
+    fn fail(&mut self) {
+        let failures = self.failures + 1;
+        *self = Record { failures, lock: None, is_complete: failures == RULES.deliveries_max };
+    }
+
+    fn complete(&mut self) {
+        (self.lock, self.is_complete) = (None, true);
+    }
+
+    fn is_held_by(&self, wanted: Holder) -> bool {
+        self.lock.is_some_and(|(holder, _)| holder == wanted)
+    }
+}
+
+struct Pair {
+    window: Window,
+    records: Vec<Record>,
+    now: Tick,
+}
+
+impl Pair {
+    fn start(&self) -> usize {
+        self.records.iter().position(|record| !record.is_complete).expect("the model is longer than the log")
+    }
+
+    fn fetch(&mut self, mut demand: Demand) -> Vec<Acquired> {
+        let mut acquired = Vec::new();
+        let first = self.window.next_available(Offset::ZERO, RULES).map_or(LOG_END, |range| range.start.0 as usize);
+        for base in (first / BATCH * BATCH..LOG_END).step_by(BATCH) {
+            let batch = Offset(base as i64)..Offset((base + BATCH) as i64);
+            let goes_on = match is_void(base) {
+                true => self.window.skip(RULES, batch),
+                false => self.window.acquire(self.now, RULES, batch, &mut demand, &mut acquired),
+            };
+            if !goes_on {
+                break;
+            }
+            self.records[base..base + BATCH].iter_mut().filter(|_| is_void(base)).for_each(Record::complete);
+        }
+        acquired
+    }
+
+    /// The model does not choose the records. It checks that the choice is allowed.
+    fn check_fetch(&mut self, holder: Holder, mode: AcquireMode, records: i64) {
+        let is_free = |record: &Record| record.lock.is_none() && !record.is_complete;
+        let in_flight = self.start()..LOG_END.min(self.start() + RULES.in_flight_max as usize);
+        let must_deliver = in_flight.into_iter().any(|offset| !is_void(offset) && is_free(&self.records[offset]));
+        let acquired = self.fetch(Demand { holder, mode, records, range_length: 7 });
+        let overshoot = if mode == AcquireMode::RecordLimit { 0 } else { BATCH as i64 - 1 };
+        let (count, start) =
+            (acquired.iter().map(|it| it.offsets.end.since(it.offsets.start)).sum::<i64>(), self.start());
+        assert!((i64::from(must_deliver)..=records + overshoot).contains(&count));
+        assert!(acquired.is_sorted_by(|one, next| one.offsets.end <= next.offsets.start));
+        for Acquired { offsets, deliveries } in acquired {
+            assert!(offsets.end.0 as usize <= start + RULES.in_flight_max as usize + BATCH);
+            for record in &mut self.records[offsets.start.0 as usize..offsets.end.0 as usize] {
+                assert!(is_free(record) && deliveries == record.failures + 1);
+                assert!(deliveries < RULES.deliveries_max || count == 1, "the last attempt is made alone");
+                record.lock = Some((holder, self.now.plus_ms(RULES.lock_ms)));
+            }
+        }
+    }
+
+    fn check_acknowledge(&mut self, holder: Holder, first: usize, verdicts: Vec<Verdict>) {
+        let records = &mut self.records[first..first + verdicts.len()];
+        let allows = |(record, verdict): (&Record, &Verdict)| {
+            record.is_held_by(holder) || (record.is_complete && *verdict == Verdict::Gap)
+        };
+        let is_allowed = records.iter().zip(&verdicts).all(allows);
+        for (record, verdict) in records.iter_mut().zip(&verdicts).filter(|_| is_allowed) {
+            match verdict {
+                Verdict::Gap | Verdict::Accept | Verdict::Reject => record.complete(),
+                Verdict::Release => record.fail(),
+                Verdict::Renew => record.lock = Some((holder, self.now.plus_ms(RULES.lock_ms))),
+            }
+        }
+        let sent = Acknowledgement::new(first as i64, (first + verdicts.len() - 1) as i64, verdicts).unwrap();
+        assert_eq!(self.window.acknowledge(self.now, RULES, holder, &[sent]).is_ok(), is_allowed);
+    }
+
+    fn take(&mut self, step: Step) {
+        match step {
+            Step::Fetch(holder, mode, records) => self.check_fetch(holder, mode, records),
+            Step::Acknowledge(holder, at, verdicts) => self.check_acknowledge(holder, self.start() + at, verdicts),
+            Step::Close(holder) => {
+                self.window.release(holder);
+                self.records
+                    .iter_mut()
+                    .filter(|record| record.is_held_by(holder))
+                    .for_each(|record| record.lock = None);
+            }
+            Step::Wait(ms) => {
+                self.now = self.now.plus_ms(ms);
+                self.window.expire(self.now, RULES);
+                let has_expired = |record: &&mut Record| record.lock.is_some_and(|(_, until)| until <= self.now);
+                self.records.iter_mut().filter(has_expired).for_each(Record::fail);
+            }
+            Step::MoveLogStart(by) => {
+                let log_start = LOG_END.min(self.start() + by);
+                self.window.follow_log_start(Offset(log_start as i64));
+                self.records[..log_start].iter_mut().for_each(Record::complete);
+            }
+            Step::Reload => {
+                self.window = Window::new(&self.window.progress(), Offset(LOG_END as i64));
+                self.records.iter_mut().for_each(|record| record.lock = None);
+            }
+        }
+    }
+
+    fn compare(&self) {
+        let (progress, mut marks) = (self.window.progress(), vec![Mark::COMPLETE; self.start()]);
+        assert!(progress.is_valid() && progress.start.0 as usize == self.start());
+        marks.extend(progress.runs.iter().flat_map(|run| vec![run.mark; run.length as usize]));
+        marks.resize(self.records.len(), Mark(0));
+        let mark = |record: &Record| if record.is_complete { Mark::COMPLETE } else { Mark(record.failures) };
+        assert_eq!(marks, self.records.iter().map(mark).collect::<Vec<_>>());
+    }
+}
+
+proptest! {
+    #![proptest_config(Config { rng_seed: RngSeed::Fixed(932), failure_persistence: None, ..Config::with_cases(200) })]
+
+    #[test]
+    fn the_window_agrees_with_the_model(steps in prop::collection::vec(step(), 200)) {
+        let window = Window::new(&Progress::at(Offset::ZERO), Offset::ZERO);
+        let mut pair = Pair { window, records: vec![Record::default(); 2 * LOG_END], now: Tick(0) };
+        for step in steps {
+            let (before, version, is_reload) = (pair.window.progress(), pair.window.version(), matches!(step, Step::Reload));
+            pair.take(step);
+            pair.compare();
+            assert!(is_reload || (pair.window.version() > version) == (pair.window.progress() != before));
+        }
+    }
+}

@@ -1,0 +1,353 @@
+//! The window of a share-partition: the state of each record from the start offset on. It is a pure
+//! state machine, which knows neither the log nor the coordinator.
+//!
+//! ```text
+//!                 acquire                accept, reject, gap
+//!   Available  ------------>  Acquired  --------------------->  Complete
+//!       ^                        |                                 ^
+//!       +------------------------+---------------------------------+
+//!        release, expiry of the lock        the same, at the limit of deliveries
+//! ```
+//!
+//! Invariants:
+//!
+//! - The spans are consecutive and begin at the start offset. Neighbours have different states.
+//! - The first span is not complete, and the last one is not [`State::NEW`]. All offsets after the
+//!   last span are new.
+//! - No offset further than [`OFFSETS_MAX`] from the start offset is acquired.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use ailurus_model::Offset;
+
+use super::delivery::{Acknowledgement, AcquireMode, Acquired, Demand, Holder, Verdict};
+use super::progress::{Mark, OFFSETS_MAX, Progress, Run};
+use crate::clock::Tick;
+
+/// Memory of one span with its part of the map, in bytes.
+pub(super) const SPAN_BYTES: u64 = 80;
+
+/// The settings of a group on which a window depends.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Rules {
+    /// `share.record.lock.duration.ms`.
+    pub(super) lock_ms: u64,
+    /// `share.delivery.count.limit`.
+    pub(super) deliveries_max: u8,
+    /// `share.partition.max.record.locks`: how far beyond the start offset new records are
+    /// acquired.
+    pub(super) in_flight_max: i64,
+}
+
+impl Rules {
+    /// Returns the state of a record after its delivery number `deliveries` has failed.
+    fn after_failure(self, deliveries: u8) -> State {
+        if deliveries >= self.deliveries_max { State::Complete } else { State::Available { deliveries } }
+    }
+
+    /// Returns how many records of a batch are delivered together after they have failed this
+    /// often, or `None` for all. One record that crashes its consumers must not use up the attempts
+    /// of its neighbours. So in the second half of the attempts, each one takes half as many
+    /// records, and the last one takes a single record.
+    fn suspects_max(self, batch_length: i64, deliveries: u8) -> Option<i64> {
+        let halvings = deliveries.checked_sub(self.deliveries_max.div_ceil(2).max(2))? + 1;
+        let is_last = deliveries + 1 >= self.deliveries_max;
+        Some(if is_last { 1 } else { batch_length.checked_shr(halvings.into()).unwrap_or(0).max(1) })
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum State {
+    Available { deliveries: u8 },
+    Acquired { deliveries: u8, holder: Holder, until: Tick },
+    Complete,
+}
+
+impl State {
+    const NEW: State = State::Available { deliveries: 0 };
+
+    /// Returns the stored form. Locks are not stored, so a delivery in progress does not count.
+    fn mark(self) -> Mark {
+        match self {
+            State::Available { deliveries } => Mark(deliveries),
+            State::Acquired { deliveries, .. } => Mark(deliveries - 1),
+            State::Complete => Mark::COMPLETE,
+        }
+    }
+
+    fn is_held_by(self, wanted: Holder) -> bool {
+        matches!(self, State::Acquired { holder, .. } if holder == wanted)
+    }
+
+    fn expiry(self) -> Option<Tick> {
+        match self {
+            State::Acquired { until, .. } => Some(until),
+            State::Available { .. } | State::Complete => None,
+        }
+    }
+}
+
+/// Consecutive offsets in the same state.
+#[derive(Clone, Copy, Debug)]
+struct Span {
+    end: Offset,
+    state: State,
+}
+
+/// An acknowledgement names a record whose lock its sender does not hold.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct NotHeld;
+
+/// The records of a share-partition, as described in the [module documentation](self).
+#[derive(Debug)]
+pub(super) struct Window {
+    start: Offset,
+    /// The spans by their first offsets.
+    spans: BTreeMap<Offset, Span>,
+    /// Not later than the first expiry of a lock.
+    deadline: Option<Tick>,
+    /// Rises whenever [`Window::progress`] changes.
+    version: u64,
+}
+
+impl Window {
+    /// Creates a window without locks. Progress beyond `log_end` is dropped: if the log has lost
+    /// records, other records will get their offsets.
+    pub(super) fn new(progress: &Progress, log_end: Offset) -> Self {
+        let mut window =
+            Window { start: progress.start.min(log_end), spans: BTreeMap::new(), deadline: None, version: 0 };
+        for (range, mark) in progress.ranges() {
+            let state = if mark == Mark::COMPLETE { State::Complete } else { State::Available { deliveries: mark.0 } };
+            window.update(range.start..range.end.min(log_end), |_| state);
+        }
+        window.version = 0;
+        window
+    }
+
+    /// Returns the state to store.
+    pub(super) fn progress(&self) -> Progress {
+        let mut runs: Vec<Run> = Vec::new();
+        for (start, span) in &self.spans {
+            let (length, mark) = (span.end.since(*start).unsigned_abs(), span.state.mark());
+            match runs.last_mut() {
+                Some(last) if last.mark == mark => last.length += length,
+                _ => runs.push(Run { length, mark }),
+            }
+        }
+        runs.pop_if(|last| last.mark == State::NEW.mark());
+        Progress { start: self.start, runs }
+    }
+
+    /// Returns a number that rises whenever [`Window::progress`] changes. It begins at 0.
+    pub(super) fn version(&self) -> u64 {
+        self.version
+    }
+
+    /// Returns the time at which [`Window::expire`] must be called next.
+    pub(super) fn deadline(&self) -> Option<Tick> {
+        self.deadline
+    }
+
+    /// Returns the memory of the spans, in bytes.
+    pub(super) fn bytes(&self) -> u64 {
+        self.spans.len() as u64 * SPAN_BYTES
+    }
+
+    /// Returns the first consecutive offsets from `from` on that may be acquired. The log may end
+    /// before them.
+    pub(super) fn next_available(&self, from: Offset, rules: Rules) -> Option<Range<Offset>> {
+        self.first_available(from..self.limit(rules)).map(|(range, _)| range)
+    }
+
+    /// Acquires the available records of a batch, and adds them to `acquired`, the records that the
+    /// fetch has got from this window so far. Returns whether the next batch should be offered.
+    pub(super) fn acquire(
+        &mut self,
+        now: Tick,
+        rules: Rules,
+        batch: Range<Offset>,
+        demand: &mut Demand,
+        acquired: &mut Vec<Acquired>,
+    ) -> bool {
+        let (limit, is_strict) = (self.limit(rules), demand.mode == AcquireMode::RecordLimit);
+        if batch.start >= limit {
+            return false;
+        }
+        let end = batch.end.min(if is_strict { limit } else { self.start.plus(OFFSETS_MAX) });
+        while let Some((available, failed)) = self.first_available(batch.start..end) {
+            let suspects_max = rules.suspects_max(batch.end.since(batch.start), failed);
+            if (suspects_max.is_some() && !acquired.is_empty()) || (is_strict && demand.records <= 0) {
+                return false;
+            }
+            let limits = suspects_max.into_iter().chain(is_strict.then_some(demand.records));
+            let length = limits.fold(available.end.since(available.start), i64::min);
+            let (offsets, deliveries) = (available.start..available.start.plus(length), failed + 1);
+            let state = State::Acquired { deliveries, holder: demand.holder, until: now.plus_ms(rules.lock_ms) };
+            self.update(offsets.clone(), |_| state);
+            demand.records -= length;
+            push_acquired(acquired, Acquired { offsets, deliveries }, demand.range_length);
+            if suspects_max.is_some() {
+                return false;
+            }
+        }
+        demand.records > 0
+    }
+
+    /// Completes the available offsets of a range that has nothing to deliver: a gap in the log, a
+    /// control batch or an aborted batch. Returns false if the range is beyond the window's limit.
+    pub(super) fn skip(&mut self, rules: Rules, range: Range<Offset>) -> bool {
+        let is_within = range.start < self.limit(rules);
+        if is_within {
+            self.update(range, |state| if state.expiry().is_some() { state } else { State::Complete });
+        }
+        is_within
+    }
+
+    /// Completes all offsets before the start of the log.
+    pub(super) fn follow_log_start(&mut self, log_start: Offset) {
+        self.update(self.start..log_start, |_| State::Complete);
+    }
+
+    /// Applies all acknowledgements or none. They must be in the order of their offsets, without
+    /// overlaps. Offsets before the start offset are complete already, and are ignored.
+    pub(super) fn acknowledge(
+        &mut self,
+        now: Tick,
+        rules: Rules,
+        holder: Holder,
+        acknowledgements: &[Acknowledgement],
+    ) -> Result<(), NotHeld> {
+        self.expire(now, rules);
+        let ranges = || acknowledgements.iter().flat_map(Acknowledgement::ranges);
+        if !ranges().all(|(range, verdict)| self.may_acknowledge(holder, range, verdict)) {
+            return Err(NotHeld);
+        }
+        for (range, verdict) in ranges() {
+            self.update(range, |state| match (state, verdict) {
+                (State::Acquired { deliveries, .. }, Verdict::Release) => rules.after_failure(deliveries),
+                (State::Acquired { deliveries, .. }, Verdict::Renew) => {
+                    State::Acquired { deliveries, holder, until: now.plus_ms(rules.lock_ms) }
+                }
+                _ => State::Complete,
+            });
+        }
+        Ok(())
+    }
+
+    fn may_acknowledge(&self, holder: Holder, range: Range<Offset>, verdict: Verdict) -> bool {
+        let allows = |state: State| state.is_held_by(holder) || (verdict, state) == (Verdict::Gap, State::Complete);
+        range.end <= self.end() && self.spans_in(range).all(|(_, state)| allows(state))
+    }
+
+    /// Frees the records of a session that has ended. Their last delivery does not count, because
+    /// a client fetches records before its application sees them.
+    pub(super) fn release(&mut self, holder: Holder) {
+        self.update(self.start..self.end(), |state| match state {
+            State::Acquired { deliveries, .. } if state.is_held_by(holder) => {
+                State::Available { deliveries: deliveries - 1 }
+            }
+            _ => state,
+        });
+    }
+
+    /// Ends the locks whose time has passed. Their deliveries count as failed.
+    pub(super) fn expire(&mut self, now: Tick, rules: Rules) {
+        if self.deadline.is_none_or(|deadline| deadline > now) {
+            return;
+        }
+        self.deadline = None;
+        self.update(self.start..self.end(), |state| match state {
+            State::Acquired { deliveries, until, .. } if until <= now => rules.after_failure(deliveries),
+            _ => state,
+        });
+    }
+
+    /// Returns the offset after the last span.
+    fn end(&self) -> Offset {
+        self.spans.last_key_value().map_or(self.start, |(_, span)| span.end)
+    }
+
+    /// Returns the offset from which no further batch is begun.
+    fn limit(&self, rules: Rules) -> Offset {
+        self.end().max(self.start.plus(rules.in_flight_max)).min(self.start.plus(OFFSETS_MAX))
+    }
+
+    /// Returns the first consecutive available offsets of `range`, with their number of deliveries.
+    fn first_available(&self, range: Range<Offset>) -> Option<(Range<Offset>, u8)> {
+        let new = (range.start.max(self.end())..range.end, State::NEW);
+        self.spans_in(range).chain([new]).find_map(|(range, state)| match state {
+            State::Available { deliveries } if !range.is_empty() => Some((range, deliveries)),
+            _ => None,
+        })
+    }
+
+    /// Returns the parts of the spans that lie in `range`.
+    fn spans_in(&self, range: Range<Offset>) -> impl Iterator<Item = (Range<Offset>, State)> {
+        let first = self.spans.range(..=range.start).next_back().map_or(self.start, |(start, _)| *start);
+        let spans = self.spans.range(first..).take_while(move |(start, _)| **start < range.end);
+        let parts = spans.map(move |(start, span)| (range.start.max(*start)..range.end.min(span.end), span.state));
+        parts.filter(|(part, _)| !part.is_empty())
+    }
+
+    /// Changes the states of the offsets in `range`, and restores the invariants.
+    fn update(&mut self, range: Range<Offset>, change: impl Fn(State) -> State) {
+        let range = range.start.max(self.start)..range.end;
+        if range.is_empty() {
+            return;
+        }
+        if range.end > self.end() {
+            self.spans.insert(self.end(), Span { end: range.end, state: State::NEW });
+        }
+        self.split_at(range.start);
+        self.split_at(range.end);
+        for span in self.spans.range_mut(range.clone()).map(|(_, span)| span) {
+            let state = change(span.state);
+            self.version += u64::from(state.mark() != span.state.mark());
+            self.deadline = self.deadline.into_iter().chain(state.expiry()).min();
+            span.state = state;
+        }
+        let starts: Vec<Offset> = self.spans.range(range.start..=range.end).map(|(start, _)| *start).collect();
+        starts.into_iter().for_each(|start| self.merge_at(start));
+        self.trim();
+    }
+
+    fn split_at(&mut self, at: Offset) {
+        if let Some((_, span)) = self.spans.range_mut(..at).next_back().filter(|(_, span)| span.end > at) {
+            let second = *span;
+            span.end = at;
+            self.spans.insert(at, second);
+        }
+    }
+
+    /// Joins the span that begins at `at` with the one before it, if their states are equal.
+    fn merge_at(&mut self, at: Offset) {
+        let second = self.spans[&at];
+        if let Some((_, first)) = self.spans.range_mut(..at).next_back().filter(|(_, it)| it.state == second.state) {
+            first.end = second.end;
+            self.spans.remove(&at);
+        }
+    }
+
+    fn trim(&mut self) {
+        if let Some(first) = self.spans.first_entry().filter(|first| first.get().state == State::Complete) {
+            self.start = first.remove().end;
+        }
+        if let Some(last) = self.spans.last_entry().filter(|last| last.get().state == State::NEW) {
+            last.remove();
+        }
+    }
+}
+
+/// Adds `next` to the last range if it continues this range, and the range is still short.
+fn push_acquired(acquired: &mut Vec<Acquired>, next: Acquired, range_length: i64) {
+    match acquired.last_mut() {
+        Some(Acquired { offsets, deliveries })
+            if (offsets.end, *deliveries) == (next.offsets.start, next.deliveries)
+                && offsets.end.since(offsets.start) < range_length =>
+        {
+            offsets.end = next.offsets.end;
+        }
+        _ => acquired.push(next),
+    }
+}

@@ -1,0 +1,220 @@
+//! Handles ShareAcknowledge, and the acknowledgements in a ShareFetch.
+//!
+//! The acknowledgements of one partition are applied together or not at all. They are answered when
+//! the group's coordinator has committed them.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use ailurus_cluster::Cluster;
+use ailurus_coordinator::share::{Acknowledgement, Holder, Verdict};
+use ailurus_model::{PartitionId, ShardId, TopicId, TopicIdPartition};
+use ailurus_rt as rt;
+use ailurus_wire::ErrorCode;
+use ailurus_wire::share_acknowledge::{
+    AcknowledgementBatch, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeRequest,
+    ShareAcknowledgeResponse, ShareAcknowledgeTopicResponse,
+};
+
+use super::session::{Session, key_of};
+use super::table::{CLOSE, OPEN};
+use crate::api::fetch::calls::OwnerCall;
+use crate::brokers::{Node, Redirects};
+use crate::errors::{self, Explained};
+use crate::request::Request;
+use crate::shard::KafkaShard;
+use crate::succession::until_succeeded;
+
+/// The verdicts in the order of their numbers in the protocol.
+const VERDICTS: [Verdict; 5] = [Verdict::Gap, Verdict::Accept, Verdict::Release, Verdict::Reject, Verdict::Renew];
+
+/// The result of the acknowledgements of each partition.
+pub(super) type Outcomes = BTreeMap<TopicIdPartition, Result<(), Explained>>;
+
+pub(super) fn partition_id(topic: TopicId, partition: i32) -> TopicIdPartition {
+    TopicIdPartition { topic, partition: PartitionId(partition) }
+}
+
+/// Returns the shard that owns a partition.
+pub(super) fn owner_of(cluster: &Cluster, id: TopicIdPartition) -> Result<ShardId, Explained> {
+    let state = cluster.state();
+    let owner = match (state.topic_by_id(id.topic), state.partition(id)) {
+        (None, _) => Err(ErrorCode::UnknownTopicId),
+        (_, None) => Err(ErrorCode::UnknownTopicOrPartition),
+        _ => cluster.shard_of(id).ok_or(ErrorCode::NotLeaderOrFollower),
+    };
+    owner.map_err(|code| (code, code.message().to_owned()))
+}
+
+/// The acknowledgements of a request, checked for their form.
+pub(super) struct Acknowledgements {
+    may_renew: bool,
+    partitions: BTreeMap<TopicIdPartition, Result<Vec<Acknowledgement>, &'static str>>,
+}
+
+impl Acknowledgements {
+    /// `may_renew` says whether the request has announced renewals.
+    pub(super) fn new(may_renew: bool) -> Self {
+        Acknowledgements { may_renew, partitions: BTreeMap::new() }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.partitions.is_empty()
+    }
+
+    pub(super) fn partitions_count(&self) -> usize {
+        self.partitions.len()
+    }
+
+    /// Adds the next acknowledgement of a partition.
+    pub(super) fn push(&mut self, id: TopicIdPartition, first: i64, last: i64, types: &[i8]) {
+        let next = parse(first, last, types, self.may_renew);
+        let entry = self.partitions.entry(id).or_insert(Ok(Vec::new()));
+        let Ok(earlier) = entry else { return };
+        match next {
+            Ok(next) if earlier.last().is_none_or(|it| it.offsets().end <= next.offsets().start) => earlier.push(next),
+            Ok(_) => *entry = Err("the acknowledgements overlap, or are not in the order of their offsets"),
+            Err(defect) => *entry = Err(defect),
+        }
+    }
+
+    /// Sends the acknowledgements to the owners of their partitions. Later calls of this shard
+    /// arrive behind them. The returned future waits for their commit.
+    pub(super) fn send(self, shard: &Rc<KafkaShard>, session: &Session) -> impl Future<Output = Outcomes> + use<> {
+        let mut outcomes = Outcomes::new();
+        let owned = self.partitions.into_iter().filter_map(|(id, parsed)| {
+            let parsed = parsed.map_err(|defect| (ErrorCode::InvalidRequest, defect.to_owned()));
+            let owned = parsed.and_then(|parsed| Ok((owner_of(shard.cluster(), id)?, id, (id, parsed))));
+            owned.map_err(|error| outcomes.insert(id, Err(error))).ok()
+        });
+        let call = |(owner, owned): (ShardId, rt::Share<_, _>)| {
+            let (group_id, holder) = (session.group_id().clone(), session.holder());
+            let apply = async move |owner: Rc<KafkaShard>, _| apply(&owner, &group_id, holder, owned.items).await;
+            (owned.places, OwnerCall::start(shard, owner, apply))
+        };
+        let calls: Vec<_> = rt::by_owner(owned).into_iter().map(call).collect();
+        async move {
+            for (ids, mut call) in calls {
+                outcomes.extend(ids.into_iter().zip(call.answer().await));
+            }
+            outcomes
+        }
+    }
+}
+
+fn parse(first: i64, last: i64, types: &[i8], may_renew: bool) -> Result<Acknowledgement, &'static str> {
+    let verdict = |number: &i8| VERDICTS.get(usize::try_from(*number).ok()?).copied();
+    let verdicts = types.iter().map(verdict).collect::<Option<_>>().ok_or("an acknowledgement has an unknown type")?;
+    match Acknowledgement::new(first, last, verdicts) {
+        None => Err("an acknowledgement needs a range of offsets, with one type for all or one for each"),
+        Some(parsed) if parsed.renews() && !may_renew => Err("a lock is renewed, but IsRenewAck is not set"),
+        Some(parsed) => Ok(parsed),
+    }
+}
+
+/// Applies all acknowledgements at their owner first, so that they are stored at the same time.
+async fn apply(
+    owner: &KafkaShard,
+    group_id: &str,
+    holder: Holder,
+    partitions: Vec<(TopicIdPartition, Vec<Acknowledgement>)>,
+) -> Vec<Result<(), Explained>> {
+    let mut commits = Vec::with_capacity(partitions.len());
+    for (id, acknowledgements) in partitions {
+        commits.push(owner.share_partitions().acknowledge(group_id, id, holder, &acknowledgements));
+        rt::yield_if_needed().await;
+    }
+    let mut outcomes = Vec::with_capacity(commits.len());
+    for commit in commits {
+        outcomes.push(async { commit?.await }.await.map_err(errors::of_share));
+    }
+    outcomes
+}
+
+/// The leaders that a response names for the partitions that this broker has refused.
+pub(super) struct Hints {
+    leaders: BTreeMap<TopicIdPartition, (i32, i32)>,
+    pub(super) nodes: Vec<Node>,
+}
+
+impl Hints {
+    /// Looks up the leaders of the partitions with the error NOT_LEADER_OR_FOLLOWER. Waits a moment
+    /// for those that are being elected.
+    pub(super) async fn find(shard: &KafkaShard, errors: impl Iterator<Item = (TopicIdPartition, ErrorCode)>) -> Self {
+        let refused = errors.filter(|(_, code)| *code == ErrorCode::NotLeaderOrFollower);
+        let refused: Vec<_> = refused.map(|(id, _)| id).collect();
+        until_succeeded(shard.cluster(), refused.clone()).await;
+        let mut redirects = Redirects::from(shard.cluster().node());
+        let hint = |id| redirects.add(shard.brokers().leader(id)).map(|leader| (id, (leader.node, leader.epoch)));
+        Hints { leaders: refused.into_iter().filter_map(hint).collect(), nodes: redirects.nodes(shard.brokers()) }
+    }
+
+    /// Returns the leader's node id and epoch, or -1 for both.
+    pub(super) fn leader(&self, id: TopicIdPartition) -> (i32, i32) {
+        self.leaders.get(&id).copied().unwrap_or((-1, -1))
+    }
+}
+
+/// Returns the partitions whose acknowledgements have failed, with the error codes.
+pub(super) fn failures(outcomes: &Outcomes) -> impl Iterator<Item = (TopicIdPartition, ErrorCode)> {
+    outcomes.iter().filter_map(|(id, outcome)| Some((*id, outcome.as_ref().err()?.0)))
+}
+
+pub(crate) async fn share_acknowledge(
+    request: &mut Request,
+    body: ShareAcknowledgeRequest,
+) -> ShareAcknowledgeResponse {
+    acknowledge(request, body).await.unwrap_or_else(|(error_code, message)| ShareAcknowledgeResponse {
+        error_code,
+        error_message: Some(message.into()),
+        ..Default::default()
+    })
+}
+
+async fn acknowledge(
+    request: &mut Request,
+    body: ShareAcknowledgeRequest,
+) -> Result<ShareAcknowledgeResponse, Explained> {
+    let (key, epoch) = (key_of(body.group_id.as_ref(), body.member_id.as_ref())?, body.share_session_epoch);
+    if epoch == OPEN {
+        return Err((ErrorCode::InvalidShareSessionEpoch, "only ShareFetch opens a share session".to_owned()));
+    }
+    let (mut acknowledgements, mut outcomes) = (Acknowledgements::new(body.is_renew_ack), Outcomes::new());
+    for topic in body.topics {
+        for partition in topic.partitions {
+            let id = partition_id(topic.topic_id, partition.partition_index);
+            outcomes.insert(id, Ok(()));
+            for AcknowledgementBatch { first_offset, last_offset, acknowledge_types } in
+                partition.acknowledgement_batches
+            {
+                acknowledgements.push(id, first_offset, last_offset, &acknowledge_types);
+            }
+        }
+    }
+    let (session, _) = Session::enter(request, key, epoch, None).await?;
+    outcomes.extend(acknowledgements.send(request.shard(), &session).await);
+    if epoch == CLOSE {
+        session.close().await;
+    }
+    let hints = Hints::find(request.shard(), failures(&outcomes)).await;
+    let lock_ms = request.cluster().group_config(session.group_id()).share_record_lock_duration_ms;
+    Ok(ShareAcknowledgeResponse { acquisition_lock_timeout_ms: lock_ms, ..response(outcomes, hints) })
+}
+
+fn response(outcomes: Outcomes, hints: Hints) -> ShareAcknowledgeResponse {
+    let mut topics: BTreeMap<TopicId, Vec<PartitionData>> = BTreeMap::new();
+    for (id, outcome) in outcomes {
+        let ((error_code, error_message), (leader_id, leader_epoch)) =
+            (errors::fields(outcome.err()), hints.leader(id));
+        let current_leader = LeaderIdAndEpoch { leader_id, leader_epoch };
+        let data = PartitionData { partition_index: id.partition.0, error_code, error_message, current_leader };
+        topics.entry(id.topic).or_default().push(data);
+    }
+    let topic = |(topic_id, partitions)| ShareAcknowledgeTopicResponse { topic_id, partitions };
+    let endpoint = |node: Node| NodeEndpoint { node_id: node.id, host: node.host, port: node.port, rack: node.rack };
+    ShareAcknowledgeResponse {
+        responses: topics.into_iter().map(topic).collect(),
+        node_endpoints: hints.nodes.into_iter().map(endpoint).collect(),
+        ..Default::default()
+    }
+}

@@ -291,10 +291,8 @@ impl Partition {
 /// Makes the checks that do not need the producer state.
 fn admissible(batch: &VerifiedBatch, origin: Origin, config: &TopicConfig, now_ms: i64) -> Result<(), Refusal> {
     let header = &batch.header;
-    if origin == Origin::Client {
-        if header.base_offset != 0 {
-            return Err(Refusal::InvalidRecord("the base offset of a batch that is produced must be 0"));
-        }
+    if origin == Origin::Client && header.base_offset != 0 {
+        return Err(Refusal::InvalidRecord("the base offset of a batch that is produced must be 0"));
     }
     if header.is_transactional() && (!header.has_producer() || header.producer_epoch < 0) {
         return Err(Refusal::InvalidRecord("a transactional batch needs the id and the epoch of a producer"));

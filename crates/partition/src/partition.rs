@@ -104,6 +104,8 @@ impl LogObserver {
         log.set_state_source(Rc::new(move |committed| producers::encode(&source.borrow(), committed).into()));
         let source = state.producers.clone();
         log.set_producer_source(Rc::new(move |committed| source.borrow().last_batches(committed).collect()));
+        let source = state.producers.clone();
+        log.set_transaction_source(Rc::new(move |committed| source.borrow().transactions().decided(committed)));
         let sink = state.producers.clone();
         // Without a state, all producers are unknown and may continue with any sequence number.
         log.set_state_sink(Rc::new(move |copied| {
@@ -299,6 +301,11 @@ impl Partition {
         self.replica.role() == Role::Leader
     }
 
+    /// Returns whether the partition follows its log, as a leader or as a follower.
+    pub fn is_open(&self) -> bool {
+        self.replica.role() != Role::Offline
+    }
+
     /// Returns the leader epoch.
     pub fn leader_epoch(&self) -> Term {
         self.replica.term()
@@ -464,10 +471,11 @@ async fn rebuild(log: &Rc<Log>) -> Result<(Producers, bool), ailurus_storage::Re
     let was_incomplete = producers.is_incomplete();
     // Batches that were deleted since the checkpoint still count for their producers. They are in
     // the tail, unless the storage has drained or dropped them since it was opened.
-    let lacks_deleted = !producers.is_empty() && from < log.log_start().index.min(log.drained().index);
+    let has_gap = from < log.log_start().index.min(log.drained().index);
+    let lacks_deleted = has_gap && !producers.is_empty();
     let (committed, now_ms) = (log.offset_after(log.last_committed()), rt::unix_ms());
-    if lacks_deleted {
-        producers.forget_transactions();
+    if has_gap {
+        producers.forget_transactions(log.log_start().offset);
     }
     let mut replay = |header: &BatchHeader, batch: &[u8]| {
         if header.has_producer() {

@@ -465,10 +465,10 @@ impl Producers {
         self.order_by_last();
     }
 
-    /// Forgets the open transactions, because the log was deleted up to an offset after their last
-    /// known record, and the deleted part may have had their markers.
-    pub(crate) fn forget_transactions(&mut self) {
-        self.transactions = Transactions::default();
+    /// Forgets the transactions, because the log was deleted up to `start`, after their last known
+    /// record. The deleted part may have had their markers.
+    pub(crate) fn forget_transactions(&mut self, start: Offset) {
+        self.transactions.forget_before(start);
         self.order_by_last();
     }
 

@@ -20,7 +20,7 @@ use std::ops::Range;
 
 use ailurus_model::{Offset, Term};
 pub use ailurus_record::Outcome;
-use ailurus_storage::{Abort, AbortIndex, Unlisted};
+use ailurus_storage::{Abort, AbortIndex, Decided, Unlisted};
 
 use crate::fields::take;
 
@@ -181,6 +181,14 @@ impl Transactions {
         self.aborts.truncate_prefix(start);
     }
 
+    /// Forgets all transactions. Their records are before `start`, where the log begins.
+    pub(crate) fn forget_before(&mut self, start: Offset) {
+        if !self.is_empty() {
+            let aborts = AbortIndex::new(Unlisted { deleted_below: start, ..Unlisted::default() });
+            *self = Transactions { aborts, ..Transactions::default() };
+        }
+    }
+
     /// Returns the first offset of the oldest transaction that has no marker before `end`, or `end`
     /// if there is none.
     pub(crate) fn stable_below(&self, end: Offset) -> Offset {
@@ -198,6 +206,12 @@ impl Transactions {
     pub(crate) fn aborts_within(&self, range: &Range<Offset>) -> AbortIndex {
         let unsettled = self.ended.iter().filter_map(Ended::abort);
         self.aborts.within(range, unsettled)
+    }
+
+    /// Returns the part of a log that may be compacted if it is committed up to `committed`.
+    pub(crate) fn decided(&self, committed: Offset) -> Decided {
+        let below = self.known_stable_below(committed);
+        Decided { below, aborts: self.aborts_within(&(Offset::ZERO..below)) }
     }
 
     /// Returns the state for a log that ends at `end`, which is committed.
@@ -224,8 +238,8 @@ impl Transactions {
             out.extend(transaction.epoch.to_le_bytes());
             out.extend(transaction.since_ms.to_le_bytes());
         }
-        out.extend(aborts.unlisted().below.0.to_le_bytes());
-        out.extend(aborts.unlisted().span.to_le_bytes());
+        let Unlisted { below, span, deleted_below } = aborts.unlisted();
+        out.extend([below.0, span, deleted_below.0].map(i64::to_le_bytes).as_flattened());
         out.extend((aborts.listed().len() as u32).to_le_bytes());
         for abort in aborts.listed() {
             out.extend([abort.producer_id, abort.first.0, abort.marker.0].map(i64::to_le_bytes).as_flattened());
@@ -240,7 +254,8 @@ impl Transactions {
             let (producer_id, first, epoch) = (word(rest)?, Offset(word(rest)?), i16::from_le_bytes(take(rest)?));
             transactions.begin(producer_id, Transaction::new(first, epoch, word(rest)?));
         }
-        let mut aborts = AbortIndex::new(Unlisted { below: Offset(word(rest)?), span: word(rest)? });
+        let (below, span, deleted_below) = (Offset(word(rest)?), word(rest)?, Offset(word(rest)?));
+        let mut aborts = AbortIndex::new(Unlisted { below, span, deleted_below });
         for _ in 0..u32::from_le_bytes(take(rest)?) {
             let abort = Abort { producer_id: word(rest)?, first: Offset(word(rest)?), marker: Offset(word(rest)?) };
             aborts.listed().last().is_none_or(|last| last.marker < abort.marker).then(|| aborts.push(abort))?;

@@ -1,7 +1,8 @@
 //! The control batch that ends a transaction in a partition (KIP-98).
 //!
 //! ```text
-//! key: version i16 = 0 | type i16 (0 abort, 1 commit)      value: version i16 = 0 | coordinator epoch i32
+//! key:   version i16 = 0 | type i16 (0 abort, 1 commit)
+//! value: version i16 = 0 | coordinator epoch i32
 //! ```
 //! The batch has one record and is never compressed.
 

@@ -50,7 +50,8 @@ const RECORD_BYTES_MIN: u64 = 7;
 /// that of the remaining records.
 ///
 /// `delete_horizon` is the time from which tombstones may be removed (KIP-534). It is written to
-/// the batch if a tombstone is kept and the batch has no delete horizon yet.
+/// the batch if a tombstone or a transaction marker is kept and the batch has no delete horizon
+/// yet.
 ///
 /// # Errors
 /// [`RecordError::Memory`] and [`RecordError::Grown`] if the batch cannot be rewritten within the
@@ -95,7 +96,7 @@ struct Survey {
     count: i32,
     /// The largest timestamp of the records that are kept.
     max_timestamp: i64,
-    /// Whether any of the records that are kept has no value.
+    /// Whether any of the records that are kept has no value, or is a transaction marker.
     has_tombstone: bool,
 }
 
@@ -120,7 +121,7 @@ impl Survey {
                 survey.stays[index / 8] |= 1 << (index % 8);
                 survey.count += 1;
                 survey.max_timestamp = survey.max_timestamp.max(record.timestamp);
-                survey.has_tombstone |= !record.has_value;
+                survey.has_tombstone |= !record.has_value || header.is_control();
             }
             index += 1;
         }

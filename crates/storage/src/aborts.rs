@@ -3,9 +3,9 @@
 //! The markers in the log are the complete record of all outcomes. The index only makes it
 //! unnecessary to read them in the usual cases.
 //!
-//! Invariant: each aborted transaction whose marker is retained is either listed, or it is covered
-//! by [`Unlisted`]. The newest and the longest transactions are listed, so consumers near the end
-//! of the log never search for a marker, and other readers search only a short distance.
+//! Invariant: each aborted transaction is either listed, or it is covered by [`Unlisted`]. The
+//! newest and the longest transactions are listed, so consumers near the end of the log never
+//! search for a marker, and other readers search only a short distance.
 
 use std::ops::Range;
 
@@ -33,6 +33,9 @@ pub struct Unlisted {
     pub below: Offset,
     /// Each marker is at most this many offsets after the first record of its transaction.
     pub span: i64,
+    /// The two bounds do not cover markers before this offset. This replica has deleted them, but
+    /// one that copies the index may not have.
+    pub deleted_below: Offset,
 }
 
 /// The aborted transactions of a partition.
@@ -41,6 +44,15 @@ pub struct AbortIndex {
     /// Ordered by the offset of the marker.
     listed: Vec<Abort>,
     unlisted: Unlisted,
+}
+
+/// The part of a log in which the outcomes of all transactions are known and committed.
+#[derive(Clone, Debug)]
+pub struct Decided {
+    /// The offset at which this part ends.
+    pub below: Offset,
+    /// The aborted transactions with records in this part.
+    pub aborts: AbortIndex,
 }
 
 impl Abort {
@@ -97,12 +109,15 @@ impl AbortIndex {
 
     /// Forgets the transactions whose marker is before the log start.
     pub fn truncate_prefix(&mut self, start: Offset) {
-        self.listed.drain(..self.count_before(start));
+        if let Some(last) = self.listed.drain(..self.count_before(start)).next_back() {
+            self.unlisted.deleted_below = self.unlisted.deleted_below.max(last.marker.next());
+        }
         if self.listed.is_empty() {
             self.listed = Vec::new();
         }
         if self.unlisted.below <= start {
-            self.unlisted = Unlisted::default();
+            let deleted_below = self.unlisted.deleted_below.max(self.unlisted.below);
+            self.unlisted = Unlisted { deleted_below, ..Unlisted::default() };
         }
     }
 
@@ -112,7 +127,11 @@ impl AbortIndex {
         let later = self.listed[self.count_before(range.start)..].iter().copied().chain(newer);
         AbortIndex {
             listed: later.filter(|abort| abort.first < range.end && abort.marker >= range.start).collect(),
-            unlisted: if range.start < self.unlisted.below { self.unlisted } else { Unlisted::default() },
+            unlisted: if range.start < self.unlisted.below.max(self.unlisted.deleted_below) {
+                self.unlisted
+            } else {
+                Unlisted::default()
+            },
         }
     }
 
@@ -125,14 +144,18 @@ impl AbortIndex {
     /// Returns an offset before which the marker lies, if the record at `offset` belongs to an
     /// aborted transaction that is not listed.
     pub(crate) fn search_end(&self, offset: Offset) -> Offset {
-        self.unlisted.below.min(offset.plus(self.unlisted.span).next())
+        self.unlisted.below.min(offset.plus(self.unlisted.span).next()).max(self.unlisted.deleted_below)
     }
 
     /// Returns the offset before which the index and a log that is committed up to `end` know all
     /// aborted transactions. It is lower than `end` only while a replica catches up: the index of
     /// the leader then refers to markers that the replica has not copied yet.
     pub fn complete_below(&self, end: Offset) -> Offset {
-        if end < self.unlisted.below { end.plus(-self.unlisted.span) } else { end }
+        match self.unlisted {
+            Unlisted { deleted_below, .. } if end < deleted_below => Offset::ZERO,
+            Unlisted { below, span, .. } if end < below => end.plus(-span),
+            _ => end,
+        }
     }
 
     fn count_before(&self, offset: Offset) -> usize {
@@ -160,6 +183,9 @@ mod tests {
             assert!(is_listed || abort.producer_id < 20_000 - ABORTS_LISTED_MAX as i64 / 2, "{abort:?}");
         }
         index.truncate_prefix(Offset(200_001));
-        assert!(index.is_empty());
+        assert!(
+            index.listed().is_empty() && index.within(&(Offset(200_001)..Offset(300_000)), [].into_iter()).is_empty()
+        );
+        assert_eq!(index.search_end(Offset(5)), Offset(200_001), "another replica may have older records");
     }
 }

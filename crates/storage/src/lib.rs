@@ -58,7 +58,7 @@ mod shared;
 mod storage;
 mod tail;
 
-pub use aborts::{ABORTS_LISTED_MAX, Abort, AbortIndex, Unlisted};
+pub use aborts::{ABORTS_LISTED_MAX, Abort, AbortIndex, Decided, Unlisted};
 pub use background::Background;
 pub use config::{LogConfig, StorageConfig, WriteCaching};
 pub use datadir::{DataDir, VERSION as DATA_DIR_VERSION};
@@ -69,6 +69,7 @@ pub use frontiers::Frontiers;
 pub use journal::JournalStats;
 pub use log::{
     AbortedRuns, CopiedState, FoundByTime, Log, Lookahead, ProducerSource, Read, SegmentCopy, StateSink, StateSource,
+    TransactionSource,
 };
 pub use offline::OfflineLog;
 pub use position::{LogStart, Position};

@@ -10,10 +10,11 @@ fn restored(producers: &Producers) -> Producers {
 }
 
 /// Returns the state without the batches that are no longer needed once all records are
-/// committed, and without refused ones.
+/// committed, and without the parts that checkpoints leave out.
 fn committed(producers: &Producers) -> Producers {
     let mut producers = producers.clone();
     producers.forget_refused();
+    producers.forgotten_below = Offset::ZERO;
     producers.trim(END);
     producers
 }

@@ -371,11 +371,11 @@ impl Consensus {
         self.stand_for_election();
     }
 
-    /// Returns the part of a message that a follower without space accepts: the control entries at
-    /// its beginning. The answer then confirms what the follower has, and is never a rejection
-    /// because of batches that it has dropped itself.
+    /// Returns the part of a message that a follower without space accepts: the control entries and
+    /// transaction markers at its beginning. The answer then confirms what the follower has, and is
+    /// never a rejection because of batches that it has dropped itself.
     fn without_batches<'a>(&self, append: Append, frames: &'a [Frame]) -> (Append, &'a [Frame]) {
-        let controls = frames.iter().take_while(|frame| matches!(frame.body, Content::Control { .. })).count();
+        let controls = frames.iter().take_while(|frame| !frame.body.is_data()).count();
         let last = self.core().log().last();
         // All entries of one term come from one leader, so this leader has the entry `last`, too.
         let is_ahead = append.previous.term == last.term && append.previous.index > last.index;

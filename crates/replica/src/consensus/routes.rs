@@ -11,7 +11,6 @@ use ailurus_model::{Index, ReplicaId, ShardId, Voter};
 use ailurus_raft::Entries;
 use ailurus_rt as rt;
 use ailurus_storage::Log;
-use ailurus_storage::segment::Body;
 
 use crate::links::{Link, Links};
 use crate::network::Endpoint;
@@ -134,11 +133,12 @@ impl Entries for Sendable<'_> {
 }
 
 impl Sendable<'_> {
-    /// Returns whether the entry after `after` is a control entry, which a busy follower accepts.
+    /// Returns whether the entry after `after` is a control entry or a transaction marker, which a
+    /// busy follower accepts.
     fn is_control(&self, after: Index) -> bool {
         let mut is_control = false;
         self.log.visit_tail(after, |frame, _| {
-            is_control = matches!(frame.body, Body::Control { .. });
+            is_control = !frame.body.is_data();
             false
         });
         is_control

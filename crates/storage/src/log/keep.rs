@@ -12,7 +12,9 @@ use bytes::Bytes;
 
 use super::Log;
 use super::hold::Hold;
+use super::outcomes::LogOutcomes;
 use super::state::Life;
+use crate::aborts::{AbortIndex, Decided};
 use crate::epochs::EpochTable;
 use crate::journal::format::Kind;
 use crate::journal::gather::Due;
@@ -148,8 +150,7 @@ impl Log {
     /// # Errors
     /// [`SegmentError`]. The log is offline if its files are in an uncertain state afterwards.
     pub(crate) async fn compact_if_it_pays(self: &Rc<Self>, now_ms: i64) -> Result<bool, SegmentError> {
-        let below = self.offset_after(self.state.borrow().committed());
-        let pays = self.segments.compaction_pays(below, now_ms).await;
+        let pays = self.segments.compaction_pays(self.decided().below, now_ms).await;
         if self.failed() || !pays.map_err(|error| self.failed_with_segments(error))? {
             return Ok(false);
         }
@@ -164,10 +165,16 @@ impl Log {
         let source = self.producer_source.borrow().clone();
         let Some(source) = source.filter(|_| !self.failed()) else { return Ok(false) };
         self.announce_closed().await?;
-        let below = self.offset_after(self.state.borrow().committed());
+        let Decided { below, aborts } = self.decided();
+        let outcomes = LogOutcomes::new(self, aborts);
         let producers: HashMap<i64, Offset> = source(self.committed_end()).into_iter().collect();
-        let report = self.segments.compact(below, &|producer| producers.get(&producer).copied()).await;
+        let report = self.segments.compact(below, &|producer| producers.get(&producer).copied(), &outcomes).await;
         Ok(report.map_err(|error| self.failed_with_segments(error))?.is_some())
+    }
+
+    fn decided(&self) -> Decided {
+        let (source, below) = (self.transaction_source.borrow().clone(), self.committed_end());
+        source.map_or(Decided { below, aborts: AbortIndex::default() }, |source| source(below))
     }
 
     /// Writes a checkpoint that records which segments are closed, and waits until it is durable. A

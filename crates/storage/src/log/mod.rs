@@ -43,6 +43,7 @@ pub use outcomes::{AbortedRuns, Lookahead};
 pub use read::{FoundByTime, Read};
 
 use crate::StorageError;
+use crate::aborts::Decided;
 use crate::config::{LogConfig, WriteCaching};
 use crate::entry::{Entry, HardState, LogId, Ticket, encode_vote};
 use crate::frontiers::Frontiers;
@@ -69,6 +70,10 @@ pub type StateSink = Rc<dyn Fn(Option<Bytes>)>;
 /// [`Log::set_producer_source`].
 pub type ProducerSource = Rc<dyn Fn(Offset) -> Vec<(i64, Offset)>>;
 
+/// A function that returns the part of the log whose transactions are decided. The offset at which
+/// the committed records end is passed to it; see [`Log::set_transaction_source`].
+pub type TransactionSource = Rc<dyn Fn(Offset) -> Decided>;
+
 /// The log of one partition replica. It is used only on the shard that owns it.
 pub struct Log {
     id: LogId,
@@ -87,6 +92,7 @@ pub struct Log {
     state_source: RefCell<Option<StateSource>>,
     state_sink: RefCell<Option<StateSink>>,
     producer_source: RefCell<Option<ProducerSource>>,
+    transaction_source: RefCell<Option<TransactionSource>>,
 }
 
 impl Log {
@@ -118,6 +124,7 @@ impl Log {
             state_source: RefCell::new(None),
             state_sink: RefCell::new(None),
             producer_source: RefCell::new(None),
+            transaction_source: RefCell::new(None),
         });
         log.charge(&mut log.state.borrow_mut());
         log
@@ -496,6 +503,12 @@ impl Log {
     /// this function the log is not compacted. It must not wait, nor call the log.
     pub fn set_producer_source(&self, source: ProducerSource) {
         *self.producer_source.borrow_mut() = Some(source);
+    }
+
+    /// Sets the function that tells compaction about transactions. Without it, no transaction is
+    /// open or aborted. It must not wait, nor call the log.
+    pub fn set_transaction_source(&self, source: TransactionSource) {
+        *self.transaction_source.borrow_mut() = Some(source);
     }
 
     /// Returns the producer state of the last checkpoint, and the last index that it includes. The

@@ -3,8 +3,10 @@
 //! The outcome of a batch is that of the next marker of its producer. If the [`AbortIndex`] cannot
 //! tell it, the log is read ahead until this marker.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::pin::Pin;
 use std::rc::Rc;
 
 use ailurus_model::Offset;
@@ -14,6 +16,8 @@ use bytes::Bytes;
 use super::Log;
 use crate::aborts::{Abort, AbortIndex};
 use crate::error::ReadError;
+use crate::segment::SegmentError;
+use crate::segment::compaction::Outcomes;
 
 /// Size in bytes of the batches that a search holds in memory at a time.
 const STEP_BYTES: usize = 256 << 10;
@@ -86,22 +90,45 @@ impl Log {
         aborted.sort_unstable_by_key(|(_, first)| *first);
         Ok(aborted)
     }
+}
 
-    /// Returns whether a transactional batch below the last stable offset was aborted.
-    pub(super) async fn is_aborted(
-        self: &Rc<Self>,
-        batch: &BatchHeader,
-        index: &AbortIndex,
-        lookahead: &mut Lookahead,
-    ) -> Result<bool, ReadError> {
-        let base = Offset(batch.base_offset);
-        if index.find(batch.producer_id, base).is_some() {
+/// The outcomes for one pass of compaction.
+pub(super) struct LogOutcomes {
+    log: Rc<Log>,
+    index: AbortIndex,
+    lookahead: Cell<Lookahead>,
+}
+
+impl Outcomes for LogOutcomes {
+    fn is_aborted(&self, batch: BatchHeader) -> Pin<Box<dyn Future<Output = Result<bool, SegmentError>> + '_>> {
+        Box::pin(self.look_up(batch))
+    }
+}
+
+impl LogOutcomes {
+    pub(super) fn new(log: &Rc<Log>, index: AbortIndex) -> Self {
+        LogOutcomes { log: log.clone(), index, lookahead: Cell::default() }
+    }
+
+    async fn look_up(&self, batch: BatchHeader) -> Result<bool, SegmentError> {
+        let (producer_id, base) = (batch.producer_id, Offset(batch.base_offset));
+        if self.index.find(producer_id, base).is_some() {
             return Ok(true);
         }
-        // The outcome of deleted records does not matter: they can only supersede older ones.
-        let is_deleted = batch.next_offset() <= self.log_start().offset;
-        let range = batch.next_offset()..index.search_end(base);
-        Ok(!is_deleted && lookahead.is_aborted(self, batch.producer_id, range).await?)
+        let (mut lookahead, range) = (self.lookahead.take(), batch.next_offset()..self.index.search_end(base));
+        let is_aborted = lookahead.is_aborted(&self.log, producer_id, range).await;
+        self.lookahead.set(lookahead);
+        let path = || self.log.segments.dir().to_owned();
+        is_aborted.or_else(|error| match error {
+            // The batch is before the log start. It can supersede only other deleted records.
+            ReadError::OutOfRange => Ok(false),
+            ReadError::Offline => Err(SegmentError::Offline { path: path() }),
+            ReadError::Damaged(damage) => Err(SegmentError::Damaged(damage)),
+            ReadError::Segment(error) => Err(error),
+            ReadError::Record(error) => {
+                Err(SegmentError::Corrupt { path: path(), position: 0, what: error.to_string() })
+            }
+        })
     }
 }
 

@@ -61,6 +61,12 @@ pub enum Body {
 }
 
 impl Body {
+    /// Returns whether this is a batch of a producer. Control entries and transaction markers are
+    /// not, and may use the reserve of a full disk.
+    pub fn is_data(&self) -> bool {
+        matches!(self, Body::Batch(batch) if !BatchHeader::parse(batch).is_ok_and(|header| header.is_control()))
+    }
+
     /// Returns the bytes of the batch, or the payload of the control entry.
     pub(crate) fn bytes(&self) -> &Bytes {
         match self {

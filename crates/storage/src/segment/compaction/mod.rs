@@ -4,11 +4,12 @@
 //! then rewrites every segment that has older records, oldest first.
 //!
 //! Invariants:
-//! - Only closed segments are changed. They must be below the high watermark, and the last durable
-//!   checkpoint must list them as closed.
-//! - The remaining entries keep their indexes and offsets. Control entries, transaction markers and
-//!   transactional batches are not changed. The last batch of an active producer is kept, if
-//!   necessary without records.
+//! - Only closed segments are changed. They must be below the last stable offset, and the last
+//!   durable checkpoint must list them as closed.
+//! - The remaining entries keep their indexes and offsets. Control entries are not changed. The
+//!   last batch of an active producer is kept, if necessary without records.
+//! - The records of aborted transactions are removed, and supersede no others. A transaction marker
+//!   is kept while its transaction has a batch, and then expires like a tombstone.
 //! - After a crash at any step, either the old files or the new file are complete. The commit is a
 //!   single rename; see `rewrite`.
 //! - Because the oldest segments are rewritten first, the log is always clean up to some offset,
@@ -29,3 +30,4 @@ pub use rewrite::CompactionReport;
 #[cfg(test)]
 pub(crate) use rewrite::HANDLE_RETRY;
 pub(crate) use rewrite::Rewritten;
+pub use sieve::Outcomes;

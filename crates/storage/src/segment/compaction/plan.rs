@@ -50,8 +50,8 @@ pub struct CompactionPlan {
     pub dirty: Range<usize>,
 }
 
-/// Decides whether to compact now. `below` is the high watermark. Segments that extend beyond it
-/// are not changed.
+/// Decides whether to compact now. `below` is the last stable offset. Segments that extend beyond
+/// it are not changed.
 pub fn plan(segments: &[CompactionFacts], config: &LogConfig, below: Offset, now_ms: i64) -> Option<CompactionPlan> {
     let first_dirty = segments.iter().position(|segment| !segment.is_clean())?;
     let youngest = now_ms.saturating_sub(config.min_compaction_lag_ms);

@@ -8,7 +8,7 @@
 //! write <name>.index
 //! ```
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -20,7 +20,7 @@ use ailurus_rt::{File, IoClass, fs};
 
 use super::keys::KeyMap;
 use super::plan::{self, CompactionFacts, CompactionPlan};
-use super::sieve::{Sieve, Sieved, Unread};
+use super::sieve::{Outcomes, Sieve, Sieved, Unread};
 use crate::Background;
 use crate::config::LogConfig;
 use crate::segment::SegmentError;
@@ -63,7 +63,7 @@ pub(crate) struct Rewritten {
 }
 
 impl SegmentSet {
-    /// Runs one compaction pass if it is worthwhile now. `below` is the high watermark. `live`
+    /// Runs one compaction pass if it is worthwhile now. `below` is the last stable offset. `live`
     /// returns the last offset of the last batch of each active producer; this batch is kept.
     ///
     /// Housekeeping calls [`SegmentSet::roll_if_due`], flushes, writes the checkpoint to the
@@ -71,11 +71,13 @@ impl SegmentSet {
     ///
     /// # Errors
     /// [`SegmentError::Full`] leaves the log unchanged. After [`SegmentError::Io`] it may be
-    /// offline ([`SegmentSet::failed`]). Damaged segments are left unchanged.
+    /// offline ([`SegmentSet::failed`]). Damaged segments are left unchanged. The pass fails if
+    /// damage hides the outcome of a transaction.
     pub async fn compact(
         &self,
         below: Offset,
         live: &dyn Fn(i64) -> Option<Offset>,
+        outcomes: &dyn Outcomes,
     ) -> Result<Option<CompactionReport>, SegmentError> {
         // Acquire the semaphore before entering the gate: while this task waits for the pass of
         // another log, this log can be removed.
@@ -84,7 +86,7 @@ impl SegmentSet {
         let Ok(_pass) = self.gate.enter() else { return Ok(None) };
         self.check_online()?;
         let outcome = loop {
-            match self.try_compact(below, live, map_bytes).await {
+            match self.try_compact(below, live, outcomes, map_bytes).await {
                 Err(SegmentError::Corrupt { path, .. }) if self.leave_alone(&path).await? => {}
                 // The header and the index file were lost after the pass began, or after the
                 // summary was read.
@@ -105,6 +107,7 @@ impl SegmentSet {
         &self,
         below: Offset,
         live: &dyn Fn(i64) -> Option<Offset>,
+        outcomes: &dyn Outcomes,
         map_bytes: u64,
     ) -> Result<Option<CompactionReport>, SegmentError> {
         let (config, closed, checkpointed) = {
@@ -117,7 +120,7 @@ impl SegmentSet {
         let facts = self.compaction_facts(&closed).await?;
         let now_ms = ailurus_rt::unix_ms();
         let Some(plan) = plan::plan(&facts, &config, below.min(checkpointed), now_ms) else { return Ok(None) };
-        let (newest, pass_end) = self.map_keys(&closed, &facts, &plan, map_bytes).await?;
+        let (newest, pass_end) = self.map_keys(&closed, &facts, &plan, outcomes, map_bytes).await?;
         let delete_retention_ms = config.delete_retention_ms;
         let damaged = closed.iter().find(|segment| segment.is_damaged());
         let damaged_from = damaged.map_or(Offset(i64::MAX), |segment| segment.name.base);
@@ -131,6 +134,8 @@ impl SegmentSet {
             expired_below: Cell::default(),
             delete_retention_ms,
             live,
+            outcomes,
+            awaiting_marker: RefCell::default(),
             unread,
         };
         let report = self.rewrite_below(&closed, &facts, &config, &sieve).await?;
@@ -145,7 +150,7 @@ impl SegmentSet {
         tracing::warn!(%dir, batches, first_offset = %offset, %reason, "compaction copied batches that it could not read");
     }
 
-    /// Returns whether a pass is worthwhile now for the segments below the high watermark.
+    /// Returns whether a pass is worthwhile now for the segments below the last stable offset.
     ///
     /// # Errors
     /// As [`SegmentSet::compact`].
@@ -204,6 +209,7 @@ impl SegmentSet {
         closed: &[Rc<Segment>],
         facts: &[CompactionFacts],
         plan: &CompactionPlan,
+        outcomes: &dyn Outcomes,
         map_bytes: u64,
     ) -> Result<(KeyMap, Offset), SegmentError> {
         let offsets = facts[plan.dirty.end - 1].end.0 - plan.dirty_from.0;
@@ -218,6 +224,11 @@ impl SegmentSet {
                 }
                 if !walked.header.payload_ok(&walked.payload) {
                     return Err(bad_payload(&walker, &walked));
+                }
+                if let Some(batch) = walked.header.batch.filter(|batch| batch.is_transactional() && !batch.is_control())
+                    && outcomes.is_aborted(batch).await?
+                {
+                    continue;
                 }
                 match note_keys(&mut newest, &walked, plan.dirty_from).await {
                     Ok(None) => {}
@@ -279,8 +290,13 @@ impl SegmentSet {
         sieve: &Sieve<'_>,
     ) -> Result<Option<Rewritten>, SegmentError> {
         let was_clean = facts.iter().all(|segment| segment.cleaned_below >= segment.end);
-        if group.len() == 1 && was_clean && !self.would_change(&group[0], &facts[0], sieve).await? {
-            return Ok(None);
+        if group.len() == 1 && was_clean {
+            let awaiting_marker = sieve.awaiting_marker.borrow().clone();
+            if !self.would_change(&group[0], &facts[0], sieve).await? {
+                return Ok(None);
+            }
+            // The sieve sees the segment again.
+            sieve.awaiting_marker.replace(awaiting_marker);
         }
         let temporary = self.path_of(&group[0].name.temporary());
         let written = self.write_group(group, facts, sieve, &temporary).await;
@@ -302,7 +318,7 @@ impl SegmentSet {
             if !walked.header.payload_ok(&walked.payload) {
                 return Err(bad_payload(&walker, &walked));
             }
-            if sift(sieve, &walked).await != Sieved::Whole {
+            if sift(sieve, &walked).await? != Sieved::Whole {
                 return Ok(true);
             }
             self.pause().await?;
@@ -341,7 +357,7 @@ impl SegmentSet {
                 if !walked.header.payload_ok(&walked.payload) {
                     return Err(bad_payload(&walker, &walked));
                 }
-                let sieved = sift(sieve, &walked).await;
+                let sieved = sift(sieve, &walked).await?;
                 if let Some(frame) = frame_of(walked, sieved) {
                     let header = frame.header();
                     index.note(&header, summary.bytes, summary.max_timestamp);
@@ -448,7 +464,7 @@ async fn rename(from: &Path, to: &Path) -> Result<(), SegmentError> {
 /// Adds the keys of a batch from offset `from` on. Returns the offset of the first record for which
 /// the map is full.
 async fn note_keys(newest: &mut KeyMap, walked: &Walked, from: Offset) -> Result<Option<Offset>, RecordError> {
-    let Some(batch) = walked.header.batch.filter(|batch| !batch.is_control() && !batch.is_transactional()) else {
+    let Some(batch) = walked.header.batch.filter(|batch| !batch.is_control()) else {
         return Ok(None);
     };
     debug_assert!(batch.records_count >= 0);
@@ -463,10 +479,10 @@ async fn note_keys(newest: &mut KeyMap, walked: &Walked, from: Offset) -> Result
     Ok(None)
 }
 
-async fn sift(sieve: &Sieve<'_>, walked: &Walked) -> Sieved {
+async fn sift(sieve: &Sieve<'_>, walked: &Walked) -> Result<Sieved, SegmentError> {
     match &walked.header.batch {
         Some(batch) => sieve.sift(batch, &walked.payload).await,
-        None => Sieved::Whole,
+        None => Ok(Sieved::Whole),
     }
 }
 

@@ -1,6 +1,8 @@
 //! Decides which records of a batch compaction keeps.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::pin::Pin;
 
 use ailurus_model::Offset;
 use ailurus_record::{BatchHeader, Judge, Limits, RecordError, RecordFacts, Retained, retain};
@@ -8,6 +10,25 @@ use bytes::Bytes;
 
 use super::keys::{KeyDigester, KeyMap};
 use crate::Background;
+use crate::segment::SegmentError;
+
+/// The outcomes of the transactions in a log. The segments alone do not know them, because a marker
+/// may still be in the tail.
+pub trait Outcomes {
+    /// Returns whether a transactional batch was aborted. May read the log.
+    fn is_aborted(&self, batch: BatchHeader) -> Pin<Box<dyn Future<Output = Result<bool, SegmentError>> + '_>>;
+}
+
+/// The outcomes in a test: only the transactions of this producer were aborted.
+#[cfg(test)]
+pub(crate) struct Aborting(pub(crate) i64);
+
+#[cfg(test)]
+impl Outcomes for Aborting {
+    fn is_aborted(&self, batch: BatchHeader) -> Pin<Box<dyn Future<Output = Result<bool, SegmentError>> + '_>> {
+        Box::pin(async move { Ok(batch.producer_id == self.0) })
+    }
+}
 
 /// The parameters and results of a compaction pass that apply to all batches.
 pub struct Sieve<'a> {
@@ -23,12 +44,16 @@ pub struct Sieve<'a> {
     /// The offset up to which the log was clean before the pass. Only tombstones before it expire:
     /// a copied batch may have a delete horizon although it was never compacted in this log.
     pub clean_below: Offset,
-    /// The offset after the last tombstone that has expired; 0 if none has.
+    /// The offset after the last tombstone or marker that has expired; 0 if none has.
     pub expired_below: Cell<Offset>,
     /// How long tombstones are kept after their first pass, in ms.
     pub delete_retention_ms: i64,
     /// Returns the last offset of the last batch of an active producer.
     pub live: &'a dyn Fn(i64) -> Option<Offset>,
+    /// Tells which batches were aborted.
+    pub outcomes: &'a dyn Outcomes,
+    /// The producers of which a transactional batch was kept since their last marker.
+    pub awaiting_marker: RefCell<BTreeSet<i64>>,
     /// Batches that were copied unchanged because their records could not be read or rewritten.
     pub unread: Unread,
 }
@@ -76,17 +101,51 @@ pub enum Sieved {
 
 impl Sieve<'_> {
     /// Decides which records of `batch` are kept. The caller has checked its CRC. A batch that
-    /// cannot be read or rewritten is kept unchanged.
-    pub async fn sift(&self, header: &BatchHeader, batch: &Bytes) -> Sieved {
-        // Whether a transaction was aborted is not known here. So its records are neither removed,
-        // nor do they supersede others.
-        if header.is_control() || header.is_transactional() || header.base_offset >= self.below.0 {
-            return Sieved::Whole;
+    /// cannot be read or rewritten is kept unchanged. Batches must be passed in the order of the
+    /// log.
+    ///
+    /// # Errors
+    /// The outcome of the batch's transaction could not be read.
+    pub async fn sift(&self, header: &BatchHeader, batch: &Bytes) -> Result<Sieved, SegmentError> {
+        if header.base_offset >= self.below.0 {
+            return Ok(Sieved::Whole);
         }
-        let horizon = self.now_ms.saturating_add(self.delete_retention_ms);
+        if header.is_control() {
+            return Ok(self.sift_marker(header, batch).await);
+        }
+        // An earlier pass has removed the aborted batches of the clean part.
+        if header.is_transactional()
+            && header.next_offset() > self.clean_below
+            && self.outcomes.is_aborted(*header).await?
+        {
+            return Ok(Sieved::Gone);
+        }
         let mut sifting =
             Sifting { sieve: self, digester: self.newest.digester(), may_expire: self.may_expire(header) };
-        match retain(batch, &Limits::STORED, &Background, horizon, &mut sifting).await {
+        let sieved = self.retain(header, batch, &mut sifting).await;
+        if header.is_transactional() && sieved != Sieved::Gone {
+            self.awaiting_marker.borrow_mut().insert(header.producer_id);
+        }
+        Ok(sieved)
+    }
+
+    /// Keeps a marker as long as a reader may have seen a batch of its transaction. The last marker
+    /// of an active producer is kept for its epoch.
+    async fn sift_marker(&self, header: &BatchHeader, batch: &Bytes) -> Sieved {
+        let has_batches = self.awaiting_marker.borrow_mut().remove(&header.producer_id);
+        if has_batches || header.base_offset >= self.damaged_from.0 {
+            return Sieved::Whole;
+        }
+        if self.may_expire(header) && header.last_offset() < self.clean_below && !self.is_last_of_producer(header) {
+            self.expired_below.set(self.expired_below.get().max(header.next_offset()));
+            return Sieved::Gone;
+        }
+        self.retain(header, batch, &mut KeepAll).await
+    }
+
+    async fn retain(&self, header: &BatchHeader, batch: &Bytes, judge: &mut impl Judge) -> Sieved {
+        let horizon = self.now_ms.saturating_add(self.delete_retention_ms);
+        match retain(batch, &Limits::STORED, &Background, horizon, judge).await {
             Ok(Retained::Unchanged) => Sieved::Whole,
             Ok(Retained::Rewritten(part)) => Sieved::Part(part),
             Ok(Retained::Emptied(_)) if !self.is_last_of_producer(header) => Sieved::Gone,
@@ -109,6 +168,17 @@ impl Sieve<'_> {
 
     fn is_last_of_producer(&self, header: &BatchHeader) -> bool {
         header.has_producer() && (self.live)(header.producer_id) == Some(header.last_offset())
+    }
+}
+
+/// Keeps all records, so that only the delete horizon of their batch is set.
+struct KeepAll;
+
+impl Judge for KeepAll {
+    fn key(&mut self, _: &[u8]) {}
+
+    fn keeps(&mut self, _: &RecordFacts) -> bool {
+        true
     }
 }
 
@@ -146,8 +216,11 @@ impl Judge for Sifting<'_> {
 mod tests {
     use super::*;
     use ailurus_model::Term;
-    use ailurus_record::{BatchBuilder, records};
+    use ailurus_record::{BatchBuilder, MarkerRecord, Outcome, records};
     use ailurus_rt::sim::{Sim, SimConfig};
+
+    /// The producer whose transactions are aborted.
+    const ABORTING: i64 = 4;
 
     /// Returns a batch at `base` from "key=value" words. "key=" is a tombstone, "=value" has no
     /// key.
@@ -168,8 +241,13 @@ mod tests {
     /// Returns the result for `batch` of a pass at `now_ms` that found these keys at these offsets.
     /// The pass ends at offset 100.
     fn sift(keys: &[(&str, i64)], now_ms: i64, batch: &Bytes) -> Sieved {
+        sift_all(keys, now_ms, 100, std::slice::from_ref(batch)).remove(0)
+    }
+
+    /// Like [`sift`], for several batches of a log that was clean before the offset `clean_below`.
+    fn sift_all(keys: &[(&str, i64)], now_ms: i64, clean_below: i64, batches: &[Bytes]) -> Vec<Sieved> {
         let keys: Vec<_> = keys.iter().map(|(key, offset)| ((*key).to_owned(), Offset(*offset))).collect();
-        let batch = batch.clone();
+        let batches = batches.to_vec();
         let on_shard = async move || {
             let mut map = KeyMap::new(1 << 20, 1000);
             let mut digester = map.digester();
@@ -185,13 +263,18 @@ mod tests {
                 below,
                 now_ms,
                 damaged_from,
-                clean_below: below,
+                clean_below: Offset(clean_below),
                 expired_below: Cell::default(),
                 delete_retention_ms: 50,
                 live: &live,
+                outcomes: &Aborting(ABORTING),
+                awaiting_marker: RefCell::default(),
                 unread,
             };
-            let sieved = sieve.sift(&BatchHeader::parse(&batch).expect("sound"), &batch).await;
+            let mut sieved = Vec::new();
+            for batch in &batches {
+                sieved.push(sieve.sift(&BatchHeader::parse(batch).expect("sound"), batch).await.expect("no disk"));
+            }
             assert_eq!(sieve.unread.count(), 0);
             sieved
         };
@@ -245,10 +328,28 @@ mod tests {
         assert_eq!(sift(keys, 0, &batch(4, "a=1 a=2", 7)), Sieved::Gone, "it has a later one");
     }
 
-    #[test]
-    fn transactional_batches_are_kept_unchanged() {
-        let mut builder = BatchBuilder::new().at(Offset(0), Term(1)).producer(3, 0, 0).transactional();
+    /// Returns a transaction of a producer: the record "a=1" at offset 0, and its marker.
+    fn transaction(producer: i64) -> [Bytes; 2] {
+        let mut builder = BatchBuilder::new().at(Offset(0), Term(1)).producer(producer, 0, 0).transactional();
         builder.push(10, Some(b"a"), Some(b"1"), &[]);
-        assert_eq!(sift(&[("a", 50)], 0, &builder.build()), Sieved::Whole);
+        let outcome = if producer == ABORTING { Outcome::Abort } else { Outcome::Commit };
+        let marker = MarkerRecord { outcome, coordinator_epoch: 0 };
+        [builder.build(), marker.build(BatchBuilder::new().at(Offset(1), Term(1)), producer, 0, 10)]
+    }
+
+    #[test]
+    fn a_marker_is_kept_with_its_records_and_for_its_time_afterwards() {
+        assert_eq!(sift_all(&[("a", 0)], 1000, 0, &transaction(3)), [Sieved::Whole, Sieved::Whole]);
+        // Producer 7 is active, and the marker is its last batch.
+        for (producer, newest, at_last) in [(3, 50, Sieved::Gone), (ABORTING, 0, Sieved::Gone), (7, 50, Sieved::Whole)]
+        {
+            let [batch, marker] = transaction(producer);
+            let sieved = sift_all(&[("a", newest)], 1000, 0, &[batch.clone(), marker.clone()]);
+            let [Sieved::Gone, Sieved::Part(marked)] = &sieved[..] else { panic!("{sieved:?}") };
+            assert_eq!(MarkerRecord::of(marked), MarkerRecord::of(&marker));
+            assert_eq!(sift(&[], 1049, marked), Sieved::Whole);
+            assert_eq!(sift(&[], 1050, marked), at_last);
+            assert_eq!(sift_all(&[], 1050, 100, &[batch, marked.clone()])[1], Sieved::Whole, "a copy has the record");
+        }
     }
 }

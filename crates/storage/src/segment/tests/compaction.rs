@@ -11,7 +11,7 @@ use ailurus_rt::fs;
 use ailurus_rt::sim::{Dice, DiskFaults, Outcome, Sim, SimConfig, seeds};
 use bytes::Bytes;
 
-use super::model::{REPLICA, dir};
+use super::model::{NONE_ABORTED, REPLICA, dir};
 use crate::config::LogConfig;
 use crate::segment::compaction::HANDLE_RETRY;
 use crate::segment::frame::{Body, Frame};
@@ -187,7 +187,7 @@ async fn live(log: Shared, steps: u64) {
             7..=8 => {
                 let producers = log.borrow().producers.clone();
                 let live = move |producer: i64| producers.get(&producer).copied();
-                set.compact(set.end().offset, &live).await.expect("compacts");
+                set.compact(set.end().offset, &live, NONE_ABORTED).await.expect("compacts");
             }
             9 => {
                 let place = {
@@ -287,7 +287,7 @@ fn compaction_survives_a_lack_of_file_handles() {
             };
             let (start, mut refused) = (ailurus_rt::now(), 0);
             loop {
-                match set.compact(set.end().offset, &|_| None).await {
+                match set.compact(set.end().offset, &|_| None, NONE_ABORTED).await {
                     Ok(Some(_)) => {}
                     Ok(None) => break,
                     Err(error) => {
@@ -332,7 +332,7 @@ fn loading_a_thousand_keys_reads_little_more_than_their_records() {
             let frames: Vec<Frame> = (start..start + 500).map(commit).collect();
             set.append(&frames).await.expect("appends");
             checkpoint(&log, &set).await;
-            while set.compact(set.end().offset, &|_| None).await.expect("compacts").is_some() {}
+            while set.compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts").is_some() {}
             if start > 5 * KEYS {
                 worst = worst.max(set.size_bytes());
             }
@@ -359,7 +359,7 @@ fn compacted(memory: u64, batches: Vec<Bytes>) -> (Vec<CompactionReport>, Vec<(i
         }
         checkpoint(&log, &set).await;
         let mut reports = Vec::new();
-        while let Some(report) = set.compact(set.end().offset, &|_| None).await.expect("compacts") {
+        while let Some(report) = set.compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts") {
             assert!(reports.len() < 10, "it comes to an end");
             reports.push(report);
         }

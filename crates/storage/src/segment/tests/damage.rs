@@ -10,7 +10,7 @@ use ailurus_rt::fs;
 use ailurus_rt::sim::{DiskOp, Sim, SimConfig, with_disk};
 use bytes::Bytes;
 
-use super::model::{REPLICA, dir, shard};
+use super::model::{NONE_ABORTED, REPLICA, dir, shard};
 use crate::config::LogConfig;
 use crate::segment::frame::{Body, FRAME_HEADER_LEN, Frame};
 use crate::segment::header::FILE_HEADER_LEN;
@@ -242,13 +242,16 @@ fn compaction_skips_a_damaged_segment_until_the_damage_is_removed() {
         let newest = end.0 - 1;
         let first = all[FRAMES as usize].header().offset.0;
         let behind = all[2 * FRAMES as usize].header().offset.0;
-        assert!(set.compact(end, &|_| None).await.expect("compacts").is_some());
+        assert!(set.compact(end, &|_| None, NONE_ABORTED).await.expect("compacts").is_some());
         let left: Vec<i64> = (first + WIDTH..behind).chain([newest]).collect();
         assert_eq!(read_all(&set).await, (left, all_but(0, first..first + WIDTH).1));
         assert_eq!(set.shard.damages.list().len(), 1, "an operator can learn of it");
-        assert!(set.compact(end, &|_| None).await.expect("looks").is_none(), "it is not tried again and again");
+        assert!(
+            set.compact(end, &|_| None, NONE_ABORTED).await.expect("looks").is_none(),
+            "it is not tried again and again"
+        );
         assert_eq!(set.skip_damage(Offset(first)).await.expect("skips").len(), 1);
-        assert!(set.compact(end, &|_| None).await.expect("compacts").is_some());
+        assert!(set.compact(end, &|_| None, NONE_ABORTED).await.expect("compacts").is_some());
         assert_eq!(read_all(&set).await, (vec![newest], Vec::new()));
         set.close().await;
     });
@@ -272,7 +275,7 @@ fn a_tombstone_stays_while_damage_keeps_the_value_that_it_deletes() {
         let compact = async || {
             set.close_segment(Offset(set.end().offset.0 - 1)).await.expect("closes");
             set.checkpoint_durable(&set.flush().await.expect("flushes"));
-            set.compact(set.end().offset, &|_| None).await.expect("compacts");
+            set.compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts");
             ailurus_rt::sleep(std::time::Duration::from_millis(20)).await;
         };
         let first = append("deleted", Some(b"value")).await;

@@ -10,12 +10,16 @@ use ailurus_rt::sim::Dice;
 use bytes::Bytes;
 
 use crate::config::LogConfig;
+use crate::segment::compaction::sieve::Aborting;
 use crate::segment::frame::{Body, Frame};
 use crate::segment::{
     OpenAt, Position, SegmentCheckpoint, SegmentError, SegmentLimits, SegmentSet, SegmentShard, TimeFound,
 };
 
 pub(super) const REPLICA: ReplicaId = ReplicaId(42);
+
+/// The outcomes in a log without aborted transactions.
+pub(super) const NONE_ABORTED: &Aborting = &Aborting(-1);
 
 /// The log according to the journal.
 pub(super) struct Model {

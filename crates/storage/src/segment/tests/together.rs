@@ -12,7 +12,7 @@ use ailurus_rt::sim::{Dice, DiskFaults, Sim, SimConfig, seeds};
 use ailurus_rt::{TaskClass, fs};
 use bytes::Bytes;
 
-use super::model::{Model, REPLICA, dir, shard, tiny};
+use super::model::{Model, NONE_ABORTED, REPLICA, dir, shard, tiny};
 use super::random::open;
 use crate::config::LogConfig;
 use crate::segment::append::ROLLS_MAX;
@@ -89,7 +89,8 @@ async fn beside_readers(mut dice: Dice) {
         let checkpoint = set.flush().await.expect("flushes");
         set.checkpoint_durable(&checkpoint);
         if dice.below(3) == 0 {
-            compacted += u32::from(set.compact(set.end().offset, &|_| None).await.expect("compacts").is_some());
+            compacted +=
+                u32::from(set.compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts").is_some());
         }
         if dice.below(20) == 0 {
             let place =
@@ -336,7 +337,7 @@ async fn on_real_files(log: PathBuf) {
     }
     let checkpoint = set.flush().await.expect("flushes");
     set.checkpoint_durable(&checkpoint);
-    set.compact(Offset(10_000), &|_| None).await.expect("compacts").expect("it pays");
+    set.compact(Offset(10_000), &|_| None, NONE_ABORTED).await.expect("compacts").expect("it pays");
     set.close().await;
     let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
     let set = SegmentSet::open(SegmentShard::with(limits), log, REPLICA, config, at).await.expect("opens");

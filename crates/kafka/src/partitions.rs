@@ -30,10 +30,26 @@ pub(crate) type Wanted<W> = Result<(TopicIdPartition, W), ErrorCode>;
 /// The futures run one after the other. If an owner has not answered by `deadline`, the answer for
 /// its partitions is REQUEST_TIMED_OUT. All calls are made when the returned future is first
 /// polled, unless a partition is being relocated.
-pub(crate) async fn ask_leaders<W, R, F>(
+pub(crate) fn ask_leaders<W, R, F>(
     cluster: &Cluster,
     wanted: Vec<Wanted<W>>,
     deadline: Option<Instant>,
+    ask: impl Fn(Rc<Partition>, W) -> F + Copy + Send + 'static,
+) -> impl Future<Output = Vec<Result<R, ErrorCode>>>
+where
+    W: Send + 'static,
+    R: Send + 'static,
+    F: Future<Output = Result<R, ErrorCode>> + 'static,
+{
+    ask_replicas(cluster, wanted, deadline, Partition::is_leader, ask)
+}
+
+/// Like [`ask_leaders`], for the replicas on this broker for which `answers_here` returns true.
+pub(crate) async fn ask_replicas<W, R, F>(
+    cluster: &Cluster,
+    wanted: Vec<Wanted<W>>,
+    deadline: Option<Instant>,
+    answers_here: fn(&Partition) -> bool,
     ask: impl Fn(Rc<Partition>, W) -> F + Copy + Send + 'static,
 ) -> Vec<Result<R, ErrorCode>>
 where
@@ -51,7 +67,9 @@ where
         answers.push(Err(owned.as_ref().err().copied().unwrap_or(ErrorCode::RequestTimedOut)));
         owned.ok()
     });
-    let calls = cluster.sharded().on_owners(Lane::Kafka, owned, move |owner, wanted| ask_here(owner, wanted, ask));
+    let calls = cluster
+        .sharded()
+        .on_owners(Lane::Kafka, owned, move |owner, wanted| ask_here(owner, wanted, answers_here, ask));
     for (places, call) in calls {
         let answered = match deadline {
             Some(deadline) => rt::timeout(deadline - rt::now(), call).await.unwrap_or_default(),
@@ -67,11 +85,12 @@ where
 async fn ask_here<W, R, F: Future<Output = Result<R, ErrorCode>>>(
     owner: Rc<Cluster>,
     wanted: Vec<(TopicIdPartition, W)>,
+    answers_here: fn(&Partition) -> bool,
     ask: impl Fn(Rc<Partition>, W) -> F,
 ) -> Vec<Result<R, ErrorCode>> {
     let mut asked = Vec::with_capacity(wanted.len());
     for (target, what) in wanted {
-        let partition = owner.partition(target).filter(|partition| partition.is_leader());
+        let partition = owner.partition(target).filter(|partition| answers_here(partition));
         asked.push(partition.ok_or(ErrorCode::NotLeaderOrFollower).map(|partition| ask(partition, what)));
         rt::yield_if_needed().await;
     }

@@ -14,7 +14,7 @@ use ailurus_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdRespon
 
 use crate::api::transactions;
 use crate::entries::once;
-use crate::partitions::{self, ask_leaders};
+use crate::partitions::{self, ask_replicas};
 use crate::request::{Request, enqueued};
 
 /// The first version of InitProducerId whose clients know PRODUCER_FENCED.
@@ -64,7 +64,9 @@ pub(crate) async fn describe_producers(
     let named = topics.iter().flat_map(|topic| topic.partition_indexes.iter().map(|index| (&*topic.name, *index)));
     let wanted = named.map(|(topic, index)| Ok((partitions::find(&cluster, topic, index)?, ()))).collect();
     let producers = async |partition: Rc<Partition>, ()| Ok(partition.describe_producers());
-    let mut found = enqueued(request, ask_leaders(&cluster, wanted, None, producers)).await.into_iter();
+    // As in Kafka, followers answer as well. Its tool looks for hanging transactions on one broker.
+    let mut found =
+        enqueued(request, ask_replicas(&cluster, wanted, None, Partition::is_open, producers)).await.into_iter();
     let mut response = DescribeProducersResponse::default();
     for topic in topics {
         let partition = |(index, found): (&i32, Result<Vec<ProducerView>, ErrorCode>)| {
@@ -90,6 +92,5 @@ fn producer(view: ProducerView) -> ProducerState {
         last_timestamp: view.last_timestamp,
         coordinator_epoch: view.coordinator_epoch,
         current_txn_start_offset: view.transaction_start.map_or(-1, |start| start.0),
-        ..Default::default()
     }
 }

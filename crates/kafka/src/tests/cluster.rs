@@ -11,6 +11,7 @@ use ailurus_wire::alter_partition_reassignments::{
 use ailurus_wire::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
 use ailurus_wire::describe_cluster::DescribeClusterRequest;
 use ailurus_wire::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use ailurus_wire::describe_producers::{DescribeProducersRequest, TopicRequest};
 use ailurus_wire::describe_quorum::{self, DescribeQuorumRequest};
 use ailurus_wire::elect_leaders::{ElectLeadersRequest, TopicPartitions};
 use ailurus_wire::fetch::{FetchRequest, PartitionData};
@@ -337,5 +338,19 @@ fn max_partitions_counts_the_replicas_of_each_broker() {
         assert_eq!(try_create(1, "a", &[&[1, 2], &[2, 3]]).await, ErrorCode::None);
         assert_eq!(try_create(1, "b", &[&[1, 2]]).await, ErrorCode::PolicyViolation);
         assert_eq!(try_create(1, "b", &[&[1, 3]]).await, ErrorCode::None);
+    });
+}
+
+#[test]
+fn every_replica_describes_its_producers() {
+    on_three(&[], async |_| {
+        create("t", &[1, 2]).await;
+        assert_eq!(produce(1, 0).await.error_code, ErrorCode::None);
+        let topics = vec![TopicRequest { name: "t".into(), partition_indexes: vec![0] }];
+        let request = DescribeProducersRequest { topics };
+        for (broker, expected) in [(1, (ErrorCode::None, 1)), (2, (ErrorCode::None, 1)), (3, (NOT_LEADER, 0))] {
+            let answer = call(broker, 0, &request).await.topics.remove(0).partitions.remove(0);
+            assert_eq!((answer.error_code, answer.active_producers.len()), expected, "broker {broker}");
+        }
     });
 }

@@ -29,6 +29,10 @@ const BUCKET_LAST: usize = 33;
 /// value on all supported machines.
 const TICKS_PER_SECOND: f64 = 100.0;
 
+/// Time in milliseconds beyond `transaction.max.timeout.ms` after which an open transaction counts
+/// as late. It is five minutes, as in Kafka (KIP-664).
+const LATE_AFTER_MS: i64 = 5 * 60 * 1000;
+
 /// The numbers of one shard.
 #[derive(Default)]
 struct Shard {
@@ -37,6 +41,8 @@ struct Shard {
     /// Per topic: partitions on this shard; appended records, bytes and batches; bytes on disk.
     topics: BTreeMap<String, TopicCounts>,
     leaders: u64,
+    /// Number of partitions that this shard leads and that have a late transaction.
+    late_transactions: u64,
     view: View,
     damages: Vec<Damaged>,
 }
@@ -66,6 +72,8 @@ struct TopicCounts {
     bytes: u64,
     batches: u64,
     size: u64,
+    /// Number of offsets between the last stable offsets and the high watermarks.
+    unstable: u64,
 }
 
 /// The numbers of the Kafka API on one shard.
@@ -108,7 +116,8 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> 
 
 async fn ask_shard(cluster: &Rc<Cluster>) -> Shard {
     let mut topics: BTreeMap<String, TopicCounts> = BTreeMap::new();
-    let mut leaders = 0;
+    let (mut leaders, mut late_transactions) = (0, 0);
+    let late_before_ms = rt::unix_ms() - i64::from(cluster.settings().transaction_max_timeout_ms) - LATE_AFTER_MS;
     for partition in cluster.partitions() {
         rt::yield_if_needed().await;
         let state = cluster.state();
@@ -122,7 +131,11 @@ async fn ask_shard(cluster: &Rc<Cluster>) -> Shard {
         counts.bytes += stats.bytes_in;
         counts.batches += stats.batches_in;
         counts.size += partition.size_bytes();
-        leaders += u64::from(partition.is_leader());
+        if let Some(high_watermark) = partition.high_watermark() {
+            leaders += 1;
+            counts.unstable += (high_watermark.0 - partition.stable_below(high_watermark).0).unsigned_abs();
+            late_transactions += u64::from(partition.oldest_transaction_ms().is_some_and(|ms| ms < late_before_ms));
+        }
     }
     // Every shard has the same view of the cluster, so only one reports it.
     let view = if rt::this_shard() == ShardId(0) { view(cluster).await } else { View::default() };
@@ -133,7 +146,15 @@ async fn ask_shard(cluster: &Rc<Cluster>) -> Shard {
         count: located.damage.to.0 - located.damage.from.0,
     };
     let damages = cluster.damages().into_iter().map(damaged).collect();
-    Shard { reactor: rt::stats(), storage: cluster.storage().stats(), topics, leaders, view, damages }
+    Shard {
+        reactor: rt::stats(),
+        storage: cluster.storage().stats(),
+        topics,
+        leaders,
+        late_transactions,
+        view,
+        damages,
+    }
 }
 
 async fn view(cluster: &Rc<Cluster>) -> View {
@@ -219,6 +240,7 @@ fn face_families(faces: Vec<Face>) -> Vec<Family> {
 
 fn shard_families(shards: Vec<Shard>) -> Vec<Family> {
     let mut families = topic_families(&shards);
+    families.extend(transaction_families(&shards));
     families.extend(reactor_families(&shards));
     families.extend(disk_families(&shards));
     families.extend(storage_families(&shards));
@@ -280,6 +302,27 @@ fn topic_families(shards: &[Shard]) -> Vec<Family> {
             "Partitions of the cluster without a leader.",
             view.without_leader,
         ),
+    ]
+}
+
+fn transaction_families(shards: &[Shard]) -> [Family; 2] {
+    let mut unstable: BTreeMap<&str, u64> = BTreeMap::new();
+    for (topic, counts) in shards.iter().flat_map(|shard| &shard.topics) {
+        *unstable.entry(topic).or_default() += counts.unstable;
+    }
+    let lag = Family::gauge(
+        "kafka_cluster_partition_laststableoffsetlag",
+        "Offsets that open transactions hide from consumers with read_committed, by topic, in the partitions that this \
+         broker leads.",
+    );
+    let late = Family::gauge(
+        "kafka_server_replicamanager_partitionswithlatetransactionscount",
+        "Partitions that this broker leads with a transaction that has been open for five minutes longer than \
+         transaction.max.timeout.ms.",
+    );
+    [
+        unstable.iter().fold(lag, |lag, (topic, offsets)| lag.level(&[("topic", topic)], *offsets as f64)),
+        late.level(&[], shards.iter().map(|shard| shard.late_transactions).sum::<u64>() as f64),
     ]
 }
 

@@ -2,9 +2,15 @@
 
 use std::time::Duration;
 
+use ailurus_model::Offset;
+use ailurus_partition::append::Origin;
+use ailurus_partition::{AppendOutcome, Marker, Outcome, Verified};
+use ailurus_record::{BatchBuilder, Batches, Limits, verify};
 use ailurus_rt::{self as rt, Instant};
 use ailurus_wire::ErrorCode;
+use ailurus_wire::describe_producers::{DescribeProducersRequest, TopicRequest};
 use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
+use ailurus_wire::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 
 use super::{Broker, on_shards};
 
@@ -202,5 +208,82 @@ fn a_small_limit_never_results_in_an_empty_response() {
             let enough = offset <= 15;
             assert!(!enough || since(start) < WAIT, "at {offset} answered after {:?}", since(start));
         }
+    });
+}
+
+/// Opens a transaction of producer 7 with one record in partition 0, without a coordinator.
+async fn open_transaction(broker: Broker) {
+    let append = |partition: &ailurus_partition::Partition| {
+        let mut batch = BatchBuilder::new().producer(7, 0, 0).transactional();
+        batch.push(rt::unix_ms(), None, Some(b"open"), &[]);
+        let verified = Verified { guard: partition.transaction_guard(7, 0).unwrap(), opened_at: Offset(0) };
+        let batch = verify(batch.build(), &Limits::PRODUCE).unwrap();
+        partition.append_verified(&batch, Origin::Client, rt::unix_ms(), verified)
+    };
+    assert!(matches!(broker.at_owner("t", 0, append).await, AppendOutcome::Appended(_)));
+}
+
+async fn abort_transaction(broker: Broker) {
+    let marker =
+        Marker { producer_id: 7, producer_epoch: 0, coordinator_epoch: 3, outcome: Outcome::Abort, decided_at: None };
+    let outcome = broker.at_owner("t", 0, move |partition| partition.append_marker(&marker, rt::unix_ms())).await;
+    assert!(matches!(outcome, AppendOutcome::Appended(_)));
+}
+
+/// Returns the number of batches, the last stable offset and the aborted transactions of the first
+/// partition in the response.
+fn stable_part(response: &FetchResponse) -> (usize, i64, Option<Vec<(i64, i64)>>) {
+    let data = &response.responses[0].partitions[0];
+    let aborted = data.aborted_transactions.as_ref();
+    let aborted = aborted.map(|all| all.iter().map(|one| (one.producer_id, one.first_offset)).collect());
+    (Batches::new(&data.records.as_ref().unwrap().to_bytes()).count(), data.last_stable_offset, aborted)
+}
+
+#[test]
+fn read_committed_waits_at_the_last_stable_offset() {
+    on_shards(2, |broker| async move {
+        on_two_owners(broker).await;
+        broker.produce("t", 0, &[(None, b"before")]).await;
+        open_transaction(broker).await;
+        broker.produce("t", 0, &[(None, &[7; 500])]).await;
+        assert_eq!(stable_part(&broker.call(12, &fetch(&[(0, 0)], 1)).await), (3, 1, None));
+
+        let committed = |min_bytes| FetchRequest { isolation_level: 1, ..fetch(&[(0, 0), (1, 0)], min_bytes) };
+        assert_eq!(stable_part(&broker.call(12, &committed(1)).await), (1, 1, Some(vec![])));
+        let start = rt::now();
+        let coordinator = rt::spawn(rt::TaskClass::Kafka, async move {
+            rt::sleep(WAIT / 2).await;
+            abort_transaction(broker).await;
+        });
+        assert_eq!(stable_part(&broker.call(12, &committed(400)).await), (4, 4, Some(vec![(7, 1)])));
+        assert!((WAIT / 2..WAIT).contains(&since(start)), "answered after {:?}", since(start));
+        coordinator.await;
+    });
+}
+
+#[test]
+fn list_offsets_and_describe_producers_know_an_open_transaction() {
+    on_shards(1, |broker| async move {
+        broker.create("t", 1, &[]).await;
+        open_transaction(broker).await;
+        broker.produce("t", 0, &[(None, b"after")]).await;
+        let state = async || {
+            let mut offsets = Vec::new();
+            // The latest offset, and the first record at or after the time 0.
+            for (isolation_level, timestamp) in [(0, -1), (1, -1), (0, 0), (1, 0)] {
+                let partitions = vec![ListOffsetsPartition { partition_index: 0, current_leader_epoch: -1, timestamp }];
+                let topics = vec![ListOffsetsTopic { name: "t".into(), partitions }];
+                let request = ListOffsetsRequest { replica_id: -1, isolation_level, topics, ..Default::default() };
+                offsets.push(broker.call(7, &request).await.topics[0].partitions[0].offset);
+            }
+            let topics = vec![TopicRequest { name: "t".into(), partition_indexes: vec![0] }];
+            let described = broker.call(0, &DescribeProducersRequest { topics }).await;
+            let producer = &described.topics[0].partitions[0].active_producers[0];
+            (offsets, producer.current_txn_start_offset, producer.coordinator_epoch)
+        };
+        assert_eq!(state().await, (vec![2, 0, 0, -1], 0, -1));
+        abort_transaction(broker).await;
+        broker.produce("t", 0, &[(None, b"last")]).await;
+        assert_eq!(state().await, (vec![4, 4, 0, 0], -1, 3));
     });
 }

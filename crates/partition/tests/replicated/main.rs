@@ -2,7 +2,8 @@
 //!
 //! The harness: `records` has the content of logs, `by_hand` a network whose messages the test
 //! carries, `broker` one simulated process, and `cluster` several of them. The random `attack` uses
-//! `workload` and the checks of `history`. All other modules are tests.
+//! `workload` and the checks of `history`, and `ledger` is a model of transactions. All other
+//! modules are tests.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
@@ -15,8 +16,10 @@ mod conformance;
 mod flow;
 mod history;
 mod leadership;
+mod ledger;
 mod members;
 mod quiescence;
 mod records;
 mod repair;
+mod transactions;
 mod workload;

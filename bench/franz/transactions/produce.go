@@ -34,6 +34,7 @@ func newProducer(with options, more ...kgo.Opt) (producer, error) {
 		// can wait five seconds for metadata.
 		kgo.MetadataMinAge(10*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
+		kgo.RequestRetries(3000),
 	)
 	if with.id != "" {
 		more = append(more, kgo.TransactionalID(with.id))

@@ -11,6 +11,7 @@ use std::rc::Rc;
 use ailurus_admin::{Family, Histogram, Source, Sources};
 use ailurus_cluster::Cluster;
 use ailurus_cluster::damage::LocatedDamage;
+use ailurus_coordinator::transaction::TransactionCounts;
 use ailurus_kafka::KafkaShard;
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Outside, ShardStats, Sharded};
@@ -86,6 +87,7 @@ struct Face {
     turned_away_per_ip: u64,
     connections: u64,
     group_loaded_bytes: u64,
+    transactions: TransactionCounts,
     memory_free: [(&'static str, u64); 7],
 }
 
@@ -180,6 +182,7 @@ fn ask_face(kafka: &Rc<KafkaShard>) -> Face {
         turned_away_per_ip: stats.turned_away_per_ip.get(),
         connections: kafka.connection_count() as u64,
         group_loaded_bytes: kafka.group_loaded_bytes(),
+        transactions: kafka.transaction_counts(),
         memory_free: kafka.request_memory_free(),
     }
 }
@@ -235,7 +238,20 @@ fn face_families(faces: Vec<Face>) -> Vec<Family> {
         connections.level(&[], sum(|face| face.connections) as f64),
         loaded.level(&[], sum(|face| face.group_loaded_bytes) as f64),
         memory_free,
+        transactional_ids(faces),
     ]
+}
+
+fn transactional_ids(faces: &[Face]) -> Family {
+    let sum =
+        |count: fn(TransactionCounts) -> usize| faces.iter().map(|face| count(face.transactions)).sum::<usize>() as f64;
+    Family::gauge(
+        "ailurus_transactional_ids",
+        "Transactional ids that this broker coordinates: without a transaction, with an open one, or with one whose markers are being written.",
+    )
+    .level(&[("state", &"idle")], sum(|counts| counts.ids - counts.ongoing - counts.ending))
+    .level(&[("state", &"ongoing")], sum(|counts| counts.ongoing))
+    .level(&[("state", &"ending")], sum(|counts| counts.ending))
 }
 
 fn shard_families(shards: Vec<Shard>) -> Vec<Family> {
@@ -601,6 +617,7 @@ mod tests {
             turned_away_per_ip: 0,
             connections: 0,
             group_loaded_bytes: 0,
+            transactions: TransactionCounts::default(),
             memory_free: [("answers", 0); 7],
         };
         let stat = "1 (x) S 1 2 3 4 5 6 7 8 9 10 1 1";

@@ -324,7 +324,7 @@ fn malformed_batches(good: &Bytes) -> Vec<(&'static str, Bytes, ErrorCode)> {
         ("gzip that is none", set(21, &[0, 1]), ErrorCode::InvalidRecord),
         ("zstd that is none", set(21, &[0, 4]), ErrorCode::InvalidRecord),
         ("a control batch", set(21, &[0, 0x20]), ErrorCode::InvalidRecord),
-        ("a transactional batch", set(21, &[0, 0x10]), ErrorCode::InvalidTxnState),
+        ("a transactional batch without an id", set(21, &[0, 0x10]), ErrorCode::TransactionalIdAuthorizationFailed),
         ("a producer without sequence", set(43, &5_i64.to_be_bytes()), ErrorCode::InvalidRecord),
         ("the broker's own timestamps", set(21, &[0, 8]), ErrorCode::InvalidTimestamp),
     ]

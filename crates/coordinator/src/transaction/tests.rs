@@ -1,1 +1,182 @@
-//! Tests
+//! Conversations with a slice of transactional ids. After each line, a slice that is loaded from
+//! the log must equal the live one.
+
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::cell::Cell;
+use std::ops::Range;
+use std::rc::Rc;
+
+use ailurus_partition::Outcome;
+use bytes::Bytes;
+use proptest::prelude::*;
+
+use super::rules::{End, Init};
+use super::stm::{Effects, TransactionConfig, TransactionStm};
+use super::{Enlist, Enlistment, Partitions, Producer, Transaction, TransactionError, TransactionRecord};
+use super::{TransactionState, TransactionVersion};
+use crate::clock::{Now, Tick};
+
+const CONFIG: TransactionConfig = TransactionConfig { timeout_ms_max: 9000, expiration_ms: 100_000, bytes_max: 1800 };
+
+struct Coordinator {
+    stm: TransactionStm,
+    held: Rc<Cell<u64>>,
+    log: Vec<(Bytes, Option<Bytes>)>,
+    ids: Range<i64>,
+    now: Now,
+}
+
+impl Coordinator {
+    fn new() -> Self {
+        let held = Rc::new(Cell::new(0));
+        let now = Now { tick: Tick(0), unix_ms: 1_000_000 };
+        Coordinator { stm: TransactionStm::new(CONFIG, held.clone()), held, log: Vec::new(), ids: 1..100, now }
+    }
+
+    fn loaded(&self, held: Rc<Cell<u64>>) -> TransactionStm {
+        let mut stm = TransactionStm::new(CONFIG, held);
+        for (key, value) in &self.log {
+            let record = TransactionRecord::decode(key, value.as_deref()).unwrap().unwrap();
+            stm.replay(self.now, record, &mut Effects::default());
+        }
+        stm
+    }
+
+    /// Carries out one command, and returns its reply and the records that it has written.
+    fn run(&mut self, command: &str) -> String {
+        let mut effects = Effects::default();
+        let reply = self.decide(&command.split(' ').collect::<Vec<_>>(), &mut effects);
+        let mut said = vec![reply.unwrap_or_else(|error| format!("{error:?}"))];
+        for record in std::mem::take(&mut effects.records) {
+            said.push(record.value.as_ref().map_or_else(|| format!("{} removed", record.id), text));
+            self.log.push(record.encode());
+            self.stm.replay(self.now, record, &mut effects);
+        }
+        let held = Rc::default();
+        let loaded = self.loaded(Rc::clone(&held));
+        assert!(loaded.after("").eq(self.stm.after("")), "the log describes the live state");
+        assert_eq!((loaded.counts(), held.get()), (self.stm.counts(), self.held.get()));
+        said.join("; ")
+    }
+
+    fn decide(&mut self, words: &[&str], effects: &mut Effects) -> Result<String, TransactionError> {
+        let option = |name| words.iter().find_map(|word| word.strip_prefix(name)?.parse::<u64>().ok());
+        let (now, connected_at) = (self.now, Tick(option("connection=").unwrap_or(self.now.tick.0)));
+        let version = if words.contains(&"v2") { TransactionVersion::Two } else { TransactionVersion::One };
+        let show = |producer: Producer| format!("{}/{}", producer.id, producer.epoch);
+        match *words {
+            ["init", id, ..] => {
+                let timeout_ms = option("timeout=").unwrap_or(5000) as i32;
+                let request = Init { timeout_ms, resumes: words.get(2).and_then(|word| producer(word)) };
+                return self.stm.init(now, id, request, &mut self.ids, effects).map(show);
+            }
+            [verb @ ("commit" | "abort"), id, who, ..] => {
+                let outcome = if verb == "commit" { Outcome::Commit } else { Outcome::Abort };
+                let request = End { producer: producer(who).unwrap(), outcome, version };
+                return self.stm.end(now, id, (request, connected_at), &mut self.ids, effects).map(show);
+            }
+            [verb @ ("add" | "verify"), id, who, topic, ..] => {
+                let how = if verb == "add" { Enlist::Add(version) } else { Enlist::Verify };
+                let partitions = Partitions::from([(topic.to_owned(), [0].into())]);
+                let request = Enlistment { id: id.to_owned(), producer: producer(who).unwrap(), how, partitions };
+                self.stm.enlist(now, &request, Some(connected_at), effects)?;
+            }
+            ["marked", id] => self.stm.complete(now, id, effects),
+            ["after", ms] => {
+                let ms: u64 = ms.parse().unwrap();
+                self.now = Now { tick: now.tick.plus_ms(ms), unix_ms: now.unix_ms + ms as i64 };
+                self.stm.abort_overdue(self.now, effects);
+                self.stm.expire(self.now, effects);
+            }
+            ["failover"] => self.stm = self.loaded(self.held.clone()),
+            ["given", id, who] => {
+                let request = Init { timeout_ms: 5000, resumes: None };
+                let value = Some(Transaction::initialized(producer(who).unwrap(), request, now.unix_ms));
+                effects.records.push(TransactionRecord { id: id.to_owned(), value });
+            }
+            _ => panic!("unknown command {words:?}"),
+        }
+        Ok("ok".to_owned())
+    }
+}
+
+fn producer(word: &str) -> Option<Producer> {
+    let (id, epoch) = word.split_once('/')?;
+    Some(Producer { id: id.parse().unwrap(), epoch: epoch.parse().unwrap() })
+}
+
+fn text(transaction: &Transaction) -> String {
+    let Producer { id, epoch } = transaction.producer;
+    let topics = transaction.partitions.keys().map(|topic| format!(" {topic}"));
+    format!("{} {id}/{epoch}{}", transaction.state.name(), topics.collect::<String>())
+}
+
+#[test]
+fn conversations() {
+    for conversation in include_str!("../../testdata/transactions/coordinator.txt").split("\n\n") {
+        let mut coordinator = Coordinator::new();
+        for line in conversation.lines().filter(|line| !line.starts_with('#')) {
+            let (command, expected) = line.split_once(" => ").unwrap();
+            assert_eq!(coordinator.run(command.trim()), expected, "`{command}` in\n{conversation}");
+        }
+        drop(coordinator.stm);
+        assert_eq!(coordinator.held.get(), 0);
+    }
+}
+
+#[test]
+fn records_have_the_layout_of_kafka() {
+    let mut coordinator = Coordinator::new();
+    ["init t", "add t 1/0 a v2"].into_iter().for_each(|command| _ = coordinator.run(command));
+    let (key, value) = coordinator.log.pop().unwrap();
+    let time = 1_000_000i64.to_be_bytes();
+    let head = [&1i64.to_be_bytes()[..], &[0, 0], &5000i32.to_be_bytes(), &[1]].concat();
+    let flexible = [&[0, 1][..], &head, &[2, 2, b'a', 2, 0, 0, 0, 0, 0], &time, &time, &[1, 2, 2, 0, 2]].concat();
+    assert_eq!((&key[..], &value.unwrap()[..]), (&[0, 0, 0, 1, b't'][..], &flexible[..]));
+
+    let first = [&[0, 0][..], &head, &[0, 0, 0, 1, 0, 1, b'a', 0, 0, 0, 1, 0, 0, 0, 0], &time, &time].concat();
+    let decoded = TransactionRecord::decode(&key, Some(&first)).unwrap().unwrap().value.unwrap();
+    assert_eq!((text(&decoded), decoded.version), ("Ongoing 1/0 a".to_owned(), TransactionVersion::One));
+    (0..first.len()).for_each(|length| assert!(TransactionRecord::decode(&key, Some(&first[..length])).is_err()));
+}
+
+proptest! {
+    /// Requests of all epochs arrive in any order. A decided outcome is never revised, no partition
+    /// leaves a transaction without its marker, and epochs never fall.
+    #[test]
+    fn decisions_are_final(steps in prop::collection::vec((0..8usize, 0..3i16, any::<bool>()), 0..40)) {
+        let mut coordinator = Coordinator::new();
+        coordinator.run("given t 0/32760");
+        for (verb, age, is_two) in steps {
+            let before = coordinator.stm.get("t").unwrap().clone();
+            let who = format!("{}/{}", before.producer.id, (before.producer.epoch - age).max(0));
+            let version = if is_two { "v2" } else { "v1" };
+            let command = match verb {
+                0 if age == 2 => "init t".to_owned(),
+                0 => format!("init t {who}"),
+                1 | 2 => format!("add t {who} topic{verb} {version}"),
+                3 => format!("commit t {who} {version}"),
+                4 => format!("abort t {who} {version}"),
+                5 | 6 if before.state.is_ending() => "marked t".to_owned(),
+                _ => "after 2000".to_owned(),
+            };
+            coordinator.run(&command);
+            let after = coordinator.stm.get("t").unwrap();
+            prop_assert!((after.producer.id, after.producer.epoch) >= (before.producer.id, before.producer.epoch));
+            match before.state {
+                TransactionState::Prepare(outcome) if command == "marked t" => {
+                    prop_assert_eq!(after.state, TransactionState::Complete(outcome));
+                }
+                TransactionState::Prepare(_) => prop_assert_eq!(after, &before),
+                TransactionState::Ongoing => {
+                    prop_assert!(after.contains(&before.partitions) && after.producer.id == before.producer.id);
+                    let is_committed = after.state.outcome() == Some(Outcome::Commit);
+                    let commit = format!("commit t {}/{} ", before.producer.id, before.producer.epoch);
+                    prop_assert!(!is_committed || command.starts_with(&commit));
+                }
+                _ => prop_assert!(!after.state.is_ending()),
+            }
+        }
+    }
+}

@@ -16,9 +16,7 @@ use ailurus_wire::describe_configs::{DescribeConfigsRequest, DescribeConfigsReso
 use ailurus_wire::describe_quorum::{DescribeQuorumRequest, PartitionData, TopicData};
 use ailurus_wire::describe_transactions::DescribeTransactionsRequest;
 use ailurus_wire::describe_user_scram_credentials::{DescribeUserScramCredentialsRequest, UserName};
-use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest};
-use ailurus_wire::init_producer_id::InitProducerIdRequest;
 use ailurus_wire::list_config_resources::ListConfigResourcesRequest;
 use ailurus_wire::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use ailurus_wire::list_partition_reassignments::ListPartitionReassignmentsRequest;
@@ -256,13 +254,15 @@ async fn features(broker: Broker, version: i16) -> (Vec<(String, i16, i16)>, Vec
 fn features_are_listed_with_their_levels() {
     on_shards(1, |broker| async move {
         let metadata = ("metadata.version".to_string(), 25, 25);
-        let finalized = vec![("metadata.version".to_string(), 25)];
+        let finalized =
+            [("metadata.version", 25), ("group.version", 1), ("share.version", 1), ("transaction.version", 2)];
+        let finalized = finalized.map(|(name, level)| (name.to_string(), level)).to_vec();
         assert_eq!(features(broker, 2).await, (vec![], vec![]));
         // Clients that use version 3 treat a lowest level of 0 as an error (KAFKA-17011).
         assert_eq!(features(broker, 3).await, (vec![metadata.clone()], finalized.clone()));
         let (supported, levels) = features(broker, 4).await;
         assert_eq!((supported.len(), levels), (7, finalized));
-        assert!(supported.contains(&metadata) && supported.contains(&("transaction.version".into(), 0, 0)));
+        assert!(supported.contains(&metadata) && supported.contains(&("transaction.version".into(), 0, 2)));
     });
 }
 
@@ -337,23 +337,5 @@ fn records_are_produced_by_topic_id() {
         assert!(reply.is_ok());
         let internal = broker.target("__consumer_offsets", 0).topic;
         assert_eq!(produced(broker, 13, "", internal, batch()).await, (ErrorCode::InvalidTopicException, -1));
-    });
-}
-
-#[test]
-fn a_request_for_transactions_is_refused_with_the_reason() {
-    on_shards(1, |broker| async move {
-        let reason = Some(Str::from_static("transactions are not supported by this broker yet"));
-        let one = FindCoordinatorRequest { key: "tx".into(), key_type: 1, ..Default::default() };
-        let told = broker.call(2, &one).await;
-        assert_eq!(
-            (told.error_code, told.error_message),
-            (ErrorCode::TransactionalIdAuthorizationFailed, reason.clone())
-        );
-        let batch = FindCoordinatorRequest { coordinator_keys: vec!["tx".into()], key_type: 1, ..Default::default() };
-        let told = broker.call(4, &batch).await.coordinators.remove(0);
-        assert_eq!((told.error_code, told.error_message), (ErrorCode::UnsupportedVersion, reason));
-        let init = InitProducerIdRequest { transactional_id: Some("tx".into()), ..Default::default() };
-        assert_eq!(broker.call(4, &init).await.error_code, ErrorCode::UnsupportedVersion);
     });
 }

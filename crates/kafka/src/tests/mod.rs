@@ -21,6 +21,7 @@ mod share_failover;
 mod share_member;
 mod sockets;
 mod telemetry;
+mod transactions;
 mod trio;
 
 use std::net::Ipv4Addr;

@@ -1,0 +1,330 @@
+//! Transactions, request by request: late writes, offsets, timeouts, and coordinators that fail.
+
+use std::time::Duration;
+
+use ailurus_client::{Client, ClientConfig, Target};
+use ailurus_coordinator::transaction::Producer;
+use ailurus_record::BatchBuilder;
+use ailurus_rt as rt;
+use ailurus_wire::add_offsets_to_txn::AddOffsetsToTxnRequest;
+use ailurus_wire::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
+use ailurus_wire::create_topics::{CreatableTopic, CreateTopicsRequest};
+use ailurus_wire::delete_topics::DeleteTopicsRequest;
+use ailurus_wire::describe_transactions::DescribeTransactionsRequest;
+use ailurus_wire::end_txn::EndTxnRequest;
+use ailurus_wire::find_coordinator::FindCoordinatorRequest;
+use ailurus_wire::init_producer_id::InitProducerIdRequest;
+use ailurus_wire::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use ailurus_wire::list_transactions::ListTransactionsRequest;
+use ailurus_wire::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use ailurus_wire::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestTopic};
+use ailurus_wire::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ailurus_wire::txn_offset_commit::{
+    TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
+use ailurus_wire::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
+use ailurus_wire::{ErrorCode, Request};
+
+use super::trio::{on_three, try_call};
+use super::{Broker, on_shards_with};
+
+const SETTINGS: &[(&str, &str)] =
+    &[("transaction.state.log.num.partitions", "2"), ("offsets.topic.num.partitions", "2")];
+const TIMEOUT: Duration = Duration::from_secs(30);
+const OK: ErrorCode = ErrorCode::None;
+
+/// Repeats `attempt` until it returns a value, for at most 20 seconds.
+async fn eventually<T>(attempt: impl AsyncFn() -> Option<T>) -> T {
+    let deadline = rt::now() + Duration::from_secs(20);
+    loop {
+        if let Some(value) = attempt().await {
+            return value;
+        }
+        assert!(rt::now() < deadline, "the condition holds in time");
+        rt::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// The brokers to which a test sends its requests.
+#[derive(Clone, Copy)]
+enum To {
+    One(Broker),
+    Three,
+}
+
+impl To {
+    /// Sends a request to each broker in turn, until one gives an answer that is not retriable.
+    async fn call<R: Request>(self, version: i16, request: &R, code: fn(&R::Response) -> ErrorCode) -> R::Response {
+        eventually(async || {
+            for id in 1..=3 {
+                let response = match self {
+                    To::One(broker) => broker.try_call(version, request).await,
+                    To::Three => try_call(id, version, request).await,
+                };
+                if let Some(response) = response.ok().filter(|response| !code(response).is_retriable()) {
+                    return Some(response);
+                }
+            }
+            None
+        })
+        .await
+    }
+
+    /// Returns the broker that coordinates the group "g" (0) or the transactional id "x" (1).
+    async fn coordinator(self, key_type: i8) -> i32 {
+        let key = if key_type == 0 { "g" } else { "x" }.into();
+        self.call(3, &FindCoordinatorRequest { key, key_type, ..Default::default() }, |it| it.error_code).await.node_id
+    }
+
+    /// Creates the topic "t" with one partition, and initializes the producer of the id "x".
+    async fn start(self) -> Producer {
+        let topic =
+            CreatableTopic { name: "t".into(), num_partitions: 1, replication_factor: -1, ..Default::default() };
+        let create = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
+        self.call(5, &create, |it| it.topics[0].error_code).await;
+        self.coordinator(0).await;
+        self.coordinator(1).await;
+        self.init().await
+    }
+
+    async fn init(self) -> Producer {
+        let (transactional_id, transaction_timeout_ms) = (Some("x".into()), TIMEOUT.as_millis() as i32);
+        let request = InitProducerIdRequest { transactional_id, transaction_timeout_ms, ..Default::default() };
+        let response = self.call(4, &request, |it| it.error_code).await;
+        assert_eq!(response.error_code, OK);
+        Producer { id: response.producer_id, epoch: response.producer_epoch }
+    }
+
+    async fn produce(self, version: i16, producer: Producer, sequence: i32) -> ErrorCode {
+        let code = |it: &ailurus_wire::produce::ProduceResponse| it.responses[0].partition_responses[0].error_code;
+        code(&self.call(version, &produce(producer, sequence), code).await)
+    }
+
+    async fn end(self, version: i16, producer: Producer, committed: bool) -> Result<Producer, ErrorCode> {
+        let response = self.call(version, &end(producer, committed), |it| it.error_code).await;
+        let next = Producer { id: response.producer_id, epoch: response.producer_epoch };
+        if response.error_code == OK { Ok(next) } else { Err(response.error_code) }
+    }
+
+    async fn send_offset(self, version: i16, producer: Producer, committed_offset: i64) -> ErrorCode {
+        let partitions = vec![TxnOffsetCommitRequestPartition { committed_offset, ..Default::default() }];
+        let request = TxnOffsetCommitRequest {
+            transactional_id: "x".into(),
+            group_id: "g".into(),
+            producer_id: producer.id,
+            producer_epoch: producer.epoch,
+            topics: vec![TxnOffsetCommitRequestTopic { name: "t".into(), partitions }],
+            ..Default::default()
+        };
+        self.call(version, &request, |it| it.topics[0].partitions[0].error_code).await.topics[0].partitions[0]
+            .error_code
+    }
+
+    /// Returns the group's offset with its error.
+    async fn offset(self, require_stable: bool) -> (i64, ErrorCode) {
+        let topics = Some(vec![OffsetFetchRequestTopic { name: "t".into(), partition_indexes: vec![0] }]);
+        let request = OffsetFetchRequest { group_id: "g".into(), topics, require_stable, ..Default::default() };
+        let partition = &self.call(7, &request, |it| it.error_code).await.topics[0].partitions[0];
+        (partition.committed_offset, partition.error_code)
+    }
+
+    async fn stable_offset(self) -> i64 {
+        eventually(async || Some(self.offset(true).await).filter(|(_, code)| *code == OK)).await.0
+    }
+
+    async fn last_stable(self) -> i64 {
+        let partitions = vec![ListOffsetsPartition { timestamp: -1, ..Default::default() }];
+        let topics = vec![ListOffsetsTopic { name: "t".into(), partitions }];
+        let request = ListOffsetsRequest { replica_id: -1, isolation_level: 1, topics, ..Default::default() };
+        self.call(5, &request, |it| it.topics[0].partitions[0].error_code).await.topics[0].partitions[0].offset
+    }
+
+    async fn until_state(self, state: &str) {
+        let request = DescribeTransactionsRequest { transactional_ids: vec!["x".into()] };
+        let describe = async || self.call(0, &request, |it| it.transaction_states[0].error_code).await;
+        eventually(async || (*describe().await.transaction_states[0].transaction_state == *state).then_some(())).await;
+    }
+}
+
+fn produce(producer: Producer, sequence: i32) -> ProduceRequest {
+    let mut batch = BatchBuilder::new().producer(producer.id, producer.epoch, sequence).transactional();
+    batch.push(rt::unix_ms(), None, Some(b"value"), &[]);
+    let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.build()) }];
+    let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
+    ProduceRequest { transactional_id: Some("x".into()), acks: -1, timeout_ms: 5_000, topic_data }
+}
+
+fn add(producer: Producer, topics: &[&str]) -> AddPartitionsToTxnRequest {
+    let topic = |name: &&str| AddPartitionsToTxnTopic { name: (*name).into(), partitions: vec![0] };
+    AddPartitionsToTxnRequest {
+        v3_and_below_transactional_id: "x".into(),
+        v3_and_below_producer_id: producer.id,
+        v3_and_below_producer_epoch: producer.epoch,
+        v3_and_below_topics: topics.iter().map(topic).collect(),
+        ..Default::default()
+    }
+}
+
+async fn added(broker: Broker, version: i16, producer: Producer, topics: &[&str]) -> Vec<ErrorCode> {
+    let results = broker.call(version, &add(producer, topics)).await.results_by_topic_v3_and_below;
+    results.iter().map(|topic| topic.results_by_partition[0].partition_error_code).collect()
+}
+
+fn end(producer: Producer, committed: bool) -> EndTxnRequest {
+    EndTxnRequest { transactional_id: "x".into(), producer_id: producer.id, producer_epoch: producer.epoch, committed }
+}
+
+fn on_one<F: Future<Output = ()>>(test: impl Fn(Broker, To, Producer) -> F + Copy + 'static) {
+    on_shards_with(2, SETTINGS, move |broker| async move {
+        test(broker, To::One(broker), To::One(broker).start().await).await
+    });
+}
+
+#[test]
+fn a_write_outside_its_transaction_is_refused() {
+    on_one(async |broker, to, producer| {
+        let refused = [ErrorCode::OperationNotAttempted, ErrorCode::UnknownTopicOrPartition];
+        assert_eq!(added(broker, 0, producer, &["t", "missing"]).await, refused);
+        assert_eq!(to.produce(9, producer, 0).await, ErrorCode::InvalidTxnState);
+        assert_eq!(added(broker, 0, producer, &["t"]).await, [OK]);
+        assert_eq!(to.produce(9, producer, 0).await, OK);
+        assert_eq!(to.last_stable().await, 0);
+        to.end(1, producer, false).await.unwrap();
+        to.until_state("CompleteAbort").await;
+        assert_eq!(to.produce(11, producer, 1).await, ErrorCode::TransactionAbortable);
+        let anonymous = ProduceRequest { transactional_id: None, ..produce(producer, 1) };
+        let response = broker.call(9, &anonymous).await;
+        assert_eq!(
+            response.responses[0].partition_responses[0].error_code,
+            ErrorCode::TransactionalIdAuthorizationFailed
+        );
+        assert_eq!(to.last_stable().await, 2);
+    });
+}
+
+#[test]
+fn the_next_transaction_waits_for_the_markers_and_is_not_refused() {
+    on_one(async |broker, to, mut producer| {
+        eventually(async || (to.last_stable().await == 0).then_some(())).await;
+        for _ in 0..20 {
+            assert_eq!(broker.call(12, &produce(producer, 0)).await.responses[0].partition_responses[0].error_code, OK);
+            let ended = broker.call(5, &end(producer, true)).await;
+            assert_eq!((ended.error_code, ended.producer_epoch), (OK, producer.epoch + 1));
+            producer.epoch += 1;
+        }
+        to.until_state("CompleteCommit").await;
+        let late = Producer { epoch: producer.epoch - 1, ..producer };
+        assert_eq!(to.produce(12, late, 1).await, ErrorCode::InvalidProducerEpoch);
+        assert_eq!(to.last_stable().await, 40);
+    });
+}
+
+#[test]
+fn a_delayed_end_does_not_tear_the_next_transaction() {
+    on_one(async |_, to, producer| {
+        let [old, new] = [(); 2].map(|()| Client::new(ClientConfig::default()));
+        old.call_in(Target::Any, 0..=0, &add(producer, &["t"])).await.unwrap();
+        rt::sleep(Duration::from_secs(1)).await;
+        assert_eq!(new.call_in(Target::Any, 1..=1, &end(producer, true)).await.unwrap().error_code, OK);
+        new.call_in(Target::Any, 0..=0, &add(producer, &["t"])).await.unwrap();
+        assert!(old.call_in(Target::Any, 1..=1, &end(producer, true)).await.is_err(), "the connection is closed");
+        to.until_state("Ongoing").await;
+        assert_eq!(old.call_in(Target::Any, 1..=1, &end(producer, false)).await.unwrap().error_code, OK);
+    });
+}
+
+#[test]
+fn offsets_take_effect_with_the_commit_and_keep_their_order() {
+    on_one(async |broker, to, producer| {
+        assert_eq!(to.send_offset(3, producer, 1).await, ErrorCode::InvalidTxnState);
+        let (producer_id, producer_epoch) = (producer.id, producer.epoch);
+        let add =
+            AddOffsetsToTxnRequest { transactional_id: "x".into(), producer_id, producer_epoch, group_id: "g".into() };
+        assert_eq!(broker.call(0, &add).await.error_code, OK);
+        assert_eq!(to.send_offset(3, producer, 1).await, OK);
+        assert_eq!([to.offset(false).await, to.offset(true).await], [(-1, OK), (-1, ErrorCode::UnstableOffsetCommit)]);
+        let producer = to.end(5, producer, true).await.unwrap();
+        assert_eq!(to.send_offset(5, producer, 2).await, OK);
+        let producer = to.end(5, producer, false).await.unwrap();
+        assert_eq!(to.stable_offset().await, 1);
+
+        assert_eq!(to.send_offset(5, producer, 3).await, OK);
+        let partitions = vec![OffsetCommitRequestPartition { committed_offset: 4, ..Default::default() }];
+        let topics = vec![OffsetCommitRequestTopic { name: "t".into(), partitions, ..Default::default() }];
+        broker.call(8, &OffsetCommitRequest { group_id: "g".into(), topics, ..Default::default() }).await;
+        to.end(5, producer, true).await.unwrap();
+        assert_eq!(to.stable_offset().await, 4, "the later record wins, as it does in compaction");
+    });
+}
+
+#[test]
+fn a_timeout_and_a_new_instance_abort_and_fence() {
+    on_one(async |broker, to, first| {
+        assert_eq!(to.produce(12, first, 0).await, OK);
+        rt::sleep(TIMEOUT).await;
+        to.until_state("CompleteAbort").await;
+        assert_eq!(to.end(5, first, true).await, Err(ErrorCode::ProducerFenced));
+        let second = to.init().await;
+        assert_eq!(to.produce(12, second, 0).await, OK);
+        to.init().await;
+        assert_eq!(to.last_stable().await, 4);
+        assert_eq!(added(broker, 1, second, &["t"]).await, [ErrorCode::InvalidProducerEpoch]);
+        assert_eq!(added(broker, 2, second, &["t"]).await, [ErrorCode::ProducerFenced]);
+    });
+}
+
+#[test]
+fn a_deleted_topic_needs_no_marker() {
+    on_one(async |broker, to, producer| {
+        assert_eq!(to.produce(12, producer, 0).await, OK);
+        broker
+            .call(4, &DeleteTopicsRequest { topic_names: vec!["t".into()], timeout_ms: 5000, ..Default::default() })
+            .await;
+        to.end(5, producer, true).await.unwrap();
+        to.until_state("CompleteCommit").await;
+    });
+}
+
+#[test]
+fn an_operator_lists_and_aborts_a_transaction() {
+    on_one(async |broker, to, producer| {
+        assert_eq!(to.produce(12, producer, 0).await, OK);
+        let list = async |state: &str, pattern: &str| {
+            let (state_filters, transactional_id_pattern) = (vec![state.into()], Some(pattern.into()));
+            let request = ListTransactionsRequest { state_filters, transactional_id_pattern, ..Default::default() };
+            let response = to.call(2, &request, |it| it.error_code).await;
+            (response.error_code, response.transaction_states.len(), response.unknown_state_filters.len())
+        };
+        assert_eq!([list("Ongoing", "x.*").await, list("Ongoing", "y").await], [(OK, 1, 0), (OK, 0, 0)]);
+        assert_eq!([list("Empty", "").await, list("Open", "").await], [(OK, 0, 0), (OK, 0, 1)]);
+        assert_eq!(list("Ongoing", "(").await.0, ErrorCode::InvalidRegularExpression);
+
+        let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0, 1] }];
+        let (producer_id, producer_epoch) = (producer.id, producer.epoch);
+        let marker =
+            WritableTxnMarker { producer_id, producer_epoch, topics, coordinator_epoch: -1, ..Default::default() };
+        let written = broker.call(1, &WriteTxnMarkersRequest { markers: vec![marker] }).await;
+        let codes: Vec<_> = written.markers[0].topics[0].partitions.iter().map(|it| it.error_code).collect();
+        assert_eq!((codes, to.last_stable().await), (vec![OK, ErrorCode::UnknownTopicOrPartition], 2));
+    });
+}
+
+#[test]
+fn a_transaction_outlives_its_coordinators() {
+    for (key_type, is_decided) in [(0, false), (1, false), (0, true), (1, true)] {
+        on_three(SETTINGS, move |trio| async move {
+            let (to, producer) = (To::Three, To::Three.start().await);
+            assert_eq!([to.produce(12, producer, 0).await, to.send_offset(5, producer, 7).await], [OK; 2]);
+            let coordinator = to.coordinator(key_type).await;
+            if is_decided {
+                to.end(5, producer, true).await.unwrap();
+            }
+            trio.kill(coordinator);
+            rt::sleep(Duration::from_millis(1)).await;
+            assert_eq!(to.end(5, producer, true).await, Ok(Producer { epoch: 1, ..producer }));
+            to.until_state("CompleteCommit").await;
+            assert_eq!(to.stable_offset().await, 7);
+            assert!(to.last_stable().await >= 2);
+        });
+    }
+}

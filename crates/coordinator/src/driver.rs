@@ -12,7 +12,7 @@ use ailurus_base::HashMap;
 use ailurus_base::sync::{Notify, oneshot};
 use ailurus_cluster::Cluster;
 use ailurus_model::TopicId;
-use ailurus_partition::Partition;
+use ailurus_partition::{Outcome, Partition};
 use ailurus_replica::Receipt;
 use ailurus_rt as rt;
 use bytes::Bytes;
@@ -151,7 +151,8 @@ impl SliceDriver {
 
     async fn load(self: Rc<Self>, held: Rc<Cell<u64>>, cluster: Rc<Cluster>) {
         let empty = || Slice::with_held(self.outlet.config.clone(), held.clone()).with_catalog(cluster.clone());
-        let Some(slice) = self.read_log(empty).await else { return };
+        let Some(mut slice) = self.read_log(empty).await else { return };
+        self.abort_orphans(&mut slice);
         // The previous coordinator may have known topics that this broker has not heard of yet.
         // Their offsets must not be taken for those of deleted topics.
         let gone = |name: &str, id| !is_there(&cluster, name, id);
@@ -169,6 +170,20 @@ impl SliceDriver {
         let gone = |name: &str, id| gone(name, id) || (id == TopicId::NONE && deleted.contains(name));
         self.forget_topics(gone, loaded_end).await;
         self.spawn(rt::TaskClass::Compaction, self.clone().sweep());
+    }
+
+    /// Drops the pending offsets of transactions that are not open in the partition. Their markers
+    /// were lost to damage, so nothing else would end them.
+    fn abort_orphans(&self, slice: &mut Slice) {
+        let mut orphans = slice.pending_producers();
+        for open in self.log().partition().describe_producers().iter().filter(|it| it.transaction_start.is_some()) {
+            orphans.remove(&open.producer_id);
+        }
+        for producer_id in orphans {
+            let partition = self.log().partition().id();
+            tracing::error!(%partition, producer_id, "the marker of a transaction is missing: its offsets are dropped");
+            slice.end_transaction(producer_id, Outcome::Abort);
+        }
     }
 
     /// Runs an operation whose reply is sent under a token, possibly by a later operation. Waits

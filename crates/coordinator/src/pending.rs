@@ -65,6 +65,11 @@ impl Pending {
         from.map(|((key, _), _)| key.clone()).take_while(|key| key.group == group).collect()
     }
 
+    /// Returns the ids of the producers that have offsets.
+    pub(crate) fn producers(&self) -> BTreeSet<i64> {
+        self.keys.iter().map(|(producer_id, _)| *producer_id).collect()
+    }
+
     /// Adds an offset to a producer's transaction. It replaces an earlier one with the same key.
     pub(crate) fn insert(&mut self, producer_id: i64, key: Rc<OffsetKey>, pending: PendingOffset) {
         self.remove(producer_id, &key);

@@ -590,6 +590,11 @@ impl Slice {
         }
     }
 
+    /// Returns the ids of the producers that have pending offsets.
+    pub(crate) fn pending_producers(&self) -> BTreeSet<i64> {
+        self.pending.producers()
+    }
+
     fn change_pending<R>(&mut self, change: impl FnOnce(&mut Pending) -> R) -> R {
         let before = self.pending.bytes();
         let result = change(&mut self.pending);

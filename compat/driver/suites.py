@@ -377,7 +377,7 @@ def _prepare_load(out: typing.TextIO) -> None:
 def _all() -> list[Suite]:
     return [
         KcatSuite("kcat", "kcat (librdkafka 2.0, as Debian has it)"),
-        PythonSuite("confluent", "confluent-kafka for Python (librdkafka)"),
+        PythonSuite("confluent", "confluent-kafka for Python (librdkafka)", SHORT_HEARTBEATS),
         PythonSuite(
             "kafka-python",
             "kafka-python",
@@ -387,10 +387,10 @@ def _all() -> list[Suite]:
         ),
         PythonSuite("aiokafka", "aiokafka"),
         NodeSuite("kafkajs", "kafkajs"),
-        GoSuite("franz-go", "franz-go"),
+        GoSuite("franz-go", "franz-go", SHORT_HEARTBEATS),
         KgoSuite("kgo", "franz-go's own tests", SHORT_HEARTBEATS),
         RustSuite("rdkafka", "the Rust crate rdkafka (librdkafka)"),
-        JavaSuite("java", "the Java client 4.x, its Admin and its console producer and consumer"),
+        JavaSuite("java", "the Java client 4.x, its Admin and its console producer and consumer", SHORT_HEARTBEATS),
         PackageSuite("package", "the Debian package: installed, started, upgraded, removed"),
         MetricsSuite("metrics", "promtool on /metrics and on the alert rules"),
         TelemetrySuite("telemetry", "kafka-client-metrics, and the metrics of two clients in /metrics", {"telemetry.enable": "true"}),

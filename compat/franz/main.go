@@ -74,8 +74,13 @@ func (s *suite) scenario() {
 	}
 	step("seek by offset", s.seekByOffset)
 	step("seek by time", s.seekByTime)
-	step("two members and a rebalance, eager", func() { s.rebalance("eager", kgo.RangeBalancer()) })
-	step("two members and a rebalance, cooperative", func() { s.rebalance("cooperative", kgo.CooperativeStickyBalancer()) })
+	eager, cooperative := kgo.Balancers(kgo.RangeBalancer()), kgo.Balancers(kgo.CooperativeStickyBalancer())
+	byBroker := kgo.ServerSideBalancer()
+	step("two members and a rebalance, eager", func() { s.rebalance("eager", eager, eager, "classic") })
+	step("two members and a rebalance, cooperative", func() { s.rebalance("cooperative", cooperative, cooperative, "classic") })
+	step("two members and a rebalance, KIP-848", func() { s.rebalance("uniform", byBroker, byBroker, "consumer") })
+	step("a classic group is upgraded and downgraded", func() { s.rebalance("up", eager, byBroker, "consumer") })
+	step("a classic member joins a group of KIP-848", func() { s.rebalance("mixed", byBroker, cooperative, "consumer") })
 	step("commits resumed by another process", s.resume)
 	step("idempotent production", s.idempotent)
 	step("transactions", s.transactions)
@@ -206,13 +211,16 @@ func (s *suite) seekByTime() {
 	require(last.Offset == count/partitions-1, "the newest record is at %d", last.Offset)
 }
 
-func (s *suite) rebalance(name string, balancer kgo.GroupBalancer) {
+func (s *suite) rebalance(name string, firstHow, secondHow kgo.Opt, groupType string) {
 	group := s.run + "-" + name
-	first := s.join(group, balancer)
+	first := s.join(group, firstHow)
 	first.has(4)
-	second := s.join(group, balancer)
+	second := s.join(group, secondHow)
 	first.has(2)
 	second.has(2)
+	listed, err := s.admin.ListGroupsByType(s.ctx, []string{groupType})
+	must(err)
+	require(slices.Contains(listed.Groups(), group), "the groups of type %s are %v", groupType, listed.Groups())
 	places := func() int {
 		both := map[int]bool{}
 		first.each(func(n int) { both[n] = true })
@@ -363,7 +371,7 @@ type member struct {
 	done     chan struct{}
 }
 
-func (s *suite) join(group string, balancer kgo.GroupBalancer) *member {
+func (s *suite) join(group string, how kgo.Opt) *member {
 	m := &member{suite: s, assigned: map[int32]bool{}, places: map[int]bool{}, done: make(chan struct{})}
 	note := func(has bool) func(context.Context, *kgo.Client, map[string][]int32) {
 		return func(_ context.Context, _ *kgo.Client, moved map[string][]int32) {
@@ -377,7 +385,7 @@ func (s *suite) join(group string, balancer kgo.GroupBalancer) *member {
 		}
 	}
 	m.client = s.client(
-		kgo.ConsumeTopics(s.source()), kgo.ConsumerGroup(group), kgo.Balancers(balancer), fromStart,
+		kgo.ConsumeTopics(s.source()), kgo.ConsumerGroup(group), how, fromStart,
 		kgo.HeartbeatInterval(300*time.Millisecond), kgo.AutoCommitMarks(), kgo.AutoCommitInterval(200*time.Millisecond),
 		kgo.OnPartitionsAssigned(note(true)), kgo.OnPartitionsRevoked(note(false)), kgo.OnPartitionsLost(note(false)),
 	)

@@ -35,6 +35,12 @@ public class Suite {
     static final long FIRST_TIMESTAMP = 1_700_000_000_000L;
     static final long STEP_MS = 10;
     static final Duration PATIENCE = Duration.ofSeconds(60);
+    /** The three ways in which a member takes part in a group. */
+    static final Map<String, Object> EAGER =
+        Map.of("partition.assignment.strategy", RangeAssignor.class.getName(), "heartbeat.interval.ms", 300);
+    static final Map<String, Object> COOPERATIVE =
+        with(EAGER, "partition.assignment.strategy", CooperativeStickyAssignor.class.getName());
+    static final Map<String, Object> CONSUMER = Map.of("group.protocol", "consumer");
 
     final String bootstrap;
     final Admin admin;
@@ -68,9 +74,15 @@ public class Suite {
         }
         step("seek by offset", this::seekByOffset);
         step("seek by time", this::seekByTime);
-        step("two members and a rebalance, eager", () -> rebalance("eager", RangeAssignor.class));
-        step("two members and a rebalance, cooperative", () -> rebalance("cooperative", CooperativeStickyAssignor.class));
-        step("static members", this::staticMembers);
+        step("two members and a rebalance, eager", () -> rebalance("eager", EAGER, EAGER));
+        step("two members and a rebalance, cooperative", () -> rebalance("cooperative", COOPERATIVE, COOPERATIVE));
+        step("two members and a rebalance, KIP-848", () -> rebalance("uniform", CONSUMER, CONSUMER));
+        step("a classic group is upgraded and downgraded, eager", () -> rebalance("up-eager", EAGER, CONSUMER));
+        step("a classic group is upgraded and downgraded, cooperative", () -> rebalance("up", COOPERATIVE, CONSUMER));
+        step("a classic member joins a group of KIP-848", () -> rebalance("mixed", CONSUMER, COOPERATIVE));
+        step("static members", () -> staticMembers("static", EAGER));
+        step("static members, KIP-848", () -> staticMembers("static-uniform", CONSUMER));
+        step("a regular expression and the range assignor", this::regularExpression);
         step("commits resumed by another process", this::resume);
         step("idempotent production", this::idempotent);
         step("console producer and consumer", this::console);
@@ -219,12 +231,11 @@ public class Suite {
         return n + Math.floorMod(partition - n, PARTITIONS);
     }
 
-    void rebalance(String name, Class<?> assignor) throws Exception {
+    void rebalance(String name, Map<String, Object> firstHow, Map<String, Object> secondHow) throws Exception {
         String group = run + "-" + name;
-        Map<String, Object> how = Map.of("partition.assignment.strategy", assignor.getName(), "heartbeat.interval.ms", 300);
-        Member first = new Member(group, how);
+        Member first = new Member(group, firstHow);
         first.until(4);
-        Member second = new Member(group, how);
+        Member second = new Member(group, secondHow);
         first.until(2);
         second.until(2);
         require(Collections.disjoint(first.assigned, second.assigned), first.assigned + " and " + second.assigned);
@@ -234,26 +245,66 @@ public class Suite {
             places.addAll(second.places);
             return places.size() == COUNT;
         });
+        requireType(group, firstHow == CONSUMER || secondHow == CONSUMER);
         second.leave();
         first.until(4);
+        requireType(group, firstHow == CONSUMER);
         first.leave();
         Map<TopicPartition, OffsetAndMetadata> committed = committed(group);
         require(committed.values().stream().allMatch(at -> at.offset() == COUNT / PARTITIONS), "committed " + committed);
         require(committed.size() == PARTITIONS, "committed " + committed);
     }
 
+    void requireType(String group, boolean assignedByBroker) throws Exception {
+        ConsumerGroupDescription described = admin.describeConsumerGroups(List.of(group)).all().get().get(group);
+        require(described.type() == (assignedByBroker ? GroupType.CONSUMER : GroupType.CLASSIC), "" + described);
+    }
+
+    /** The broker matches the expression, also with topics that appear or grow later. */
+    void regularExpression() throws Exception {
+        String group = run + "-matching";
+        create(group + "-a", 1);
+        try (Consumer<byte[], byte[]> consumer = consumer(group, with(CONSUMER, "group.remote.assignor", "range"))) {
+            consumer.subscribe(new SubscriptionPattern(java.util.regex.Pattern.quote(group) + "-[ab]"));
+            pollUntil(consumer, 1);
+            create(group + "-ab", 5);
+            create(group + "-b", 1);
+            admin.createPartitions(Map.of(group + "-a", NewPartitions.increaseTo(2))).all().get();
+            pollUntil(consumer, 3);
+            ConsumerGroupDescription described = admin.describeConsumerGroups(List.of(group)).all().get().get(group);
+            MemberDescription member = described.members().iterator().next();
+            require(described.partitionAssignor().equals("range"), "" + described);
+            require(member.assignment().topicPartitions().equals(consumer.assignment()), "" + described);
+            expect(GroupNotEmptyException.class, () -> admin.deleteConsumerGroups(List.of(group)).all().get());
+        }
+        admin.deleteConsumerGroups(List.of(group)).all().get();
+    }
+
+    static void pollUntil(Consumer<?, ?> consumer, int partitions) throws Exception {
+        until("the member has " + partitions + " partitions", () -> {
+            consumer.poll(Duration.ofMillis(50));
+            return consumer.assignment().size() == partitions;
+        });
+    }
+
+    static Map<String, Object> with(Map<String, Object> config, String name, Object value) {
+        Map<String, Object> more = new HashMap<>(config);
+        more.put(name, value);
+        return more;
+    }
+
     /** A static member that returns gets its partitions back without a rebalance. */
-    void staticMembers() throws Exception {
-        String group = run + "-static";
-        Member first = new Member(group, Map.of("group.instance.id", "one", "heartbeat.interval.ms", 300));
+    void staticMembers(String name, Map<String, Object> how) throws Exception {
+        String group = run + "-" + name;
+        Member first = new Member(group, with(how, "group.instance.id", "one"));
         first.until(4);
-        Member second = new Member(group, Map.of("group.instance.id", "two", "heartbeat.interval.ms", 300));
+        Member second = new Member(group, with(how, "group.instance.id", "two"));
         first.until(2);
         second.until(2);
         int before = first.rebalances;
         Set<Integer> had = Set.copyOf(second.assigned);
         second.leave();
-        Member again = new Member(group, Map.of("group.instance.id", "two", "heartbeat.interval.ms", 300));
+        Member again = new Member(group, with(how, "group.instance.id", "two"));
         again.until(2);
         require(again.assigned.equals(had), "had " + had + ", has " + again.assigned);
         require(first.rebalances == before, "the other member was disturbed");

@@ -32,6 +32,9 @@ def main() -> None:
     step("seek by offset", seek_by_offset, client, source)
     step("seek by time", seek_by_time, client, source)
     step("two members and a rebalance", rebalance, client, source, f"{run}-pair")
+    if client.assigned_member:
+        step("two members and a rebalance, KIP-848", handover, client, client.assigned_member, f"{run}-uniform")
+        step("a classic group is upgraded and downgraded", handover, client, client.member, f"{run}-up")
     step("commits resumed by another process", resume, client, name, source, f"{run}-resumed")
     step("idempotent production", idempotent, client, run)
     step("transactions", transactions, client, f"{run}-transactions")
@@ -107,6 +110,24 @@ def rebalance(client: base.Client, topic: str, group: str) -> None:
     records.compare_as_sets(first.records + second.records, wanted, twice=True)
     ends = {p: len(there) for p, there in wanted.items()}
     assert client.committed(topic, group, PARTITIONS) == ends
+
+
+def handover(client: base.Client, first_member, name: str) -> None:
+    """A member with the protocol of KIP-848 takes half of the partitions and returns them. Each
+    member goes on at the commits of the other one.
+    """
+    client.create_topic(name, PARTITIONS)
+    first, second = first_member(name, name), client.assigned_member(name, name)
+    for turn, (change, members) in enumerate([(first.start, [first]), (second.start, [first, second]), (second.leave, [first])]):
+        change()
+        base.wait_until("the members have equal parts", lambda: all(len(m.assigned) == PARTITIONS // len(members) for m in members), members)
+        client.produce(name, records.produced("none", range(400 * turn, 400 * (turn + 1))), "none", idempotent=False)
+        ends = client.ends(name, PARTITIONS)
+        base.wait_until("all records are committed", lambda: client.committed(name, name, PARTITIONS) == ends, members)
+    first.leave()
+    assert len(second.records) == 200, f"the second member consumed {len(second.records)} records"
+    records.compare_as_sets(first.records + second.records, records.expected("none", range(1200)), twice=False)
+    client.delete_topic(name)
 
 
 def resume(client: base.Client, name: str, topic: str, group: str) -> None:

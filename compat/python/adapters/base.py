@@ -96,6 +96,9 @@ class Client:
     def member(self, topic: str, group: str) -> "Member":
         raise NotImplementedError
 
+    #: Like `member`, with the protocol of KIP-848. None if the client does not have it.
+    assigned_member: typing.Callable[[str, str], "Member"] | None = None
+
 
 class Member(threading.Thread):
     """A consumer of a group in its own thread. It commits after each batch of records."""

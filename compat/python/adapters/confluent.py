@@ -125,6 +125,9 @@ class Client(base.Client):
     def member(self, topic, group):
         return Member(self._consumer(group), topic)
 
+    def assigned_member(self, topic, group):
+        return Member(self._consumer(group, **{"group.protocol": "consumer"}), topic)
+
 
 class Transactional(base.Transactional):
     def __init__(self, client, id):

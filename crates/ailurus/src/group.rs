@@ -41,7 +41,7 @@ pub(crate) enum Group {
 #[command(after_help = "Examples:\n  ailurus group list\n  ailurus group list --state empty")]
 pub(crate) struct List {
     /// Only groups in these states, separated by commas: stable, empty, preparingrebalance,
-    /// completingrebalance, dead.
+    /// completingrebalance, assigning, reconciling, dead.
     #[arg(long, value_name = "STATE", value_delimiter = ',', value_parser = parse_state)]
     state: Vec<String>,
 }
@@ -156,13 +156,17 @@ impl List {
 
 fn list_report(groups: &[ListedGroup]) -> (Value, Vec<Section>) {
     let json = groups.iter().map(|group| {
-        json!({ "group": group.id, "state": group.state, "protocol_type": group.protocol_type, "coordinator": group.coordinator })
+        json!({
+            "group": group.id, "state": group.state, "type": group.group_type,
+            "protocol_type": group.protocol_type, "coordinator": group.coordinator,
+        })
     });
     let row = |group: &ListedGroup| {
-        vec![group.id.clone(), group.state.clone(), group.protocol_type.clone(), group.coordinator.to_string()]
+        let ListedGroup { id, state, group_type, protocol_type, coordinator } = group.clone();
+        vec![id, state, group_type, protocol_type, coordinator.to_string()]
     };
     let rows: Vec<_> = groups.iter().map(row).collect();
-    let headings = vec!["GROUP", "STATE", "PROTOCOL", "#COORDINATOR"];
+    let headings = vec!["GROUP", "STATE", "TYPE", "PROTOCOL", "#COORDINATOR"];
     let sections = match rows.is_empty() {
         true => vec![Section::line("no groups")],
         false => vec![Section::Table { headings, rows }],
@@ -241,7 +245,7 @@ fn describe_report(
     let lags: Vec<i64> = partitions.iter().filter_map(lag).collect();
     let total = (!lags.is_empty()).then(|| lags.iter().sum::<i64>());
     let json = json!({
-        "group": group.id, "state": group.state, "coordinator": coordinator,
+        "group": group.id, "state": group.state, "type": group.group_type, "coordinator": coordinator,
         "protocol_type": group.protocol_type, "protocol": group.protocol, "lag": total,
         "members": group.members.iter().map(member_json).collect::<Vec<_>>(),
         "partitions": partitions.iter().map(|place| json!({
@@ -267,6 +271,7 @@ fn describe_report(
     let mut sections = vec![Section::Facts(vec![
         ("group", group.id.clone()),
         ("state", group.state.clone()),
+        ("type", group.group_type.to_owned()),
         ("coordinator", coordinator.to_string()),
         ("assignor", if group.protocol.is_empty() { "-".to_owned() } else { group.protocol.clone() }),
         ("members", group.members.len().to_string()),
@@ -492,6 +497,7 @@ mod tests {
     fn describe_joins_members_offsets_and_ends() {
         let group = DescribedGroup {
             id: "g".into(),
+            group_type: "classic",
             state: "Stable".into(),
             protocol_type: "consumer".into(),
             protocol: "range".into(),
@@ -510,6 +516,7 @@ mod tests {
         let expected = "\
 group        g
 state        Stable
+type         classic
 coordinator  1
 assignor     range
 members      1
@@ -533,6 +540,7 @@ m-1               c       /127.0.0.1  t:0,1
     fn a_partition_without_a_commit_has_no_lag() {
         let group = DescribedGroup {
             id: "g".into(),
+            group_type: "classic",
             state: "Empty".into(),
             protocol_type: String::new(),
             protocol: String::new(),

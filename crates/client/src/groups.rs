@@ -3,13 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_wire::ApiKey;
+use ailurus_wire::consumer_group_describe::{ConsumerGroupDescribeRequest, Member};
 use ailurus_wire::delete_groups::DeleteGroupsRequest;
 use ailurus_wire::describe_groups::{DescribeGroupsRequest, DescribedGroupMember};
 use ailurus_wire::list_groups::ListGroupsRequest;
 use ailurus_wire::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ailurus_wire::offset_delete::{OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use ailurus_wire::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestTopic};
+use ailurus_wire::{ApiKey, ErrorCode};
 use bytes::Bytes;
 
 use crate::admin::Outcome;
@@ -29,6 +30,8 @@ pub struct ListedGroup {
     /// `consumer` for consumer groups, otherwise the protocol type of the members. Empty for groups
     /// that only commit offsets.
     pub protocol_type: String,
+    /// `classic`, `consumer` (KIP-848) or `share`. Empty if the broker is too old to report it.
+    pub group_type: String,
     /// The node id of the group's coordinator.
     pub coordinator: i32,
 }
@@ -38,7 +41,10 @@ pub struct ListedGroup {
 pub struct DescribedGroup {
     /// The group id.
     pub id: String,
-    /// `Empty`, `PreparingRebalance`, `CompletingRebalance`, `Stable` or `Dead`.
+    /// `classic` or `consumer`.
+    pub group_type: &'static str,
+    /// `Empty`, `Stable`, `Dead`, or a step of a rebalance: `PreparingRebalance` and
+    /// `CompletingRebalance` for a classic group, `Assigning` and `Reconciling` for a consumer group.
     pub state: String,
     /// See [`ListedGroup::protocol_type`].
     pub protocol_type: String,
@@ -102,6 +108,7 @@ impl Client {
                 id: group.group_id.to_string(),
                 state: group.group_state.to_string(),
                 protocol_type: group.protocol_type.to_string(),
+                group_type: group.group_type.to_string(),
                 coordinator: broker.id,
             }));
         }
@@ -112,6 +119,32 @@ impl Client {
     /// Returns one group with its members. If the group does not exist, older brokers report the
     /// state `Dead` and newer ones return an error.
     pub async fn describe_group(&self, group: &str) -> Result<DescribedGroup, ClientError> {
+        match self.describe_consumer_group(group).await {
+            Err(error) if is_other_type(&error) => self.describe_classic_group(group).await,
+            described => described,
+        }
+    }
+
+    async fn describe_consumer_group(&self, group: &str) -> Result<DescribedGroup, ClientError> {
+        let request = ConsumerGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
+        let what = format!("group {group}");
+        self.retry(&what, async || {
+            let response = self.call(Target::Coordinator(group), &request).await?;
+            let found = response.groups.first().ok_or_else(|| incomplete(ApiKey::ConsumerGroupDescribe, &what))?;
+            check(|| what.clone(), found.error_code, found.error_message.as_deref())?;
+            Ok(DescribedGroup {
+                id: group.to_owned(),
+                group_type: "consumer",
+                state: found.group_state.to_string(),
+                protocol_type: "consumer".to_owned(),
+                protocol: found.assignor_name.to_string(),
+                members: found.members.iter().map(consumer).collect(),
+            })
+        })
+        .await
+    }
+
+    async fn describe_classic_group(&self, group: &str) -> Result<DescribedGroup, ClientError> {
         let request = DescribeGroupsRequest { groups: vec![group.into()], include_authorized_operations: false };
         let what = format!("group {group}");
         self.retry(&what, async || {
@@ -120,6 +153,7 @@ impl Client {
             check(|| what.clone(), found.error_code, found.error_message.as_deref())?;
             Ok(DescribedGroup {
                 id: group.to_owned(),
+                group_type: "classic",
                 state: found.group_state.to_string(),
                 protocol_type: found.protocol_type.to_string(),
                 protocol: found.protocol_data.to_string(),
@@ -259,6 +293,23 @@ impl Client {
             }
         }
         Ok(outcomes)
+    }
+}
+
+/// Returns whether an error of ConsumerGroupDescribe leaves open that the group is a classic one.
+fn is_other_type(error: &ClientError) -> bool {
+    matches!(error, ClientError::Unsupported { .. })
+        || matches!(error.code(), Some(ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion))
+}
+
+fn consumer(member: &Member) -> GroupMember {
+    let topics = member.assignment.topic_partitions.iter();
+    GroupMember {
+        id: member.member_id.to_string(),
+        instance_id: member.instance_id.as_ref().map(ToString::to_string),
+        client_id: member.client_id.to_string(),
+        client_host: member.client_host.to_string(),
+        assignment: Some(topics.map(|topic| (topic.topic_name.to_string(), topic.partitions.clone())).collect()),
     }
 }
 

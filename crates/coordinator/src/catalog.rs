@@ -10,7 +10,8 @@ use std::rc::Rc;
 
 use ailurus_cluster::Cluster;
 use ailurus_cluster::state::Topic;
-use ailurus_model::{Revision, TopicId};
+use ailurus_model::{PartitionId, Revision, TopicId, TopicIdPartition};
+use ailurus_settings::GroupConfig;
 
 /// The facts about a topic that an assignment depends on.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -25,7 +26,16 @@ pub struct TopicFacts {
     pub revision: Revision,
 }
 
-/// The topics of the cluster, as described in the [module documentation](self).
+impl TopicFacts {
+    /// Returns the partition with this number, if the topic has it.
+    pub fn partition(&self, number: i32) -> Option<TopicIdPartition> {
+        (0..self.partitions)
+            .contains(&number)
+            .then_some(TopicIdPartition { topic: self.id, partition: PartitionId(number) })
+    }
+}
+
+/// The topics of the cluster and the settings of groups; see the [module documentation](self).
 pub trait Catalog {
     /// Returns a number that increases whenever the catalog changes.
     fn revision(&self) -> Revision;
@@ -38,6 +48,9 @@ pub trait Catalog {
 
     /// Returns the first `count` topics whose names sort after `name`, ordered by name.
     fn topics_after(&self, name: &str, count: usize) -> Vec<TopicFacts>;
+
+    /// Returns the settings of a group, whether the group exists or not.
+    fn group_config(&self, group_id: &str) -> Rc<GroupConfig>;
 }
 
 impl Catalog for Cluster {
@@ -56,6 +69,10 @@ impl Catalog for Cluster {
     fn topics_after(&self, name: &str, count: usize) -> Vec<TopicFacts> {
         self.state().topics_after(name).take(count).map(facts).collect()
     }
+
+    fn group_config(&self, group_id: &str) -> Rc<GroupConfig> {
+        Cluster::group_config(self, group_id)
+    }
 }
 
 fn facts(topic: &Topic) -> TopicFacts {
@@ -72,6 +89,7 @@ fn facts(topic: &Topic) -> TopicFacts {
 pub struct MemoryCatalog {
     revision: Cell<Revision>,
     topics: RefCell<BTreeMap<Rc<str>, TopicFacts>>,
+    config: RefCell<Rc<GroupConfig>>,
 }
 
 impl MemoryCatalog {
@@ -85,6 +103,11 @@ impl MemoryCatalog {
     pub fn remove(&self, name: &str) {
         self.advance();
         self.topics.borrow_mut().remove(name);
+    }
+
+    /// Replaces the settings of all groups.
+    pub fn configure(&self, config: GroupConfig) {
+        self.config.replace(Rc::new(config));
     }
 
     fn advance(&self) -> Revision {
@@ -110,5 +133,9 @@ impl Catalog for MemoryCatalog {
         let topics = self.topics.borrow();
         let after = topics.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
         after.take(count).map(|(_, topic)| topic.clone()).collect()
+    }
+
+    fn group_config(&self, _: &str) -> Rc<GroupConfig> {
+        self.config.borrow().clone()
     }
 }

@@ -1,5 +1,9 @@
 //! The settings on which group decisions depend, already parsed.
 
+use ailurus_settings::MigrationPolicy;
+
+use crate::assignor::Assignor;
+
 /// Settings of the group coordinator. Fields are named after Kafka's settings, and `Default` has
 /// Kafka's defaults.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -11,8 +15,14 @@ pub struct GroupConfig {
     /// `group.initial.rebalance.delay.ms`: how long the first rebalance of an empty group waits for
     /// more members. 0 disables the delay.
     pub initial_rebalance_delay_ms: u64,
-    /// `group.max.size`: maximum number of members per group.
+    /// `group.max.size`: maximum number of members per classic group.
     pub max_size: usize,
+    /// `group.consumer.max.size`: maximum number of members per consumer group.
+    pub consumer_max_size: usize,
+    /// `group.consumer.assignors`. There is at least one, and the first one is the default.
+    pub assignors: Vec<Assignor>,
+    /// `group.consumer.migration.policy`.
+    pub migration_policy: MigrationPolicy,
     /// Memory limit for all groups of a shard, in bytes. Requests that would exceed it are refused.
     pub group_bytes_max: u64,
     /// Maximum time for which the JoinGroup request of a new member may stay parked, in
@@ -35,6 +45,9 @@ impl Default for GroupConfig {
             max_session_timeout_ms: 1_800_000,
             initial_rebalance_delay_ms: 3_000,
             max_size: i32::MAX as usize,
+            consumer_max_size: i32::MAX as usize,
+            assignors: vec![Assignor::Uniform, Assignor::Range],
+            migration_policy: MigrationPolicy::Bidirectional,
             group_bytes_max: 256 << 20,
             new_member_join_timeout_ms: 300_000,
             offset_metadata_max: 4096,

@@ -12,6 +12,7 @@ use ailurus_partition::Partition;
 use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
 
+use crate::assignor::Assignor;
 use crate::config::GroupConfig;
 use crate::driver::{SliceDriver, is_there};
 use crate::error::GroupError;
@@ -182,6 +183,9 @@ impl From<&BrokerConfig> for GroupConfig {
             max_session_timeout_ms: settings.group_max_session_timeout_ms,
             initial_rebalance_delay_ms: u64::try_from(settings.group_initial_rebalance_delay_ms).unwrap_or(0),
             max_size: usize::try_from(settings.group_max_size).unwrap_or(1),
+            consumer_max_size: usize::try_from(settings.group_consumer_max_size).unwrap_or(1),
+            assignors: settings.group_consumer_assignors.iter().filter_map(|name| Assignor::named(name)).collect(),
+            migration_policy: settings.group_consumer_migration_policy,
             offset_metadata_max: usize::try_from(settings.offset_metadata_max_bytes).unwrap_or(0),
             offsets_retention_ms: i64::from(settings.offsets_retention_minutes) * 60_000,
             offsets_retention_check_interval_ms: u64::try_from(settings.offsets_retention_check_interval_ms)

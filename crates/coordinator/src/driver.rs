@@ -154,9 +154,9 @@ impl SliceDriver {
         let Some(mut slice) = self.read_log(empty).await else { return };
         self.abort_orphans(&mut slice);
         // The previous coordinator may have known topics that this broker has not heard of yet.
-        // Their offsets must not be taken for those of deleted topics.
+        // They must not be taken for deleted topics, whose offsets and assignments are removed.
         let gone = |name: &str, id| !is_there(&cluster, name, id);
-        if has_offsets_of(&slice, gone).await {
+        if has_unknown_topics(&slice, gone).await {
             while !cluster.catch_up().await {
                 rt::sleep(CATCH_UP_RETRY).await;
             }
@@ -248,10 +248,10 @@ pub(crate) fn is_there(cluster: &Cluster, name: &str, id: TopicId) -> bool {
     cluster.state().topic(name).is_some_and(|topic| id == TopicId::NONE || id == topic.id)
 }
 
-/// Returns whether any group of `slice` has an offset of one of the `topics`.
-async fn has_offsets_of(slice: &Slice, topics: impl Fn(&str, TopicId) -> bool) -> bool {
+/// Returns whether [`Slice::has_unknown_topics`] is true for any group of `slice`.
+async fn has_unknown_topics(slice: &Slice, topics: impl Fn(&str, TopicId) -> bool) -> bool {
     for group in slice.group_ids() {
-        if slice.has_offsets_of(&group, &topics) {
+        if slice.has_unknown_topics(&group, &topics) {
             return true;
         }
         rt::yield_if_needed().await;

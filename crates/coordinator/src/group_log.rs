@@ -25,6 +25,7 @@ impl GroupLog {
         let (group, members) = (log_excerpt(&event.group), event.members);
         let (message, cause) = match &event.kind {
             EventKind::Stable { generation } => return tracing::info!(group, generation, members, "group is stable"),
+            EventKind::TopicsChanged => return tracing::info!(group, members, "topics of group changed"),
             EventKind::Rebalance(cause) if members > 0 => ("group rebalances", cause),
             EventKind::Removed(cause) if members > 0 => ("members removed from group", cause),
             EventKind::Rebalance(cause) | EventKind::Removed(cause) => ("group is empty", cause),

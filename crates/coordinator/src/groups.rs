@@ -13,6 +13,7 @@ use ailurus_model::{PartitionId, Revision, ShardId, TopicIdPartition};
 use ailurus_rt::{Lane, Sharded};
 
 use crate::clock::Now;
+use crate::consumer_request::{ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal};
 use crate::coordinator::Coordinator;
 use crate::driver::SliceDriver;
 use crate::error::GroupError;
@@ -106,6 +107,26 @@ impl Groups {
             slice.carry_out(|slice, now, effects| slice.heartbeat(now, &request, effects))?
         };
         self.on_slice(&group_id, heartbeat).await
+    }
+
+    /// Handles ConsumerGroupHeartbeat.
+    ///
+    /// # Errors
+    /// The error to return to the member.
+    pub async fn consumer_heartbeat(&self, request: ConsumerHeartbeat) -> Result<ConsumerHeartbeatReply, GroupRefusal> {
+        let (group_id, known) = (request.group_id.clone(), self.known());
+        let heartbeat = move |part: Rc<Coordinator>, slice: Rc<SliceDriver>| async move {
+            part.until_known(known).await?;
+            slice.ask(|slice, now, effects| slice.consumer_heartbeat(now, request, effects)).await
+        };
+        self.on_part(&group_id, heartbeat).await?
+    }
+
+    /// Handles ConsumerGroupDescribe. The replies are in the order of the ids.
+    pub async fn describe_consumers(&self, group_ids: Vec<String>) -> Vec<Result<DescribedConsumerGroup, GroupError>> {
+        let describe =
+            |_: &Coordinator, slice: &mut Slice, id: &String, _: Now, _: &mut Effects| slice.describe_consumers(id);
+        self.scatter(group_ids, |group_id| group_id, describe).await
     }
 
     /// Handles LeaveGroup.

@@ -21,11 +21,13 @@
 //!
 //! Reading order:
 //!
-//! - `request`: requests and replies; `error`: the errors in replies; `config`: the settings
+//! - `request`, `consumer_request`: requests and replies; `error`: the errors in replies;
+//!   `config`: the settings
 //! - [`format`]: the records of `__consumer_offsets`; `subscription`: the topics in a member's
 //!   metadata
 //! - `catalog`: the topics that groups subscribe to; `pattern`: regular expressions
-//! - `group`: decisions about one group, and the replay of its records
+//! - `group`: decisions about one group, and the replay of its records; `assignor`: the strategies
+//!   with which the broker assigns partitions
 //! - `slice`: all groups of a partition, with one timer
 //! - `slice_log`: the log of a slice; `runtime`: runs a state machine on such a log; `slices`: the
 //!   runtimes of a shard; `relay`: calls to the leader of a partition on any broker
@@ -35,9 +37,11 @@
 //! - [`share`]: share groups, with a reading order of their own
 //! - `groups`: the interface for the Kafka API and the admin HTTP server
 
+mod assignor;
 mod catalog;
 mod clock;
 mod config;
+mod consumer_request;
 mod coordinator;
 mod driver;
 mod error;
@@ -58,9 +62,11 @@ mod slices;
 mod subscription;
 pub mod transaction;
 
+pub use assignor::Assignor;
 pub use catalog::{Catalog, MemoryCatalog, TopicFacts};
 pub use clock::{Now, Tick};
 pub use config::GroupConfig;
+pub use consumer_request::*;
 pub use coordinator::Coordinator;
 pub use error::GroupError;
 pub use group::{Answer, Cause, Effects, EventKind, GroupEvent, Why};

@@ -9,9 +9,19 @@ use regex_lite::{Regex, RegexBuilder};
 /// characters, and limits the time for matching the longest topic name to some milliseconds.
 const COMPILED_BYTES_MAX: usize = 256 << 10;
 
+/// Limits for the compiled size that are tried in turn, because `regex_lite` does not tell the size.
+const COMPILED_BYTES: [usize; 3] = [4 << 10, 32 << 10, COMPILED_BYTES_MAX];
+
+/// Size of one state of a compiled expression, in bytes.
+const STATE_BYTES: usize = 32;
+
 /// A compiled regular expression.
 #[derive(Clone, Debug)]
-pub struct Pattern(Regex);
+pub struct Pattern {
+    regex: Regex,
+    /// An upper bound for the size of `regex`, in bytes.
+    bytes: usize,
+}
 
 impl Pattern {
     /// Compiles an expression.
@@ -19,19 +29,24 @@ impl Pattern {
     /// # Errors
     /// A message for users if the expression is malformed or too large.
     pub fn compile(expression: &str) -> Result<Pattern, String> {
-        let build = |text: &str| {
-            let built = RegexBuilder::new(text).size_limit(COMPILED_BYTES_MAX).build();
-            built.map_err(|error| format!("the regular expression is not valid: {error}"))
-        };
         let expression = without_quotes(expression);
+        let invalid = |error| format!("the regular expression is not valid: {error}");
         // An expression such as `a)(b` is malformed, but would be accepted inside the group.
-        build(&expression)?;
-        build(&format!(r"\A(?:{expression})\z")).map(Pattern)
+        RegexBuilder::new(&expression).size_limit(COMPILED_BYTES_MAX).build().map_err(invalid)?;
+        let whole = format!(r"\A(?:{expression})\z");
+        let build = |bytes| RegexBuilder::new(&whole).size_limit(bytes).build().map(|regex| Pattern { regex, bytes });
+        let [small, medium, large] = COMPILED_BYTES;
+        build(small).or_else(|_| build(medium)).or_else(|_| build(large)).map_err(invalid)
+    }
+
+    /// Returns an upper bound for the work of matching the name: states times characters.
+    pub fn work(&self, name: &str) -> usize {
+        self.bytes / STATE_BYTES * name.len()
     }
 
     /// Returns whether the expression matches the whole name.
     pub fn matches(&self, name: &str) -> bool {
-        self.0.is_match(name)
+        self.regex.is_match(name)
     }
 }
 

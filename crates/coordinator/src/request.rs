@@ -197,17 +197,19 @@ pub struct CommitPartition {
     pub metadata: String,
 }
 
-/// An OffsetCommit request, versions 2-9. The caller must refuse topics that do not exist.
+/// An OffsetCommit request, versions 2-10. The caller must refuse topics that do not exist.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct CommitRequest {
     /// The group's id, which may be empty.
     pub group_id: String,
-    /// The member's generation. Negative for clients without group membership.
+    /// The member's generation or epoch. Negative for clients without group membership.
     pub generation: i32,
     /// The member's id. Empty for clients without group membership.
     pub member_id: String,
     /// `group.instance.id` (v7+).
     pub instance_id: Option<String>,
+    /// Whether the version of the request is older than member epochs (v2-8).
+    pub predates_epochs: bool,
     /// Whether a producer commits the offsets as part of a transaction.
     pub transactional: bool,
     /// Retention time in milliseconds, which replaces `offsets.retention.minutes` (v2-4). `None` is
@@ -257,12 +259,14 @@ impl Refuse for PartitionErrors {
     }
 }
 
-/// An OffsetFetch request for one group, versions 1-9.
+/// An OffsetFetch request for one group, versions 1-10.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct FetchRequest {
     /// The group's id, which may be empty.
     pub group_id: String,
-    /// Epoch of a member that uses the new consumer protocol (v9+, KIP-848), whose group must
+    /// Id of the member that has `member_epoch`. Empty for all other clients.
+    pub member_id: String,
+    /// Epoch of a member that uses the consumer protocol (v9+, KIP-848), whose group must
     /// exist. Negative for all other clients.
     pub member_epoch: i32,
     /// Whether partitions with pending offsets are reported as unstable (v7+, KIP-447).
@@ -314,6 +318,10 @@ pub enum GroupState {
     PreparingRebalance,
     /// The coordinator waits for the leader's assignment.
     CompletingRebalance,
+    /// The target assignment of a consumer group is older than its epoch.
+    Assigning,
+    /// Members of a consumer group have not reached their target assignments yet.
+    Reconciling,
     /// The members have their assignments.
     Stable,
     /// The group does not exist.
@@ -327,6 +335,8 @@ impl GroupState {
             GroupState::Empty => "Empty",
             GroupState::PreparingRebalance => "PreparingRebalance",
             GroupState::CompletingRebalance => "CompletingRebalance",
+            GroupState::Assigning => "Assigning",
+            GroupState::Reconciling => "Reconciling",
             GroupState::Stable => "Stable",
             GroupState::Dead => "Dead",
         }
@@ -392,7 +402,29 @@ pub struct ListFilter {
     pub types: Vec<String>,
 }
 
-/// A group in the reply to ListGroups. Its type is always `classic`.
+/// The protocol with which the members of a group share its partitions.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum GroupType {
+    /// One of the members assigns the partitions. Also the type of a group that only has offsets.
+    Classic,
+    /// The broker assigns the partitions (KIP-848).
+    Consumer,
+    /// Members consume the same partitions together (KIP-932).
+    Share,
+}
+
+impl GroupType {
+    /// Returns Kafka's name of the type.
+    pub fn name(self) -> &'static str {
+        match self {
+            GroupType::Classic => "classic",
+            GroupType::Consumer => "consumer",
+            GroupType::Share => "share",
+        }
+    }
+}
+
+/// A group in the reply to ListGroups.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListedGroup {
     /// The group's id.
@@ -403,23 +435,4 @@ pub struct ListedGroup {
     pub state: GroupState,
     /// The group's type.
     pub group_type: GroupType,
-}
-
-/// The protocol with which the members of a group talk to their coordinator.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum GroupType {
-    /// JoinGroup and SyncGroup.
-    Classic,
-    /// ShareGroupHeartbeat (KIP-932).
-    Share,
-}
-
-impl GroupType {
-    /// Returns Kafka's name of the type.
-    pub fn name(self) -> &'static str {
-        match self {
-            GroupType::Classic => "classic",
-            GroupType::Share => "share",
-        }
-    }
 }

@@ -27,6 +27,9 @@ use ailurus_partition::Outcome;
 use crate::catalog::{Catalog, MemoryCatalog};
 use crate::clock::{Now, Tick};
 use crate::config::GroupConfig;
+use crate::consumer_request::{
+    ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,
+};
 use crate::error::GroupError;
 use crate::format::{Record, string_fits};
 use crate::group::{Cx, Effects, Group, Joining, group_bytes};
@@ -193,7 +196,12 @@ impl Slice {
     }
 
     fn has_space(&self, more: u64) -> bool {
-        more == 0 || self.held.get().saturating_add(more) <= self.config.group_bytes_max
+        more <= self.space()
+    }
+
+    /// Returns the memory that the groups of the shard may still take, in bytes.
+    fn space(&self) -> u64 {
+        self.config.group_bytes_max.saturating_sub(self.held.get())
     }
 
     /// Handles SyncGroup. The answer is sent under `token`, possibly by a later call.
@@ -216,9 +224,33 @@ impl Slice {
     /// Handles Heartbeat.
     pub fn heartbeat(&mut self, now: Now, request: &HeartbeatRequest, effects: &mut Effects) -> Result<(), GroupError> {
         self.check_known(&request.group_id)?;
-        // No call of `rearm`: a heartbeat only postpones a deadline, and the timer checks the
+        let result = self.with_group(now, &request.group_id, effects, |group, cx| group.heartbeat(cx, request));
+        // In a classic group, a heartbeat only postpones a deadline, and the timer checks the
         // deadline again when it fires.
-        self.with_group(now, &request.group_id, effects, |group, cx| group.heartbeat(cx, request))
+        if self.group(&request.group_id).group_type() == GroupType::Consumer {
+            self.rearm(&request.group_id);
+        }
+        result
+    }
+
+    /// Handles ConsumerGroupHeartbeat.
+    pub fn consumer_heartbeat(
+        &mut self,
+        now: Now,
+        request: ConsumerHeartbeat,
+        effects: &mut Effects,
+    ) -> Result<ConsumerHeartbeatReply, GroupRefusal> {
+        request.check(&self.config)?;
+        let group_id = request.group_id.clone();
+        if self.shares.contains(&group_id) {
+            return Err(GroupRefusal::new(GroupError::GroupIdNotFound, "the group is a share group"));
+        }
+        if request.member_epoch != JOIN_EPOCH {
+            self.check_exists(&group_id)?;
+        }
+        let reply = self.with_group(now, &group_id, effects, |group, cx| group.consumer_heartbeat(cx, request));
+        self.rearm(&group_id);
+        reply
     }
 
     /// Handles LeaveGroup.
@@ -288,7 +320,7 @@ impl Slice {
         there: impl Fn(&str, TopicId) -> bool,
     ) -> Result<FetchedTopics, GroupError> {
         let fetched = match self.groups.get(request.group_id.as_str()) {
-            Some(slot) => slot.group.offsets().fetch(request, there),
+            Some(slot) => slot.group.check_fetch(request).map(|()| slot.group.offsets().fetch(request, there))?,
             None if request.member_epoch >= 0 || self.shares.contains(&request.group_id) => {
                 return Err(GroupError::GroupIdNotFound);
             }
@@ -329,10 +361,14 @@ impl Slice {
 
     /// Handles DescribeGroups for one group.
     pub fn describe(&self, group_id: &str) -> DescribedGroup {
-        match self.groups.get(group_id) {
-            Some(slot) => slot.group.describe(),
-            None => DescribedGroup::refused(group_id, GroupError::GroupIdNotFound),
-        }
+        let described = self.groups.get(group_id).and_then(|slot| slot.group.describe());
+        described.unwrap_or_else(|| DescribedGroup::refused(group_id, GroupError::GroupIdNotFound))
+    }
+
+    /// Handles ConsumerGroupDescribe for one group.
+    pub fn describe_consumers(&self, group_id: &str) -> Result<DescribedConsumerGroup, GroupError> {
+        let slot = self.groups.get(group_id).ok_or(GroupError::GroupIdNotFound)?;
+        slot.group.describe_consumers(&*self.catalog, &self.config).ok_or(GroupError::GroupIdNotFound)
     }
 
     /// Returns the number of members and the lag of a group, or `None` if the group does not exist.
@@ -356,7 +392,7 @@ impl Slice {
             group_id: group.id().to_string(),
             protocol_type: group.protocol_type().to_owned(),
             state: group.state(),
-            group_type: GroupType::Classic,
+            group_type: group.group_type(),
         });
         let mut listed: Vec<_> = groups.chain(self.shares.list()).filter(is_wanted).collect();
         listed.sort_by(|one, other| one.group_id.cmp(&other.group_id));
@@ -396,10 +432,13 @@ impl Slice {
         }
     }
 
-    /// Returns whether the group has an offset of a topic for which `topics` returns true.
-    pub(crate) fn has_offsets_of(&self, group_id: &str, topics: impl Fn(&str, TopicId) -> bool) -> bool {
-        !self.shares.forget_topics(group_id, &topics).is_empty()
-            || self.groups.get(group_id).is_some_and(|slot| slot.group.offsets().has_offsets_of(topics))
+    /// Returns whether the group has an offset of a topic for which `gone` returns true, or has
+    /// assigned partitions that the catalog does not know.
+    pub(crate) fn has_unknown_topics(&self, group_id: &str, gone: impl Fn(&str, TopicId) -> bool) -> bool {
+        let group = self.groups.get(group_id).map(|slot| &slot.group);
+        !self.shares.forget_topics(group_id, &gone).is_empty()
+            || group
+                .is_some_and(|group| group.offsets().has_offsets_of(gone) || group.has_unknown_topics(&*self.catalog))
     }
 
     /// Processes the deadlines that have passed, once for each group. Deadlines that this call sets
@@ -447,13 +486,15 @@ impl Slice {
         if let Record::Offset { group, topic, partition, value: None } = record {
             self.change_pending(|pending| pending.forget(group, topic, *partition));
         }
-        let (config, catalog) = (self.config.clone(), self.catalog.clone());
-        let mut cx = Cx { now, config: &config, catalog: &*catalog, effects };
+        let (config, catalog, space) = (self.config.clone(), self.catalog.clone(), self.space());
+        let mut cx = Cx { now, config: &config, catalog: &*catalog, space, effects };
         match record {
             Record::Share { group, change } => self.shares.replay(now.tick, group, change),
             Record::Group { group, value: None } if !self.groups.contains_key(group.as_str()) => {}
             Record::Offset { group, value: None, .. } if !self.groups.contains_key(group.as_str()) => {}
             Record::Group { group, value } => self.group(group).replay_group(&mut cx, value.as_ref()),
+            Record::Consumer { group, record } if record.is_tombstone() && !self.groups.contains_key(group) => {}
+            Record::Consumer { group, record } => self.group(group).replay_consumer(&mut cx, record),
             Record::Offset { group, topic, partition, value } => {
                 let place = self.next_place;
                 self.next_place += 1;
@@ -486,7 +527,7 @@ impl Slice {
     /// these records. The driver must refuse the answers of the decision itself
     /// ([`crate::Refuse`]).
     pub fn append_failed(&mut self, now: Now, records: &[Record], error: GroupError, effects: &mut Effects) {
-        for record in records.iter().filter(|record| matches!(record, Record::Group { .. })) {
+        for record in records.iter().filter(|record| matches!(record, Record::Group { .. } | Record::Consumer { .. })) {
             if self.groups.contains_key(record.group()) {
                 self.with_group(now, record.group(), effects, |group, cx| group.append_failed(cx, error));
             }
@@ -519,8 +560,8 @@ impl Slice {
         effects: &mut Effects,
         verb: impl FnOnce(&mut Group, &mut Cx<'_>) -> R,
     ) -> R {
-        let (config, catalog) = (self.config.clone(), self.catalog.clone());
-        verb(self.group(group_id), &mut Cx { now, config: &config, catalog: &*catalog, effects })
+        let (config, catalog, space) = (self.config.clone(), self.catalog.clone(), self.space());
+        verb(self.group(group_id), &mut Cx { now, config: &config, catalog: &*catalog, space, effects })
     }
 
     fn rearm_all(&mut self, records: &[Record]) {
@@ -654,182 +695,4 @@ fn uuid_text(random: u128) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_group_belongs_to_the_same_partition_as_in_kafka() {
-        // In Java, "hello".hashCode() is 99162322, "polygenelubricants".hashCode() is
-        // Integer.MIN_VALUE, and the next one is negative.
-        assert_eq!(slice_of("", 50), PartitionId(0));
-        assert_eq!(slice_of("hello", 50), PartitionId(22));
-        assert_eq!(slice_of("polygenelubricants", 50), PartitionId(0));
-        assert_eq!(slice_of("my-group", 50), PartitionId((-1906497762i32).abs() % 50));
-        // This character has two UTF-16 units.
-        assert_eq!(slice_of("𝄞", i32::MAX), PartitionId(0xd834 * 31 + 0xdd1e));
-    }
-
-    #[test]
-    fn random_numbers_become_valid_uuids() {
-        assert_eq!(uuid_text(0), "00000000-0000-4000-8000-000000000000");
-        assert_eq!(uuid_text(u128::MAX), "ffffffff-ffff-4fff-bfff-ffffffffffff");
-        assert_eq!(uuid_text(u128::MAX).len() + 1, UUID_SUFFIX_LEN);
-    }
-
-    #[test]
-    fn members_of_all_slices_share_their_memory() {
-        let now = Now { tick: Tick(0), unix_ms: 0 };
-        let config = GroupConfig { group_bytes_max: 100_000, initial_rebalance_delay_ms: 0, ..GroupConfig::default() };
-        let (config, held) = (Rc::new(config), Rc::new(Cell::new(0)));
-        let slices = [0, 1].map(|_| Slice::with_held(config.clone(), held.clone()));
-        let [mut one, mut other] = slices;
-        let join = |slice: &mut Slice, group: &str, id: &str, bytes: usize| {
-            let metadata = vec![0; bytes].into();
-            let request = JoinRequest {
-                group_id: group.to_owned(),
-                member_id: id.to_owned(),
-                session_timeout_ms: 10_000,
-                protocol_type: "consumer".to_owned(),
-                protocols: vec![crate::request::Protocol { name: "range".to_owned(), metadata }],
-                ..JoinRequest::default()
-            };
-            let mut effects = Effects::default();
-            slice.join(now, Token(0), 1, request, &mut effects);
-            match effects.answers.pop() {
-                Some((_, crate::Answer::Join(reply))) => (reply.error, reply.member_id),
-                other => unreachable!("a join without delay is answered: {other:?}"),
-            }
-        };
-        let full = Some(GroupError::GroupMaxSizeReached);
-        let (error, id) = join(&mut one, "g", "", 60_000);
-        assert_eq!(error, None);
-        assert_eq!(join(&mut other, "h", "", 60_000).0, full, "the slices count together");
-        assert_eq!(join(&mut one, "g", &id, 60_000).0, None, "a member repeats its request");
-        assert_eq!(join(&mut one, "g", &id, 120_000).0, full);
-        let sync = |bytes: usize| SyncRequest {
-            group_id: "g".to_owned(),
-            generation: 1,
-            member_id: id.clone(),
-            assignments: vec![(id.clone(), vec![0; bytes].into())],
-            ..SyncRequest::default()
-        };
-        let mut effects = Effects::default();
-        one.sync(now, Token(1), sync(60_000), &mut effects);
-        assert!(effects.records.is_empty(), "no space for the assignment");
-        one.sync(now, Token(2), sync(1_000), &mut effects);
-        one.appended(now, &std::mem::take(&mut effects.records), &mut effects);
-        assert!(held.get() > 61_000 && held.get() < 70_000, "{} bytes", held.get());
-        drop(one);
-        assert_eq!(held.get(), 0);
-        assert_eq!(join(&mut other, "h", "", 60_000).0, None);
-    }
-
-    #[test]
-    fn offsets_share_the_memory_of_groups() {
-        let now = Now { tick: Tick(0), unix_ms: 0 };
-        let config = Rc::new(GroupConfig { group_bytes_max: 10_000, ..GroupConfig::default() });
-        let held = Rc::new(Cell::new(0));
-        let mut slice = Slice::with_held(config, held.clone());
-        let commit = |slice: &mut Slice, group: &str, partition: i32, metadata: &str| {
-            let metadata = metadata.to_owned();
-            let one = crate::request::CommitPartition { partition, offset: 1, leader_epoch: -1, metadata };
-            let topics = vec![("t".to_owned(), vec![one])];
-            let request = CommitRequest { group_id: group.to_owned(), generation: -1, topics, ..Default::default() };
-            let mut effects = Effects::default();
-            let error = slice.commit(now, request, &mut effects)[0].1[0].1;
-            slice.appended(now, &std::mem::take(&mut effects.records), &mut effects);
-            error
-        };
-        let full = Some(GroupError::InvalidCommitOffsetSize);
-        let groups = (0..10).take_while(|group| commit(&mut slice, &format!("g{group}"), 0, "").is_none()).count();
-        assert_eq!(groups, 4, "{} bytes", held.get());
-        assert_eq!(commit(&mut slice, "g0", 0, ""), None, "an offset that is there may move on");
-        assert_eq!(commit(&mut slice, "g0", 1, &"x".repeat(2000)), full);
-        let mut effects = Effects::default();
-        assert_eq!(slice.delete(now, "g0", &mut effects), Ok(()));
-        slice.appended(now, &std::mem::take(&mut effects.records), &mut effects);
-        assert_eq!(commit(&mut slice, "g9", 0, ""), None);
-        for group in slice.group_ids() {
-            assert_eq!(slice.delete(now, &group, &mut effects), Ok(()));
-            slice.appended(now, &std::mem::take(&mut effects.records), &mut effects);
-        }
-        assert_eq!(held.get(), 0);
-    }
-
-    #[test]
-    fn a_short_request_stores_no_large_state() {
-        let now = Now { tick: Tick(0), unix_ms: 0 };
-        let (mut slice, mut effects) = (Slice::new(Rc::default()), Effects::default());
-        let long = "x".repeat(i16::MAX as usize);
-        let mut commit = |group: &str, count: usize| {
-            let partition = |_| crate::request::CommitPartition {
-                partition: 0,
-                offset: 1,
-                leader_epoch: -1,
-                metadata: String::new(),
-            };
-            let topics = vec![("t".to_owned(), (0..count).map(partition).collect())];
-            let request = CommitRequest { group_id: group.to_owned(), generation: -1, topics, ..Default::default() };
-            slice.commit(now, request, &mut effects)[0].1[0].1
-        };
-        assert_eq!(commit(&long, 1000), None);
-        assert_eq!(commit(&long, 1030), Some(GroupError::InvalidCommitOffsetSize));
-        assert_eq!(commit("g", 100_000), None, "who has many partitions has short names");
-        let records = std::mem::take(&mut effects.records);
-        assert_eq!(records.len(), 101_000);
-        slice.appended(now, &records, &mut effects);
-        let mut delete = |count| {
-            let topics = vec![("t".to_owned(), vec![0; count])];
-            let request = OffsetDeleteRequest { group_id: long.clone(), topics };
-            slice.delete_offsets(now, request, &mut effects).err()
-        };
-        assert_eq!((delete(1000), delete(1030)), (None, Some(GroupError::InvalidRequest)));
-    }
-
-    #[test]
-    fn strings_that_are_too_long_for_a_record_are_refused() {
-        let now = Now { tick: Tick(0), unix_ms: 0 };
-        let mut slice = Slice::new(Rc::default());
-        let mut effects = Effects::default();
-        let (long, longer) = ("x".repeat(i16::MAX as usize - UUID_SUFFIX_LEN), "x".repeat(i16::MAX as usize + 1));
-        let join = |group: &str, client: &str| JoinRequest {
-            group_id: group.to_owned(),
-            client_id: client.to_owned(),
-            session_timeout_ms: 10_000,
-            protocol_type: "consumer".to_owned(),
-            protocols: vec![crate::request::Protocol { name: "range".to_owned(), metadata: Default::default() }],
-            requires_known_member_id: true,
-            ..JoinRequest::default()
-        };
-        slice.join(now, Token(0), 1, join("g", &long), &mut effects);
-        slice.join(now, Token(1), 2, join("g", &(long + "x")), &mut effects);
-        slice.join(now, Token(2), 3, join(&longer, "c"), &mut effects);
-        for (token, protocols) in [(3, PROTOCOLS_MAX), (4, PROTOCOLS_MAX + 1)] {
-            let name = |n| crate::request::Protocol { name: format!("{n}"), metadata: Default::default() };
-            let many = JoinRequest { protocols: (0..protocols).map(name).collect(), ..join("g", "c") };
-            slice.join(now, Token(token), 4, many, &mut effects);
-        }
-        let error = |answer: &crate::Answer| match answer {
-            crate::Answer::Join(reply) => reply.error,
-            crate::Answer::Sync(_) => unreachable!("no member sent a sync request"),
-        };
-        let errors: Vec<_> = effects.answers.iter().map(|(_, answer)| error(answer)).collect();
-        let refused = Some(GroupError::InvalidRequest);
-        let asked = Some(GroupError::MemberIdRequired);
-        assert_eq!(errors, [asked, refused, refused, asked, refused]);
-
-        let partition =
-            crate::request::CommitPartition { partition: 0, offset: 1, leader_epoch: -1, metadata: String::new() };
-        let commit = |group: &str, topic: &str| CommitRequest {
-            group_id: group.to_owned(),
-            generation: -1,
-            topics: vec![(topic.to_owned(), vec![partition.clone()])],
-            ..CommitRequest::default()
-        };
-        let mut effects = Effects::default();
-        assert_eq!(slice.commit(now, commit("h", &longer), &mut effects)[0].1, [(0, refused)]);
-        assert_eq!(slice.commit(now, commit(&longer, "t"), &mut effects)[0].1, [(0, Some(GroupError::InvalidGroupId))]);
-        assert!(effects.records.is_empty());
-        assert_eq!(slice.state("h"), GroupState::Dead);
-    }
-}
+mod tests;

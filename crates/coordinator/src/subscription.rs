@@ -1,33 +1,97 @@
-//! Parser for the topics to which a consumer has subscribed, the only part of member metadata that
-//! the broker reads.
+//! The subscriptions and assignments that classic consumers exchange through the broker.
+//!
+//! The broker reads the subscribed topics of any classic group of consumers. It reads the rest, and
+//! writes assignments, only for the classic members of a consumer group. Versions after 3 are
+//! supported, because they only append fields.
 
 use std::collections::BTreeSet;
+
+use bytes::{BufMut, Bytes};
+
+use crate::format::codec::{FormatError, Reader, put_string};
 
 /// The protocol type whose metadata follows Kafka's ConsumerProtocolSubscription.
 pub(crate) const CONSUMER: &str = "consumer";
 
-/// Returns the topics in a ConsumerProtocolSubscription, or `None` if the bytes are malformed.
-/// Supports versions 0-3 and all later versions, because these only append fields.
-pub(crate) fn topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
-    let mut rest = metadata;
-    let version = i16::from_be_bytes(take(&mut rest, 2)?.try_into().ok()?);
-    if version < 0 {
-        return None;
-    }
-    let count = i32::from_be_bytes(take(&mut rest, 4)?.try_into().ok()?);
-    let mut topics = BTreeSet::new();
-    for _ in 0..u32::try_from(count).ok()? {
-        let length = i16::from_be_bytes(take(&mut rest, 2)?.try_into().ok()?);
-        let name = take(&mut rest, usize::try_from(length).ok()?)?;
-        topics.insert(std::str::from_utf8(name).ok()?.to_owned());
-    }
-    Some(topics)
+/// The highest known version of subscriptions and assignments.
+const VERSION_MAX: i16 = 3;
+
+/// Partitions by the name of their topic.
+pub(crate) type ByTopic = Vec<(String, Vec<i32>)>;
+
+/// Kafka's ConsumerProtocolSubscription.
+pub(crate) struct ClassicSubscription {
+    pub(crate) topics: BTreeSet<String>,
+    /// The partitions that the member still consumes (v1+). With eager assignors there are none.
+    pub(crate) owned: ByTopic,
+    /// The member's rack (v3+).
+    pub(crate) rack: Option<String>,
 }
 
-fn take<'a>(rest: &mut &'a [u8], length: usize) -> Option<&'a [u8]> {
-    let (taken, left) = rest.split_at_checked(length)?;
-    *rest = left;
-    Some(taken)
+impl ClassicSubscription {
+    /// Returns `None` if the bytes are malformed.
+    pub(crate) fn parse(metadata: &[u8]) -> Option<Self> {
+        let mut from = Reader::new(metadata);
+        let (version, topics) = read_topics(&mut from).ok()?;
+        read_user_data(&mut from).ok()?;
+        let owned = if version >= 1 { read_partitions(&mut from).ok()? } else { ByTopic::new() };
+        let rack = match version {
+            3.. => from.i32("generation").and_then(|_| from.nullable("rack")).ok()?,
+            _ => None,
+        };
+        Some(ClassicSubscription { topics, owned, rack: rack.filter(|rack| !rack.is_empty()) })
+    }
+}
+
+/// Returns the topics in a ConsumerProtocolSubscription, or `None` if they are malformed.
+pub(crate) fn topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
+    read_topics(&mut Reader::new(metadata)).ok().map(|(_, topics)| topics)
+}
+
+/// Returns the partitions in a ConsumerProtocolAssignment. Returns `None` if it is malformed or has
+/// user data, which only the assignor of the members could maintain.
+pub(crate) fn assignment(bytes: &[u8]) -> Option<ByTopic> {
+    if bytes.is_empty() {
+        return Some(ByTopic::new());
+    }
+    let mut from = Reader::new(bytes);
+    let partitions = read_version(&mut from).and_then(|_| read_partitions(&mut from)).ok()?;
+    read_user_data(&mut from).ok()?.is_empty().then_some(partitions)
+}
+
+/// Encodes a ConsumerProtocolAssignment in the version of the subscription `metadata`.
+pub(crate) fn encode_assignment(metadata: &[u8], topics: &ByTopic) -> Bytes {
+    let mut out = Vec::new();
+    out.put_i16(read_version(&mut Reader::new(metadata)).unwrap_or(0).min(VERSION_MAX));
+    out.put_i32(topics.len() as i32);
+    for (name, partitions) in topics {
+        put_string(&mut out, name);
+        out.put_i32(partitions.len() as i32);
+        partitions.iter().for_each(|partition| out.put_i32(*partition));
+    }
+    // No user data.
+    out.put_i32(-1);
+    out.into()
+}
+
+fn read_version(from: &mut Reader<'_>) -> Result<i16, FormatError> {
+    match from.i16("version")? {
+        version @ ..0 => Err(FormatError::Version { what: "member metadata", version, max: VERSION_MAX }),
+        version => Ok(version),
+    }
+}
+
+fn read_topics(from: &mut Reader<'_>) -> Result<(i16, BTreeSet<String>), FormatError> {
+    Ok((read_version(from)?, from.list("topics", |from| from.string("topic"))?.into_iter().collect()))
+}
+
+fn read_user_data<'a>(from: &mut Reader<'a>) -> Result<&'a [u8], FormatError> {
+    let length = from.length("user data")?.unwrap_or(0);
+    from.take("user data", length)
+}
+
+fn read_partitions(from: &mut Reader<'_>) -> Result<ByTopic, FormatError> {
+    from.list("topics", |from| Ok((from.string("topic")?, from.list("partitions", |from| from.i32("partition"))?)))
 }
 
 #[cfg(test)]

@@ -118,7 +118,7 @@ fn group_in(slice: i32) -> String {
 }
 
 fn all_of(group: &str) -> FetchRequest {
-    FetchRequest { group_id: group.to_owned(), member_epoch: -1, require_stable: false, topics: None }
+    FetchRequest { group_id: group.to_owned(), member_epoch: -1, ..FetchRequest::default() }
 }
 
 fn join(group: &str, member_id: &str) -> JoinRequest {

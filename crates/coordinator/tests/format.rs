@@ -3,8 +3,12 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
+use ailurus_coordinator::Protocol;
+use ailurus_coordinator::format::consumer::{
+    ClassicProfile, ConsumerRecord, Current, GroupEpoch, Matches, Profile, Progress, Subscription, TargetEpoch,
+};
 use ailurus_coordinator::format::{CommittedOffset, FormatError, GroupMetadata, MemberMetadata, Record};
-use ailurus_model::TopicId;
+use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::option;
@@ -140,9 +144,66 @@ fn records_have_the_bytes_that_kafka_writes() {
     assert_written("group-empty-3", &group(Some(empty)));
 }
 
+fn consumer(record: ConsumerRecord) -> Record {
+    Record::Consumer { group: "g-1".into(), record }
+}
+
+fn current(epochs: [i32; 3]) -> ConsumerRecord {
+    let assigned = [(partition(7, 0), epochs[0]), (partition(7, 2), epochs[1])].into();
+    let revoking = [(partition(9, 3), epochs[2])].into();
+    let current = Current { epoch: 4, previous_epoch: 3, progress: Progress::Revoking, assigned, revoking };
+    ConsumerRecord::Current("m".into(), Some(current))
+}
+
+fn partition(topic: u128, number: i32) -> TopicIdPartition {
+    TopicIdPartition { topic: TopicId(topic), partition: PartitionId(number) }
+}
+
+#[test]
+fn records_of_consumer_groups_equal_those_of_kafka() {
+    let names = || ["a".to_owned(), "b".to_owned()].into();
+    let profile = Profile {
+        instance_id: Some("i".to_owned()),
+        client_id: "c1".to_owned(),
+        client_host: "/10.0.0.1".to_owned(),
+        subscription: Subscription { names: names(), regex: Some("o.*".to_owned()) }.into(),
+        rebalance_timeout_ms: 300_000,
+        assignor: Some("range".to_owned()),
+        ..Profile::default()
+    };
+    let protocols = vec![Protocol { name: "range".to_owned(), metadata: Bytes::from_static(&[1, 2]) }];
+    let classic = Profile {
+        subscription: Subscription { names: names(), regex: None }.into(),
+        assignor: None,
+        classic: Some(ClassicProfile { session_timeout_ms: 45_000, protocols }),
+        ..profile.clone()
+    };
+    let (target, timestamp) = ([partition(7, 0), partition(7, 2), partition(9, 1)].into(), 1_700_000_000_000);
+    let matches = Matches { topics: ["orders".to_owned()].into(), revision: 12, timestamp };
+    let cases = [
+        ("consumer-epoch", ConsumerRecord::Epoch(Some(GroupEpoch { epoch: 5, fingerprint: -2 }))),
+        ("consumer-profile", ConsumerRecord::Profile("m".into(), Some(profile))),
+        ("consumer-profile-classic", ConsumerRecord::Profile("m".into(), Some(classic))),
+        ("consumer-target-epoch", ConsumerRecord::TargetEpoch(Some(TargetEpoch { epoch: 5, timestamp }))),
+        ("consumer-target", ConsumerRecord::Target("m".into(), Some(target))),
+        ("consumer-current", current([1, 4, 2])),
+        ("consumer-matches", ConsumerRecord::Matches("o.*".to_owned(), Some(matches))),
+    ];
+    for (name, record) in cases {
+        let record = consumer(record);
+        assert_written(name, &record);
+        assert_eq!(decode(name), record, "{name}");
+    }
+}
+
+#[test]
+fn partitions_without_an_epoch_have_that_of_their_member() {
+    assert_eq!(decode("consumer-current-without-epochs"), consumer(current([4; 3])));
+}
+
 #[test]
 fn records_of_other_coordinators_are_recognised() {
-    assert_eq!(Record::decode(&[0, 3, 0, 1, b'g'], Some(&[0, 0])), Ok(None));
+    assert_eq!(Record::decode(&[0, 4, 0, 1, b'g'], Some(&[0, 0])), Ok(None));
     assert_eq!(Record::decode(&[0x7f, 0xff], None), Ok(None));
 }
 

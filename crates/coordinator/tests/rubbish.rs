@@ -6,12 +6,17 @@
 
 use std::rc::Rc;
 
+use ailurus_coordinator::format::consumer::{
+    ClassicProfile, ConsumerRecord, Current, GroupEpoch, Profile, Progress, Subscription, TargetEpoch,
+};
 use ailurus_coordinator::format::{CommittedOffset, FormatError, GroupMetadata, MemberMetadata, Record};
 use ailurus_coordinator::{
-    Effects, GroupConfig, JoinRequest, LeaveRequest, LeavingMember, Now, Protocol, Slice, SyncRequest, Tick, Token,
+    ConsumerHeartbeat, Effects, GroupConfig, JoinRequest, LeaveRequest, LeavingMember, MemoryCatalog, Now, Protocol,
+    Slice, SyncRequest, Tick, Token,
 };
+use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use bytes::Bytes;
-use proptest::collection::vec;
+use proptest::collection::{btree_map, vec};
 use proptest::option;
 use proptest::prelude::*;
 
@@ -57,7 +62,7 @@ fn any_record() -> impl Strategy<Value = Record> {
             metadata: String::new(),
             commit_timestamp: time,
             expire_timestamp: expire.filter(|expire| *expire != -1),
-            topic_id: ailurus_model::TopicId::NONE,
+            topic_id: TopicId::NONE,
         });
     let offset = (any::<i32>(), option::of(offset)).prop_map(|(partition, value)| Record::Offset {
         group: "g".to_owned(),
@@ -66,7 +71,44 @@ fn any_record() -> impl Strategy<Value = Record> {
         value,
     });
     let group = option::weighted(0.9, any_group()).prop_map(|value| Record::Group { group: "g".to_owned(), value });
-    prop_oneof![4 => group, 1 => offset]
+    let consumer = any_consumer_record().prop_map(|record| Record::Consumer { group: "g".into(), record });
+    prop_oneof![4 => group, 1 => offset, 8 => consumer]
+}
+
+fn any_consumer_record() -> impl Strategy<Value = ConsumerRecord> {
+    let id = || prop::sample::select(&IDS[..]).prop_map(Rc::<str>::from);
+    let epoch = || prop_oneof![Just(i32::MAX), Just(i32::MIN), -2..3];
+    let partition = |(topic, number)| TopicIdPartition { topic: TopicId(topic), partition: PartitionId(number) };
+    let held = move || btree_map((1..3u128, -1..4).prop_map(partition), epoch(), 0..4);
+    let profile = (any_member(), any::<bool>(), any::<bool>()).prop_map(|(member, is_classic, has_regex)| Profile {
+        instance_id: member.instance_id,
+        subscription: Rc::new(Subscription {
+            names: ["t".to_owned()].into(),
+            regex: has_regex.then(|| "[".to_owned()),
+        }),
+        rebalance_timeout_ms: member.rebalance_timeout_ms,
+        classic: is_classic.then(|| ClassicProfile {
+            session_timeout_ms: member.session_timeout_ms,
+            protocols: vec![Protocol { name: "range".to_owned(), metadata: member.subscription }],
+        }),
+        ..Profile::default()
+    });
+    let progress = prop::sample::select(&[Progress::Stable, Progress::Revoking, Progress::Waiting][..]);
+    let current = (epoch(), progress, held(), held()).prop_map(|(epoch, progress, assigned, revoking)| Current {
+        epoch,
+        previous_epoch: 0,
+        progress,
+        assigned,
+        revoking,
+    });
+    let target = held().prop_map(|held| held.into_keys().collect());
+    prop_oneof![
+        1 => epoch().prop_map(|epoch| ConsumerRecord::Epoch(Some(GroupEpoch { epoch, fingerprint: 0 }))),
+        1 => epoch().prop_map(|epoch| ConsumerRecord::TargetEpoch(Some(TargetEpoch { epoch, timestamp: i64::MIN }))),
+        4 => (id(), option::weighted(0.9, profile)).prop_map(|(id, profile)| ConsumerRecord::Profile(id, profile)),
+        1 => (id(), option::weighted(0.9, target)).prop_map(|(id, target)| ConsumerRecord::Target(id, target)),
+        2 => (id(), option::weighted(0.9, current)).prop_map(|(id, current)| ConsumerRecord::Current(id, current)),
+    ]
 }
 
 fn now(tick: u64) -> Now {
@@ -98,15 +140,29 @@ fn join(instance: Option<&str>, id: &str, rebalance_timeout_ms: i32) -> JoinRequ
     }
 }
 
+fn consumer_join(instance: Option<&str>, id: &str) -> ConsumerHeartbeat {
+    ConsumerHeartbeat {
+        group_id: "g".to_owned(),
+        member_id: id.to_owned(),
+        instance_id: instance.map(str::to_owned),
+        rebalance_timeout_ms: Some(0),
+        topics: Some(["t".to_owned()].into()),
+        owned: Some([].into()),
+        ..ConsumerHeartbeat::default()
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 4_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn logs_with_random_records_can_be_loaded(
-        records in vec(any_record(), 1..6),
+        records in vec(any_record(), 1..8),
         rejoins in vec((option::of(prop::sample::select(&INSTANCES[..])), prop::sample::select(&IDS[..]), 0..3i32), 0..6),
     ) {
-        let mut slice = Slice::new(Rc::new(GroupConfig { max_size: 3, ..GroupConfig::default() }));
+        let catalog = Rc::new(MemoryCatalog::default());
+        catalog.set("t", TopicId(1), 3);
+        let mut slice = Slice::new(Rc::new(GroupConfig { max_size: 3, ..GroupConfig::default() })).with_catalog(catalog);
         for record in &records {
             let (key, value) = record.encode();
             match Record::decode(&key, value.as_deref()) {
@@ -124,6 +180,10 @@ proptest! {
             carry_out(&mut slice, 0, |slice, effects| slice.join(now(0), joins, uuid, request, effects));
             let sync = SyncRequest { group_id: "g".to_owned(), generation: 1, member_id: id.to_owned(), ..SyncRequest::default() };
             carry_out(&mut slice, 0, |slice, effects| slice.sync(now(0), syncs, sync, effects));
+            if patience == 0 {
+                let beat = consumer_join(instance, id);
+                carry_out(&mut slice, 0, |slice, effects| drop(slice.consumer_heartbeat(now(0), beat, effects)));
+            }
         }
         let leaving = LeavingMember { member_id: "a".to_owned(), instance_id: None };
         let leave = LeaveRequest { group_id: "g".to_owned(), members: vec![leaving] };

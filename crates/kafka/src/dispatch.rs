@@ -5,9 +5,9 @@ use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 
 use crate::api::api_versions::not_served;
 use crate::api::{
-    api_versions, balance, configs, damage, delete_records, fetch, find_coordinator, groups, health, list_offsets,
-    log_dirs, metadata, offsets, produce, producers, quorum, reassignments, share, telemetry, topics, transactions,
-    unconfigured,
+    api_versions, balance, configs, consumer_groups, damage, delete_records, fetch, find_coordinator, groups, health,
+    list_offsets, log_dirs, metadata, offsets, produce, producers, quorum, reassignments, share, telemetry, topics,
+    transactions, unconfigured,
 };
 use crate::refusals::why_not_served;
 use crate::request::{Answer, Request};
@@ -150,6 +150,8 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::DescribeGroups => handle!(groups::describe_groups),
         ApiKey::ListGroups => handle!(groups::list_groups),
         ApiKey::DeleteGroups => handle!(groups::delete_groups),
+        ApiKey::ConsumerGroupHeartbeat => handle!(consumer_groups::consumer_group_heartbeat),
+        ApiKey::ConsumerGroupDescribe => handle!(consumer_groups::consumer_group_describe),
         ApiKey::OffsetCommit => handle!(offsets::offset_commit),
         ApiKey::OffsetFetch => handle!(offsets::offset_fetch),
         ApiKey::OffsetDelete => handle!(offsets::offset_delete),

@@ -80,7 +80,6 @@ pub(crate) fn put_compact_string(out: &mut Vec<u8>, text: &str) {
     out.put_slice(text.as_bytes());
 }
 
-#[allow(dead_code, reason = "for the records of consumer groups")]
 pub(crate) fn put_compact_nullable(out: &mut Vec<u8>, text: Option<&str>) {
     match text {
         Some(text) => put_compact_string(out, text),
@@ -89,7 +88,6 @@ pub(crate) fn put_compact_nullable(out: &mut Vec<u8>, text: Option<&str>) {
 }
 
 /// Writes a compact array.
-#[allow(dead_code, reason = "for the records of consumer groups")]
 pub(crate) fn put_compact_list<T>(
     out: &mut Vec<u8>,
     items: impl ExactSizeIterator<Item = T>,

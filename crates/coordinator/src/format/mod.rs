@@ -11,8 +11,8 @@
 //! ```
 //!
 //! Version 4 of both values is flexible; `codec` describes the encodings. A record without a value
-//! is a tombstone. Keys of other versions belong to coordinators that this broker does not have
-//! (KIP-848, KIP-932). They are recognized and skipped.
+//! is a tombstone. [`consumer`] has the records of consumer groups. Keys of unknown versions are
+//! skipped.
 //!
 //! Share groups have records in a format of their own; see [`share`].
 //!
@@ -20,9 +20,11 @@
 //! could not store or write again are errors.
 
 pub(crate) mod codec;
+pub mod consumer;
 pub mod share;
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use ailurus_model::TopicId;
 use bytes::{BufMut, Bytes};
@@ -30,6 +32,7 @@ use bytes::{BufMut, Bytes};
 pub use crate::format::codec::FormatError;
 pub(crate) use crate::format::codec::string_fits;
 use crate::format::codec::{Reader, put_bytes, put_compact_string, put_nullable, put_string, put_tags};
+use crate::format::consumer::ConsumerRecord;
 use crate::format::share::ShareChange;
 
 /// A committed offset.
@@ -89,7 +92,7 @@ pub struct MemberMetadata {
     pub assignment: Bytes,
 }
 
-/// A record of `__consumer_offsets`, of the kinds that classic groups use.
+/// A record of `__consumer_offsets`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Record {
     /// An offset was committed or removed.
@@ -109,6 +112,13 @@ pub enum Record {
         group: String,
         /// The state of the group. `None` for a tombstone.
         value: Option<GroupMetadata>,
+    },
+    /// A part of a consumer group changed or was removed.
+    Consumer {
+        /// The group's id.
+        group: Rc<str>,
+        /// The part.
+        record: ConsumerRecord,
     },
     /// A share group has changed.
     Share {
@@ -137,6 +147,7 @@ impl Record {
     pub fn group(&self) -> &str {
         match self {
             Record::Offset { group, .. } | Record::Group { group, .. } => group,
+            Record::Consumer { group, .. } => group,
             Record::Share { group, .. } => group,
         }
     }
@@ -148,6 +159,7 @@ impl Record {
                 (offset_key(group, topic, *partition), value.as_ref().map(offset_value))
             }
             Record::Group { group, value } => (group_key(group), value.as_ref().map(group_value)),
+            Record::Consumer { group, record } => record.encode(group),
             Record::Share { group, change } => change.encode(group),
         }
     }
@@ -167,6 +179,10 @@ impl Record {
             GROUP_KEY => {
                 let group = key.string("group")?;
                 Ok(Some(Record::Group { group, value: value.map(read_group).transpose()? }))
+            }
+            version if ConsumerRecord::has_key(version) => {
+                let group = Rc::from(key.string("group")?);
+                Ok(Some(Record::Consumer { group, record: ConsumerRecord::decode(version, &mut key, value)? }))
             }
             other => {
                 Ok(ShareChange::decode(other, &mut key, value)?.map(|(group, change)| Record::Share { group, change }))

@@ -55,7 +55,8 @@ impl Effects {
 pub(crate) struct Cx<'a> {
     pub(crate) now: Now,
     pub(crate) config: &'a GroupConfig,
-    #[allow(dead_code, reason = "for consumer groups")]
     pub(crate) catalog: &'a dyn Catalog,
+    /// Memory that the groups of the shard may still take, in bytes.
+    pub(crate) space: u64,
     pub(crate) effects: &'a mut Effects,
 }

@@ -19,9 +19,11 @@ pub enum EventKind {
     Rebalance(Cause),
     /// Members were removed during a rebalance.
     Removed(Cause),
-    /// The leader's assignment was stored, and the members can fetch their parts.
+    /// A consumer group has a new assignment because subscribed topics appeared, grew or vanished.
+    TopicsChanged,
+    /// The leader's assignment was stored, or all members of a consumer group have reached theirs.
     Stable {
-        /// The new generation.
+        /// The new generation or group epoch.
         generation: i32,
     },
 }
@@ -42,7 +44,7 @@ pub struct Cause {
 }
 
 /// The reason for a rebalance: an action of a member, or a missing one.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Why {
     /// A new member joined.
     Joined,
@@ -58,6 +60,10 @@ pub enum Why {
     NotRejoined,
     /// A member did not ask for its assignment within the rebalance timeout.
     NotSynced,
+    /// A member did not give up partitions within the rebalance timeout.
+    NotRevoked,
+    /// The last member with the consumer protocol is gone, and the group is a classic one again.
+    Downgraded,
     /// The group has more members than `group.max.size` allows.
     TooLarge,
 }
@@ -73,6 +79,8 @@ impl Why {
             Why::SessionTimedOut => "no heartbeat within the session timeout",
             Why::NotRejoined => "member did not rejoin within the rebalance timeout",
             Why::NotSynced => "member did not fetch its assignment within the rebalance timeout",
+            Why::NotRevoked => "member did not revoke partitions within the rebalance timeout",
+            Why::Downgraded => "only members with the classic protocol are left",
             Why::TooLarge => "more members than group.max.size",
         }
     }

@@ -12,12 +12,7 @@ use crate::request::Request;
 /// of them is advertised. The dispatcher has an arm for every other API.
 macro_rules! not_served {
     () => {
-        ApiKey::SaslHandshake
-            | ApiKey::SaslAuthenticate
-            | ApiKey::AlterClientQuotas
-            | ApiKey::ConsumerGroupHeartbeat
-            | ApiKey::ConsumerGroupDescribe
-            | ApiKey::AlterUserScramCredentials
+        ApiKey::SaslHandshake | ApiKey::SaslAuthenticate | ApiKey::AlterClientQuotas | ApiKey::AlterUserScramCredentials
     };
 }
 pub(crate) use not_served;

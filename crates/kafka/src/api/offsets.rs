@@ -7,6 +7,7 @@ use ailurus_coordinator::{
     CommitPartition, CommitRequest, FetchRequest, FetchedPartition, FetchedTopics, GroupError, OffsetDeleteRequest,
     PartitionErrors,
 };
+use ailurus_model::TopicId;
 use ailurus_wire::{ErrorCode, Str};
 use ailurus_wire::{offset_commit, offset_delete, offset_fetch, txn_offset_commit};
 
@@ -42,6 +43,11 @@ impl Answers {
         self.0[topic].1[partition].1.is_none()
     }
 
+    /// Enters an error for all partitions of the topic at this position.
+    fn refuse(&mut self, topic: usize, error: ErrorCode) {
+        self.0[topic].1.iter_mut().for_each(|(_, answer)| *answer = Some(error));
+    }
+
     /// Fills in the coordinator's answers, which have the same order.
     fn filled(self, answers: PartitionErrors) -> ByPartition<ErrorCode> {
         let mut answers =
@@ -65,16 +71,28 @@ pub(crate) async fn offset_commit(
     request: &mut Request,
     body: offset_commit::OffsetCommitRequest,
 ) -> offset_commit::OffsetCommitResponse {
+    let (cluster, has_ids) = (request.cluster(), request.version() >= 10);
+    let ids: Vec<TopicId> = body.topics.iter().map(|topic| topic.topic_id).collect();
+    if has_ids {
+        learn_of(cluster, &ids).await;
+    }
     let offsets = |topic: &offset_commit::OffsetCommitRequestTopic| {
-        (topic.name.clone(), topic.partitions.iter().map(commit_partition).collect())
+        let name = if has_ids { name_of(cluster, topic.topic_id) } else { topic.name.clone() };
+        (name, topic.partitions.iter().map(commit_partition).collect())
     };
-    let (answers, topics) = existing(request.cluster(), body.topics.iter().map(offsets).collect()).await;
+    let (mut answers, mut topics) = existing(cluster, body.topics.iter().map(offsets).collect()).await;
+    // A topic may also have been replaced while its partitions were looked up.
+    for (place, _) in ids.iter().enumerate().filter(|(_, id)| has_ids && !exists(cluster, **id)) {
+        answers.refuse(place, ErrorCode::UnknownTopicId);
+        topics[place].1.clear();
+    }
     let nothing_known = topics.iter().all(|(_, partitions)| partitions.is_empty());
     let commit = CommitRequest {
         group_id: body.group_id.to_string(),
         generation: body.generation_id_or_member_epoch,
         member_id: body.member_id.to_string(),
         instance_id: body.group_instance_id.as_ref().map(Str::to_string),
+        predates_epochs: request.version() < 9,
         retention_ms: (body.retention_time_ms >= 0).then_some(body.retention_time_ms),
         topics,
         ..CommitRequest::default()
@@ -94,14 +112,31 @@ pub(crate) async fn offset_commit(
     }
     let partition =
         |(partition_index, error_code)| offset_commit::OffsetCommitResponsePartition { partition_index, error_code };
-    let topic = |(name, partitions): (Str, Vec<_>)| offset_commit::OffsetCommitResponseTopic {
+    let topic = |((name, partitions), topic_id): ((Str, Vec<_>), _)| offset_commit::OffsetCommitResponseTopic {
         name,
+        topic_id,
         partitions: partitions.into_iter().map(partition).collect(),
-        ..Default::default()
     };
     offset_commit::OffsetCommitResponse {
-        topics: answers.filled(results).into_iter().map(topic).collect(),
+        topics: answers.filled(results).into_iter().zip(ids).map(topic).collect(),
         ..Default::default()
+    }
+}
+
+fn exists(cluster: &Cluster, id: TopicId) -> bool {
+    cluster.state().topic_by_id(id).is_some()
+}
+
+/// Returns the name of a topic, or an empty name if the topic does not exist.
+fn name_of(cluster: &Cluster, id: TopicId) -> Str {
+    cluster.state().topic_by_id(id).map(|topic| Str::from(&*topic.name)).unwrap_or_default()
+}
+
+/// Catches up with the controller if a topic is unknown. It may just have been created through
+/// another broker.
+async fn learn_of(cluster: &Cluster, ids: &[TopicId]) {
+    if !ids.iter().all(|id| exists(cluster, *id)) {
+        cluster.catch_up().await;
     }
 }
 
@@ -192,6 +227,7 @@ pub(crate) async fn offset_fetch(
     let asked = topics.clone().unwrap_or_default();
     let fetch = FetchRequest {
         group_id: body.group_id.to_string(),
+        member_id: String::new(),
         member_epoch: -1,
         require_stable: body.require_stable,
         topics,
@@ -236,9 +272,16 @@ async fn fetch_groups(
     request: &mut Request,
     body: offset_fetch::OffsetFetchRequest,
 ) -> offset_fetch::OffsetFetchResponse {
-    let groups = once(body.groups, |group| group.group_id.clone());
+    let (cluster, has_ids) = (request.cluster(), request.version() >= 10);
+    let mut groups = once(body.groups, |group| group.group_id.clone());
+    if has_ids {
+        let mut topics: Vec<_> = groups.iter_mut().flat_map(|group| group.topics.iter_mut().flatten()).collect();
+        learn_of(cluster, &Vec::from_iter(topics.iter().map(|topic| topic.topic_id))).await;
+        topics.iter_mut().for_each(|topic| topic.name = name_of(cluster, topic.topic_id));
+    }
     let fetch = |group: &offset_fetch::OffsetFetchRequestGroup| FetchRequest {
         group_id: group.group_id.to_string(),
+        member_id: group.member_id.as_ref().map(Str::to_string).unwrap_or_default(),
         member_epoch: group.member_epoch,
         require_stable: body.require_stable,
         topics: group
@@ -247,6 +290,17 @@ async fn fetch_groups(
             .map(|topics| named(topics.iter().map(|topic| (topic.name.clone(), topic.partition_indexes.clone())))),
     };
     let fetched = request.groups().fetch(groups.iter().map(fetch).collect()).await;
+    let group = |(group, fetched): (offset_fetch::OffsetFetchRequestGroup, Result<FetchedTopics, GroupError>)| {
+        let error_code = errors::of_group(fetched.as_ref().err().copied());
+        let topics = fetched.unwrap_or_default().into_iter().map(|(name, partitions)| fetched_topic(name, partitions));
+        let topics = if has_ids { with_ids(cluster, topics, group.topics) } else { topics.collect() };
+        offset_fetch::OffsetFetchResponseGroup { group_id: group.group_id, topics, error_code }
+    };
+    let groups = groups.into_iter().zip(fetched).map(group).collect();
+    offset_fetch::OffsetFetchResponse { groups, ..Default::default() }
+}
+
+fn fetched_topic(name: String, partitions: Vec<FetchedPartition>) -> offset_fetch::OffsetFetchResponseTopics {
     let partition = |partition: FetchedPartition| offset_fetch::OffsetFetchResponsePartitions {
         partition_index: partition.partition,
         committed_offset: partition.offset,
@@ -254,18 +308,36 @@ async fn fetch_groups(
         metadata: Some(partition.metadata.into()),
         error_code: if partition.is_unstable { ErrorCode::UnstableOffsetCommit } else { ErrorCode::None },
     };
-    let topic = |(name, partitions): (String, Vec<_>)| offset_fetch::OffsetFetchResponseTopics {
-        name: name.into(),
-        partitions: partitions.into_iter().map(partition).collect(),
+    let partitions = partitions.into_iter().map(partition).collect();
+    offset_fetch::OffsetFetchResponseTopics { name: name.into(), partitions, ..Default::default() }
+}
+
+/// Adds the ids to fetched topics (v10+). These are in the order of the `asked` topics, if there are
+/// any. An asked topic that does not exist, or no longer does, gets an error instead of offsets.
+fn with_ids(
+    cluster: &Cluster,
+    fetched: impl Iterator<Item = offset_fetch::OffsetFetchResponseTopics>,
+    asked: Option<Vec<offset_fetch::OffsetFetchRequestTopics>>,
+) -> Vec<offset_fetch::OffsetFetchResponseTopics> {
+    use offset_fetch::{OffsetFetchRequestTopics as Asked, OffsetFetchResponseTopics as Topic};
+    let Some(asked) = asked else {
+        let with_id = |topic: Topic| Some(Topic { topic_id: cluster.state().topic(&topic.name)?.id, ..topic });
+        return fetched.filter_map(with_id).collect();
+    };
+    let unknown = |partition_index| offset_fetch::OffsetFetchResponsePartitions {
+        partition_index,
+        committed_offset: -1,
+        metadata: Some(Str::new()),
+        error_code: ErrorCode::UnknownTopicId,
         ..Default::default()
     };
-    let group = |(group, fetched): (offset_fetch::OffsetFetchRequestGroup, Result<FetchedTopics, GroupError>)| {
-        let error_code = errors::of_group(fetched.as_ref().err().copied());
-        let topics = fetched.unwrap_or_default().into_iter().map(topic).collect();
-        offset_fetch::OffsetFetchResponseGroup { group_id: group.group_id, topics, error_code }
+    let with_id = |(topic, Asked { topic_id, name, partition_indexes }): (Topic, Asked)| match !name.is_empty()
+        && exists(cluster, topic_id)
+    {
+        true => Topic { topic_id, ..topic },
+        false => Topic { topic_id, name, partitions: partition_indexes.into_iter().map(unknown).collect() },
     };
-    let groups = groups.into_iter().zip(fetched).map(group).collect();
-    offset_fetch::OffsetFetchResponse { groups, ..Default::default() }
+    fetched.zip(asked).map(with_id).collect()
 }
 
 pub(crate) async fn offset_delete(

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use ailurus_model::TopicId;
 use ailurus_rt::sim::{DiskFaults, SimConfig};
 use ailurus_rt::{self as rt};
 use ailurus_wire::ErrorCode;
+use ailurus_wire::consumer_group_describe::ConsumerGroupDescribeRequest;
+use ailurus_wire::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 use ailurus_wire::heartbeat::HeartbeatRequest;
 use ailurus_wire::join_group::{JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse};
@@ -126,6 +129,59 @@ fn a_member_that_disconnects_during_its_join_expires() {
         }
         let alone = join(broker, &alone.member_id).await;
         assert_eq!((alone.members.len(), heartbeat(broker, &alone).await), (1, ErrorCode::None));
+    });
+}
+
+#[test]
+fn a_member_of_a_consumer_group_commits_and_fetches_by_topic_id() {
+    on_shards(2, |broker| async move {
+        broker.create("t", 1, &[]).await;
+        coordinated(broker).await;
+        let join = ConsumerGroupHeartbeatRequest {
+            group_id: "g".into(),
+            rebalance_timeout_ms: 1_000,
+            subscribed_topic_names: Some(vec!["t".into()]),
+            topic_partitions: Some(Vec::new()),
+            ..Default::default()
+        };
+        let joined = loop {
+            match broker.call(0, &join).await {
+                joined if joined.error_code == ErrorCode::None => break joined,
+                _ => rt::sleep(Duration::from_millis(10)).await,
+            }
+        };
+        assert_eq!(broker.call(1, &join).await.error_code, ErrorCode::InvalidRequest, "version 1 needs a member id");
+        let (member_id, id) = (joined.member_id.unwrap(), joined.assignment.unwrap().topic_partitions[0].topic_id);
+        let describe = ConsumerGroupDescribeRequest { group_ids: vec!["g".into(), "h".into()], ..Default::default() };
+        let described = broker.call(1, &describe).await.groups;
+        assert_eq!((&described[0].members[0].member_id, described[0].members[0].member_type), (&member_id, 1));
+        assert!(described[1].error_code.is_error());
+
+        let (ids, errors) = ([TopicId(7), id], [ErrorCode::UnknownTopicId, ErrorCode::None]);
+        let partitions = vec![OffsetCommitRequestPartition { committed_offset: 5, ..Default::default() }];
+        let topic = |topic_id| OffsetCommitRequestTopic { topic_id, name: "t".into(), partitions: partitions.clone() };
+        let request = OffsetCommitRequest {
+            group_id: "g".into(),
+            member_id: member_id.clone(),
+            generation_id_or_member_epoch: joined.member_epoch,
+            topics: ids.map(topic).into(),
+            ..Default::default()
+        };
+        assert_eq!(broker.call(8, &request).await.topics[0].partitions[0].error_code, ErrorCode::UnsupportedVersion);
+        let committed = broker.call(10, &request).await.topics;
+        let committed = committed.iter().map(|topic| (topic.topic_id, topic.partitions[0].error_code));
+        assert_eq!(Vec::from_iter(committed), Vec::from_iter(ids.into_iter().zip(errors)));
+
+        let fetch = async |topics| {
+            let (member_id, member_epoch) = (Some(member_id.clone()), joined.member_epoch);
+            let groups = vec![OffsetFetchRequestGroup { group_id: "g".into(), member_id, member_epoch, topics }];
+            let answer = broker.call(10, &OffsetFetchRequest { groups, ..Default::default() }).await;
+            let topics = answer.groups[0].topics.iter().map(|topic| (topic.topic_id, &topic.partitions[0]));
+            Vec::from_iter(topics.map(|(id, partition)| (id, partition.committed_offset, partition.error_code)))
+        };
+        let topic = |topic_id| OffsetFetchRequestTopics { topic_id, partition_indexes: vec![0], ..Default::default() };
+        assert_eq!(fetch(Some(ids.map(topic).into())).await, [(ids[0], -1, errors[0]), (id, 5, errors[1])]);
+        assert_eq!(fetch(None).await, [(id, 5, ErrorCode::None)]);
     });
 }
 

@@ -3,7 +3,6 @@
 use crate::error::GroupError;
 use crate::format::Record;
 use crate::group::classic::{ClassicGroup, Phase};
-use crate::group::effects::Cx;
 use crate::group::offsets::InUse;
 use crate::request::CommitRequest;
 use crate::subscription;
@@ -51,10 +50,8 @@ impl ClassicGroup {
         self.phase == Phase::Empty && self.pending.is_empty()
     }
 
-    /// Writes the tombstone of the group, if the log has a record of it.
-    pub(crate) fn remove(&self, cx: &mut Cx<'_>) {
-        if self.stored {
-            cx.effects.records.push(Record::Group { group: self.id.to_string(), value: None });
-        }
+    /// Returns the tombstone of the group, if the log has a record of it.
+    pub(crate) fn tombstone(&self) -> Option<Record> {
+        self.stored.then(|| Record::Group { group: self.id.to_string(), value: None })
     }
 }

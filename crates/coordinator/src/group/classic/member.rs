@@ -100,6 +100,20 @@ impl Member {
         self.rebalance_timeout_ms = rebalance_timeout(request);
     }
 
+    /// Returns a request that describes the member.
+    pub(crate) fn as_join(&self) -> JoinRequest {
+        JoinRequest {
+            member_id: self.id.clone(),
+            instance_id: self.instance_id.clone(),
+            client_id: self.client_id.clone(),
+            client_host: self.client_host.clone(),
+            session_timeout_ms: self.session_timeout_ms,
+            rebalance_timeout_ms: self.rebalance_timeout_ms,
+            protocols: self.protocols.clone(),
+            ..JoinRequest::default()
+        }
+    }
+
     /// Starts the session timeout.
     pub(crate) fn start_session(&mut self, now: Tick) {
         self.session_ends = Some(now.plus_ms(self.session_timeout_ms.max(0) as u64));

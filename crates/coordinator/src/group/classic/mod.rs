@@ -43,9 +43,10 @@ use crate::error::GroupError;
 use crate::format::{GroupMetadata, MemberMetadata};
 pub(crate) use crate::group::classic::join::Joining;
 use crate::group::classic::member::{Member, Members};
+pub(crate) use crate::group::classic::sync::fits_record;
 use crate::group::effects::{Cx, Effects};
 use crate::group::event::{EventKind, GroupEvent};
-use crate::request::{DescribedGroup, DescribedMember, GroupState, JoinReply, SyncReply};
+use crate::request::{DescribedGroup, DescribedMember, GroupState, JoinReply, JoinRequest, SyncReply};
 use crate::subscription;
 
 /// The state of the group, with its deadline.
@@ -123,6 +124,16 @@ impl ClassicGroup {
             Phase::Completing { .. } => GroupState::CompletingRebalance,
             Phase::Stable { .. } => GroupState::Stable,
         }
+    }
+
+    pub(crate) fn generation(&self) -> i32 {
+        self.generation
+    }
+
+    /// Iterates over the members, each as the request with which it would join again, and with its
+    /// assignment.
+    pub(crate) fn joins(&self) -> impl Iterator<Item = (JoinRequest, &[u8])> {
+        self.members.iter().map(|member| (member.as_join(), &*member.assignment))
     }
 
     pub(crate) fn members_count(&self) -> usize {

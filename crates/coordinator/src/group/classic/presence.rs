@@ -107,7 +107,9 @@ impl ClassicGroup {
         self.pending.retain(|_, ends| *ends > now);
         let silent = self.members.ids(|member| member.session_ends.is_some_and(|ends| ends <= now));
         let gone = self.remove_members(cx, silent);
-        self.after_removal(cx, Cause::of(Why::SessionTimedOut, &gone));
+        // Only a downgrade stores a member without a session.
+        let is_downgraded = gone.iter().all(|member| member.session_timeout_ms == 0);
+        self.after_removal(cx, Cause::of(if is_downgraded { Why::Downgraded } else { Why::SessionTimedOut }, &gone));
         match self.phase {
             Phase::Preparing { deadline, initial } if deadline <= now => self.close_at_deadline(cx, initial),
             Phase::Completing { deadline } | Phase::Stable { deadline: Some(deadline) } if deadline <= now => {

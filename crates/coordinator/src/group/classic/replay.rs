@@ -68,9 +68,10 @@ impl ClassicGroup {
     }
 
     /// Applies the removal of the group. Its offsets stay, because they have their own tombstones.
+    /// If requests are parked, the group is being upgraded, and their members join its successor.
     fn replay_removal(&mut self, cx: &mut Cx<'_>) {
         for id in self.members.ids(|_| true) {
-            self.remove_member(cx, &id, GroupError::UnknownMemberId);
+            self.remove_member(cx, &id, GroupError::RebalanceInProgress);
         }
         let pending = std::mem::take(&mut self.pending);
         *self = ClassicGroup { pending, ..ClassicGroup::new(self.id.clone()) };

@@ -3,7 +3,7 @@
 use ailurus_base::HashMap;
 
 use crate::error::GroupError;
-use crate::format::Record;
+use crate::format::{GroupMetadata, Record};
 use crate::group::classic::{ClassicGroup, Phase};
 use crate::group::effects::Cx;
 use crate::request::{SyncReply, SyncRequest, Token};
@@ -59,8 +59,7 @@ impl ClassicGroup {
     fn propose_assignment(&mut self, cx: &mut Cx<'_>, request: SyncRequest) {
         let assigned: HashMap<String, bytes::Bytes> = request.assignments.into_iter().collect();
         let stored = self.snapshot(cx.now, |member| assigned.get(&member.id).cloned().unwrap_or_default());
-        let opaque = stored.members.iter().map(|member| member.subscription.len() + member.assignment.len());
-        if opaque.sum::<usize>() > GROUP_BYTES_MAX {
+        if !fits_record(&stored) {
             // Same error as Kafka's for a group that does not fit into a record.
             return self.refuse_syncs(cx, GroupError::UnknownServerError);
         }
@@ -112,6 +111,12 @@ impl ClassicGroup {
             *deadline = None;
         }
     }
+}
+
+/// Returns whether the group may be written as one record.
+pub(crate) fn fits_record(group: &GroupMetadata) -> bool {
+    group.members.iter().map(|member| member.subscription.len() + member.assignment.len()).sum::<usize>()
+        <= GROUP_BYTES_MAX
 }
 
 /// Maximum size of the members' metadata and assignments in one record, in bytes. This suffices for

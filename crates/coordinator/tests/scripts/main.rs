@@ -7,6 +7,7 @@
 //!
 //! ```text
 //! config delay=MS max-size=N retention=MS          only as the first command, or before a reload
+//!        policy=P memory=BYTES
 //! events                                            from now on, show the broker's log output
 //! client NAME ...                                   arguments for later joins of this client
 //! stable NAME ...                                   these join and sync silently; NAME gets `for-NAME`
@@ -15,7 +16,8 @@
 //! heartbeat NAME [gen=N] [id=ID] [instance=I]
 //! leave NAME|instance=I|id=ID ...
 //! commit NAME|- topic/partition=offset[@epoch][:metadata] ... [gen=N] [id=ID] [instance=I] [retain=MS]
-//! fetch [topic/partition ...] [member-epoch=N]
+//!        [v=8] [type=transactional]
+//! fetch [topic/partition ...] [id=ID] [member-epoch=N]
 //! offset-delete topic/partition ...
 //! describe · list [states=A,B] [types=classic] · delete · expire · drop-topic NAME
 //! after MS                                          advance the time; deadlines fire when due
@@ -24,11 +26,16 @@
 //! close                                             leadership is lost
 //! ```
 //!
+//! [`consumer`] has the commands for consumer groups. `assign=NAME:@t1/0+t1/1` is an assignment of
+//! partitions, and `protocols=range:t1@t1/0` a subscription with owned partitions.
+//!
 //! `*N` in place of topics or of an assigned text stands for N bytes. All commands apply to the
 //! group `g` unless `group=` names another one. NAME is a client, which remembers the member id and
 //! the generation that it received. Member ids are shown as `NAME-#N`, with the N-th UUID.
 
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test: its data lies in the file system")]
+
+mod consumer;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -37,11 +44,14 @@ use std::rc::Rc;
 
 use ailurus_coordinator::format::{MemberMetadata, Record};
 use ailurus_coordinator::{
-    Answer, Cause, CommitPartition, CommitRequest, Effects, EventKind, FetchRequest, GroupConfig, GroupError,
+    Answer, Catalog, Cause, CommitPartition, CommitRequest, Effects, EventKind, FetchRequest, GroupConfig, GroupError,
     GroupEvent, GroupState, HeartbeatRequest, JoinReply, JoinRequest, LeaveRequest, LeavingMember, ListFilter, Now,
     OffsetDeleteRequest, PartitionErrors, Protocol, Refuse, Slice, SyncReply, SyncRequest, Tick, Token,
 };
+use ailurus_settings::MigrationPolicy;
 use bytes::Bytes;
+
+use crate::consumer::{Consumers, encode_partitions, show_assignment};
 
 const BASE_UNIX_MS: i64 = 1_000_000;
 
@@ -56,6 +66,7 @@ struct World {
     clients: BTreeMap<String, Client>,
     next_append: Option<GroupError>,
     show_events: bool,
+    consumers: Consumers,
     out: String,
 }
 
@@ -92,6 +103,13 @@ const KEYS: &[&str] = &[
     "delay",
     "max-size",
     "retention",
+    "policy",
+    "memory",
+    "topics",
+    "regex",
+    "assignor",
+    "epoch",
+    "owned",
 ];
 
 impl<'a> Args<'a> {
@@ -122,8 +140,10 @@ impl<'a> Args<'a> {
 impl World {
     fn new() -> Self {
         let config = GroupConfig::default();
+        let consumers = Consumers::default();
         World {
-            slice: Slice::new(Rc::new(config.clone())),
+            slice: Slice::new(Rc::new(config.clone())).with_catalog(consumers.catalog.clone()),
+            consumers,
             config,
             log: Vec::new(),
             tick: 0,
@@ -135,6 +155,10 @@ impl World {
             show_events: false,
             out: String::new(),
         }
+    }
+
+    fn empty_slice(&self) -> Slice {
+        Slice::new(Rc::new(self.config.clone())).with_catalog(self.consumers.catalog.clone())
     }
 
     fn now(&self) -> Now {
@@ -184,6 +208,13 @@ impl World {
             }
             "reload" => self.reload(),
             "close" => self.close(),
+            "topic" => self.topic(&args),
+            "beat" => self.beat(&args),
+            "settle" => self.settle(&args),
+            "consumers" => self.describe_consumers(&args),
+            "records" => self.consumers.show_records = true,
+            "compact" => self.compact(),
+            "lose" => self.log.truncate(self.log.len() - args.words[0].parse::<usize>().expect("a count")),
             other => panic!("no such command: {other}"),
         }
     }
@@ -192,9 +223,17 @@ impl World {
         let config = &mut self.config;
         config.initial_rebalance_delay_ms = args.number("delay").unwrap_or(config.initial_rebalance_delay_ms);
         config.max_size = args.number("max-size").unwrap_or(config.max_size);
+        config.consumer_max_size = config.max_size;
+        config.group_bytes_max = args.number("memory").unwrap_or(config.group_bytes_max);
+        config.migration_policy = match args.pairs.get("policy").copied() {
+            Some("upgrade") => MigrationPolicy::Upgrade,
+            Some("downgrade") => MigrationPolicy::Downgrade,
+            Some(other) => panic!("no such policy: {other}"),
+            None => config.migration_policy,
+        };
         config.offsets_retention_ms = args.number("retention").unwrap_or(config.offsets_retention_ms);
         if self.tokens == 0 && self.log.is_empty() {
-            self.slice = Slice::new(Rc::new(self.config.clone()));
+            self.slice = self.empty_slice();
         }
     }
 
@@ -213,7 +252,10 @@ impl World {
             }
             None => {
                 for record in &records {
-                    self.say(format!("log: {}", show_record(record)));
+                    match record {
+                        Record::Consumer { .. } if !self.consumers.show_records => {}
+                        record => self.say(format!("log: {}", show_record(record, &self.consumers))),
+                    }
                     self.log.push(record.encode());
                 }
                 self.slice.appended(now, &records, &mut effects);
@@ -315,9 +357,10 @@ impl World {
         let name = args.words[0].to_owned();
         let assign = |pair: &str| {
             let (who, what) = pair.split_once(':').expect("NAME:text");
-            let what = match what.strip_prefix('*') {
-                Some(count) => vec![b'?'; count.parse().unwrap()],
-                None => what.as_bytes().to_vec(),
+            let what = match what.split_at_checked(1) {
+                Some(("*", count)) => vec![b'?'; count.parse().unwrap()],
+                Some(("@", partitions)) => [vec![0, 0], encode_partitions(partitions), vec![0xff; 4]].concat(),
+                _ => what.as_bytes().to_vec(),
             };
             (self.client(who).member_id, Bytes::from(what))
         };
@@ -371,14 +414,18 @@ impl World {
         let name = args.words[0];
         let outside = Client { generation: -1, ..Client::default() };
         let client = if name == "-" { outside } else { self.client(name) };
+        let topics = by_topic(args.words[1..].iter().map(|word| commit_partition(word)));
+        let id_of = |name: &String| Some((name.clone(), Some(self.consumers.catalog.topic(name)?.id)));
         let request = CommitRequest {
             group_id: args.group(),
             generation: args.number("gen").unwrap_or(client.generation),
             member_id: args.text("id").map(lengthen).unwrap_or(client.member_id),
             instance_id: args.text("instance").or(client.instance),
             retention_ms: args.number("retain"),
-            topics: by_topic(args.words[1..].iter().map(|word| commit_partition(word))),
-            ..CommitRequest::default()
+            predates_epochs: args.number("v").is_some_and(|version: i16| version < 9),
+            transactional: args.pairs.get("type") == Some(&"transactional"),
+            topic_ids: topics.iter().filter_map(|(name, _)| id_of(name)).collect(),
+            topics,
         };
         let reply = self.with_effects(|slice, now, fx| slice.commit(now, request, fx));
         self.say(format!("{name} committed: {}", show_partitions(&reply)));
@@ -389,6 +436,7 @@ impl World {
         let request = FetchRequest {
             require_stable: false,
             group_id: args.group(),
+            member_id: args.text("id").unwrap_or_default(),
             member_epoch: args.number("member-epoch").unwrap_or(-1),
             topics: (!topics.is_empty()).then_some(topics),
         };
@@ -476,7 +524,7 @@ impl World {
     }
 
     fn reload(&mut self) {
-        let mut slice = Slice::new(Rc::new(self.config.clone()));
+        let mut slice = self.empty_slice();
         for (key, value) in &self.log {
             let record = Record::decode(key, value.as_deref()).unwrap().expect("we write no other kind");
             slice.load(self.now(), &record);
@@ -487,7 +535,8 @@ impl World {
     }
 
     fn close(&mut self) {
-        let slice = std::mem::replace(&mut self.slice, Slice::new(Rc::new(self.config.clone())));
+        let empty = self.empty_slice();
+        let slice = std::mem::replace(&mut self.slice, empty);
         for (token, answer) in slice.close(GroupError::NotCoordinator).answers {
             self.answer(token, answer);
         }
@@ -535,6 +584,9 @@ fn subscription(topics: &str) -> Bytes {
     if let Some(opaque) = topics.strip_prefix('!') {
         return Bytes::copy_from_slice(opaque.as_bytes());
     }
+    if let Some((topics, owned)) = topics.split_once('@') {
+        return [&[0, 1], &subscription(topics)[2..], &encode_partitions(owned)].concat().into();
+    }
     let (topics, user_data) = topics.split_once('~').unwrap_or((topics, ""));
     let names: Vec<_> = topics.split('+').filter(|name| !name.is_empty()).collect();
     let mut bytes = vec![0, 0];
@@ -549,7 +601,7 @@ fn subscription(topics: &str) -> Bytes {
 }
 
 fn show_metadata(bytes: &[u8]) -> String {
-    if bytes.get(..2) != Some(&[0, 0]) {
+    if !matches!(bytes, [0, 0 | 1, ..]) {
         return show_bytes(bytes);
     }
     let mut names = Vec::new();
@@ -559,7 +611,8 @@ fn show_metadata(bytes: &[u8]) -> String {
         names.push(String::from_utf8(rest[2..2 + length].to_vec()).unwrap());
         rest = &rest[2 + length..];
     }
-    let user_data = if rest.len() > 4 { format!("~{}", show_bytes(&rest[4..])) } else { String::new() };
+    let user_data =
+        if rest.len() > 4 && bytes[1] == 0 { format!("~{}", show_bytes(&rest[4..])) } else { String::new() };
     names.join("+") + &user_data
 }
 
@@ -600,7 +653,11 @@ fn text(value: &str) -> &str {
 }
 
 fn show_bytes(bytes: &[u8]) -> String {
-    if bytes.is_empty() { "-".to_owned() } else { String::from_utf8_lossy(bytes).into_owned() }
+    match bytes {
+        [] => "-".to_owned(),
+        [0, ..] => show_assignment(bytes),
+        _ => String::from_utf8_lossy(bytes).into_owned(),
+    }
 }
 
 fn show_error(error: Option<GroupError>) -> &'static str {
@@ -615,6 +672,7 @@ fn show_event(event: &GroupEvent) -> String {
     let kind = match &event.kind {
         EventKind::Rebalance(why) => cause("rebalance", why),
         EventKind::Removed(why) => cause("removed", why),
+        EventKind::TopicsChanged => "topics changed".to_owned(),
         EventKind::Stable { generation } => format!("stable gen={generation}"),
     };
     format!("{} members={} {kind}", event.group, event.members)
@@ -666,8 +724,9 @@ fn show_sync(reply: &SyncReply) -> String {
     }
 }
 
-fn show_record(record: &Record) -> String {
+fn show_record(record: &Record, consumers: &Consumers) -> String {
     match record {
+        Record::Consumer { record, .. } => consumers.show_record(record),
         Record::Offset { group, topic, partition, value: None } => format!("offset {group} {topic}/{partition} gone"),
         Record::Offset { group, topic, partition, value: Some(value) } => {
             let epoch = if value.leader_epoch >= 0 { format!("@{}", value.leader_epoch) } else { String::new() };

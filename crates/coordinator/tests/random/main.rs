@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
+mod consumer;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -294,8 +296,7 @@ impl World {
     fn check(&self) {
         let loaded = self.loaded();
         for group in GROUPS {
-            let all =
-                FetchRequest { group_id: group.to_owned(), member_epoch: -1, require_stable: false, topics: None };
+            let all = FetchRequest { group_id: group.to_owned(), member_epoch: -1, ..FetchRequest::default() };
             assert_eq!(self.slice.fetch(&all, |_, _| true), loaded.fetch(&all, |_, _| true), "offsets of {group}");
             let (ours, theirs) = (self.slice.describe(group), loaded.describe(group));
             if ours.state == GroupState::Stable {

@@ -1,0 +1,247 @@
+//! ConsumerGroupHeartbeat: admits members, fences those with an old epoch, and tells each member
+//! its partitions.
+
+use std::rc::Rc;
+
+use crate::config::GroupConfig;
+use crate::consumer_request::{
+    AWAY_EPOCH, ConsumerHeartbeat, ConsumerHeartbeatReply, GroupRefusal, JOIN_EPOCH, LEAVE_EPOCH,
+};
+use crate::error::GroupError;
+use crate::format::consumer::{ConsumerRecord, Current, Held, Profile, Progress, Subscription, by_topic};
+use crate::format::string_fits;
+use crate::group::classic::ClassicGroup;
+use crate::group::consumer::ConsumerGroup;
+use crate::group::effects::Cx;
+use crate::group::event::{EventKind, Why};
+use crate::pattern::Pattern;
+
+/// Maximum size of the topic names in a subscription, in bytes. The metadata of a classic member
+/// has the same limit.
+const NAMES_BYTES_MAX: usize = 1 << 20;
+
+type Reply = Result<ConsumerHeartbeatReply, GroupRefusal>;
+
+impl ConsumerHeartbeat {
+    /// Checks the request as far as that is possible without its group.
+    pub(crate) fn check(&self, config: &GroupConfig) -> Result<(), GroupRefusal> {
+        let joins = self.member_epoch == JOIN_EPOCH;
+        let optional = [&self.instance_id, &self.rack_id, &self.regex].into_iter().flatten();
+        let names = || self.topics.iter().flatten();
+        let ids = [&self.group_id, &self.member_id, &self.client_id, &self.client_host];
+        let problems = [
+            (self.group_id.trim().is_empty(), "the group id is empty"),
+            (self.member_id.trim().is_empty(), "the member id is empty"),
+            (self.instance_id.as_ref().is_some_and(|id| id.trim().is_empty()), "the instance id is empty"),
+            (self.member_epoch < AWAY_EPOCH, "the member epoch is below -2"),
+            (self.member_epoch == AWAY_EPOCH && self.instance_id.is_none(), "member epoch -2 needs an instance id"),
+            (joins && self.rebalance_timeout_ms.is_none(), "a member that joins needs a rebalance timeout"),
+            (joins && self.topics.is_none() && self.regex.is_none(), "a member that joins needs a subscription"),
+            (
+                joins && self.owned.as_ref().is_none_or(|owned| !owned.is_empty()),
+                "a member that joins must send an empty list of partitions",
+            ),
+            (!ids.into_iter().chain(optional).chain(names()).all(|it| string_fits(it)), "a string is too long"),
+            (names().map(String::len).sum::<usize>() > NAMES_BYTES_MAX, "the subscription is too large"),
+        ];
+        if let Some((_, problem)) = problems.into_iter().find(|(applies, _)| *applies) {
+            return Err(GroupRefusal::new(GroupError::InvalidRequest, problem));
+        }
+        let offered = || config.assignors.iter().map(|assignor| assignor.name());
+        if self.assignor.as_ref().is_some_and(|wanted| offered().all(|name| name != wanted)) {
+            let message = format!("the broker has these assignors: {}", Vec::from_iter(offered()).join(", "));
+            return Err(GroupRefusal::new(GroupError::UnsupportedAssignor, message));
+        }
+        Ok(())
+    }
+
+    /// Returns true if the member repeats all fields, as it does after an error.
+    fn is_full(&self) -> bool {
+        self.rebalance_timeout_ms.is_some() && self.owned.is_some() && (self.topics.is_some() || self.regex.is_some())
+    }
+}
+
+impl ConsumerGroup {
+    /// Handles a heartbeat that has passed [`ConsumerHeartbeat::check`].
+    pub(crate) fn heartbeat(&mut self, cx: &mut Cx<'_>, request: ConsumerHeartbeat) -> Reply {
+        self.try_decide(cx, |group, cx| match request.member_epoch {
+            LEAVE_EPOCH | AWAY_EPOCH => group.leave(cx, &request),
+            _ => group.stay(cx, request),
+        })
+    }
+
+    /// Handles the join of the first member with the consumer protocol. The group takes the place of
+    /// `classic`, including its members.
+    pub(crate) fn succeed(&mut self, cx: &mut Cx<'_>, classic: &ClassicGroup, request: ConsumerHeartbeat) -> Reply {
+        self.try_decide(cx, |group, cx| {
+            group.upgrade(cx, classic)?;
+            group.stay(cx, request)
+        })
+    }
+
+    /// Handles the heartbeat of a member that joins or remains.
+    fn stay(&mut self, cx: &mut Cx<'_>, mut request: ConsumerHeartbeat) -> Reply {
+        let id: Rc<str> = Rc::from(request.member_id.as_str());
+        if request.member_epoch == JOIN_EPOCH {
+            self.admit(cx, &id, request.instance_id.as_deref())?;
+        } else {
+            self.check_epoch(&request)?;
+        }
+        let is_full = request.is_full();
+        let profile = self.changed_profile(&mut request)?;
+        self.update_member(cx, &id, profile)?;
+        let has_changed = self.reconcile(cx, &id, request.owned.as_ref());
+        self.start_session(cx, &id);
+        let current = self.member(&id).current();
+        // A member whose last reply was lost has the previous epoch, or sends a full request.
+        let must_tell = has_changed || is_full || request.member_epoch != current.epoch;
+        Ok(ConsumerHeartbeatReply {
+            member_epoch: current.epoch,
+            heartbeat_interval_ms: cx.catalog.group_config(&self.id).consumer_heartbeat_interval_ms,
+            assignment: must_tell.then(|| by_topic(current.assigned.keys().copied())),
+        })
+    }
+
+    /// Checks that a member may join. A static member takes the place of its predecessor.
+    fn admit(&mut self, cx: &Cx<'_>, id: &Rc<str>, instance_id: Option<&str>) -> Result<(), GroupRefusal> {
+        let Some(before) = instance_id.and_then(|instance_id| self.stored.instance(instance_id)).cloned() else {
+            return self.check_size(cx, id);
+        };
+        // A classic member cannot announce that it leaves in order to return.
+        let member = self.member(&before);
+        if before != *id && member.current().epoch != AWAY_EPOCH && !member.is_classic() {
+            let message = "the member with the same group.instance.id has not left the group";
+            return Err(GroupRefusal::new(GroupError::UnreleasedInstanceId, message));
+        }
+        if before != *id {
+            self.replace(&before, id);
+        }
+        Ok(())
+    }
+
+    /// Checks that the member exists or that the group has space for another one.
+    pub(super) fn check_size(&self, cx: &Cx<'_>, id: &str) -> Result<(), GroupRefusal> {
+        let max = cx.config.consumer_max_size;
+        if self.stored.member(id).is_none() && self.members_count() >= max {
+            let message = format!("the group has {max} members, the limit of group.consumer.max.size");
+            return Err(GroupRefusal::new(GroupError::GroupMaxSizeReached, message));
+        }
+        Ok(())
+    }
+
+    /// Passes the profile and the partitions of a static member on to its next member id.
+    pub(super) fn replace(&mut self, before: &Rc<str>, id: &Rc<str>) {
+        let member = self.member(before);
+        let (profile, target) = (member.profile().clone(), member.has_target().then(|| member.target().clone()));
+        let current = Current { epoch: JOIN_EPOCH, previous_epoch: JOIN_EPOCH, ..at_rest(member.current()) };
+        self.remove_member(before);
+        self.write(ConsumerRecord::Profile(id.clone(), Some(profile)));
+        self.write(ConsumerRecord::Target(id.clone(), target));
+        self.write(ConsumerRecord::Current(id.clone(), Some(current)));
+    }
+
+    /// Checks that the member exists and, if `instance_id` is given, that it is the current member
+    /// with this instance id.
+    pub(super) fn check_member(&self, id: &str, instance_id: Option<&str>) -> Result<(), GroupError> {
+        if let Some(instance_id) = instance_id
+            && **self.stored.instance(instance_id).ok_or(GroupError::UnknownMemberId)? != *id
+        {
+            return Err(GroupError::FencedInstanceId);
+        }
+        self.stored.member(id).map(|_| ()).ok_or(GroupError::UnknownMemberId)
+    }
+
+    /// Checks that the member knows its epoch. It may still have the previous one if a reply was
+    /// lost, as long as it owns no partition that it had to give up.
+    fn check_epoch(&self, request: &ConsumerHeartbeat) -> Result<(), GroupRefusal> {
+        self.check_member(&request.member_id, request.instance_id.as_deref())?;
+        let member = self.member(&request.member_id);
+        if member.is_classic() {
+            return Err(GroupError::UnknownMemberId.into());
+        }
+        let (Current { epoch, previous_epoch, assigned, revoking, .. }, told) =
+            (member.current(), request.member_epoch);
+        let is_its_own = |partition| assigned.contains_key(partition) || revoking.contains_key(partition);
+        let owns_no_more = || request.owned.as_ref().is_some_and(|owned| owned.iter().all(is_its_own));
+        if told == *epoch || (told == *previous_epoch && *epoch != AWAY_EPOCH && owns_no_more()) {
+            return Ok(());
+        }
+        let message = format!("the member's epoch is {epoch}, not {told}; it must give up its partitions and rejoin");
+        Err(GroupRefusal::new(GroupError::FencedMemberEpoch, message))
+    }
+
+    /// Returns the member's profile with the fields of the request.
+    fn changed_profile(&self, request: &mut ConsumerHeartbeat) -> Result<Profile, GroupRefusal> {
+        let before = self.stored.member(&request.member_id).map(|it| it.profile().clone()).unwrap_or_default();
+        // A member that joins may be another process, which inherits nothing but its identity.
+        let before = match request.member_epoch {
+            JOIN_EPOCH => Profile { instance_id: before.instance_id, ..Profile::default() },
+            _ => before,
+        };
+        let mut subscription = before.subscription;
+        if request.topics.is_some() || request.regex.is_some() {
+            let names = request.topics.take().unwrap_or_else(|| subscription.names.clone());
+            let regex = request.regex.take().or_else(|| subscription.regex.clone()).filter(|it| !it.is_empty());
+            if let Some(regex) = regex.as_ref().filter(|regex| !self.stored.matches().contains_key(*regex)) {
+                Pattern::compile(regex).map_err(|why| GroupRefusal::new(GroupError::InvalidRegularExpression, why))?;
+            }
+            subscription = Rc::new(Subscription { names, regex });
+        }
+        Ok(Profile {
+            instance_id: request.instance_id.take().or(before.instance_id),
+            rack_id: request.rack_id.take().or(before.rack_id).filter(|rack| !rack.is_empty()),
+            client_id: std::mem::take(&mut request.client_id),
+            client_host: std::mem::take(&mut request.client_host),
+            subscription,
+            rebalance_timeout_ms: request.rebalance_timeout_ms.unwrap_or(before.rebalance_timeout_ms),
+            assignor: request.assignor.take().or(before.assignor),
+            classic: None,
+        })
+    }
+
+    /// Stores the profile of a member if it has changed, and updates the target assignment. Only a
+    /// member that joins or changes its subscription is refused for lack of memory.
+    pub(super) fn update_member(
+        &mut self,
+        cx: &mut Cx<'_>,
+        id: &Rc<str>,
+        profile: Profile,
+    ) -> Result<(), GroupRefusal> {
+        let before = self.stored.member(id).map(|member| member.profile());
+        let why = match before {
+            None => Some(Why::Joined),
+            Some(before) => (before.subscription != profile.subscription).then_some(Why::Resubscribed),
+        };
+        if before != Some(&profile) {
+            self.write(ConsumerRecord::Profile(id.clone(), Some(profile)));
+        }
+        if let Some(why) = why {
+            self.event(cx, EventKind::Rebalance(self.cause(why, id, 1)));
+        }
+        let profile_fits = self.has_space(0);
+        if profile_fits && (self.update_target(cx) || why.is_none()) {
+            return Ok(());
+        }
+        Err(GroupRefusal::new(GroupError::GroupMaxSizeReached, "the broker's memory for groups is used up"))
+    }
+
+    fn leave(&mut self, cx: &mut Cx<'_>, request: &ConsumerHeartbeat) -> Reply {
+        self.check_member(&request.member_id, request.instance_id.as_deref())?;
+        let id: Rc<str> = Rc::from(request.member_id.as_str());
+        if request.member_epoch == AWAY_EPOCH {
+            let away = Current { epoch: AWAY_EPOCH, ..at_rest(self.member(&id).current()) };
+            self.write(ConsumerRecord::Current(id.clone(), Some(away)));
+            self.start_session(cx, &id);
+        } else {
+            self.remove_members(cx, &[id], Why::Left);
+        }
+        Ok(ConsumerHeartbeatReply { member_epoch: request.member_epoch, heartbeat_interval_ms: 0, assignment: None })
+    }
+}
+
+/// Returns the assignment of a static member whose process has ended. It revokes nothing any more,
+/// and the next process has its partitions from the start.
+fn at_rest(current: &Current) -> Current {
+    let assigned = current.assigned.keys().map(|partition| (*partition, JOIN_EPOCH)).collect();
+    Current { progress: Progress::Stable, assigned, revoking: Held::new(), ..*current }
+}

@@ -1,0 +1,176 @@
+//! The members of a consumer group (KIP-848). The broker assigns the partitions, and each member
+//! moves to its new assignment on its own, while the other members go on consuming.
+//!
+//! ```text
+//!  members, subscriptions, topics        assignor                      heartbeats of a member
+//!  ───────────▶ group epoch ───────────▶ target assignment ──────────▶ its current assignment
+//! ```
+//!
+//! Everything except deadlines and the progress of searches is stored. A decision has several steps,
+//! each of which needs the results of the previous ones. So it applies its records as it writes
+//! them, and takes them back when it ends: only replay changes the stored state for good.
+//!
+//! Invariants:
+//!
+//! - A partition is given to a member only while it is in no other member's current assignment.
+//! - Every member has a session deadline.
+//! - The group recovers from any prefix of a decision's records. Its epoch follows from comparing
+//!   the state with a stored fingerprint, not from the event that changed the state.
+//!
+//! Reading order: `stored`; `heartbeat`; `target` with `demand` and `matching`; `reconcile`;
+//! `presence` with `deadlines`; `replay`; `queries`; `classic_members` and `migration`.
+
+mod classic_members;
+mod deadlines;
+mod demand;
+mod heartbeat;
+mod matching;
+mod migration;
+mod presence;
+mod queries;
+mod reconcile;
+mod replay;
+mod stored;
+mod target;
+
+use std::rc::Rc;
+
+use ailurus_model::Revision;
+
+use crate::clock::Tick;
+use crate::format::Record;
+use crate::format::consumer::{ConsumerRecord, Partitions};
+use crate::group::consumer::deadlines::Deadlines;
+use crate::group::consumer::matching::Matcher;
+use crate::group::consumer::stored::{Member, Stored};
+use crate::group::effects::Cx;
+use crate::group::event::{Cause, EventKind, GroupEvent, Why};
+use crate::request::GroupState;
+
+/// Memory used for a consumer group without members, in bytes: its structure and the first node of
+/// each of its maps.
+const GROUP_BYTES: u64 = 4096;
+
+/// A consumer group, as described in the [module documentation](self).
+pub(crate) struct ConsumerGroup {
+    id: Rc<str>,
+    stored: Stored,
+    deadlines: Deadlines,
+    matcher: Matcher,
+    /// The revision of the catalog for which the target assignment is known to be up to date. It
+    /// spares most heartbeats a look at the other members.
+    up_to_date: Option<Revision>,
+    /// Empty between two decisions.
+    draft: Draft,
+}
+
+/// The decision in progress.
+#[derive(Default)]
+struct Draft {
+    records: Vec<Record>,
+    /// The records that restore the stored state, in the order of the changes.
+    undo: Vec<ConsumerRecord>,
+    /// The size up to which the group may grow, in bytes.
+    bytes_max: u64,
+}
+
+impl ConsumerGroup {
+    pub(crate) fn new(id: Rc<str>) -> Self {
+        ConsumerGroup {
+            id,
+            stored: Stored::default(),
+            deadlines: Deadlines::default(),
+            matcher: Matcher::default(),
+            up_to_date: None,
+            draft: Draft::default(),
+        }
+    }
+
+    pub(crate) fn state(&self) -> GroupState {
+        self.stored.state()
+    }
+
+    pub(crate) fn members_count(&self) -> usize {
+        self.stored.members().len()
+    }
+
+    /// Returns true if the log has no record of the group.
+    pub(crate) fn is_blank(&self) -> bool {
+        self.stored.is_blank()
+    }
+
+    /// Returns the memory that the group uses, in bytes.
+    pub(crate) fn bytes(&self) -> u64 {
+        if self.is_blank() { 0 } else { GROUP_BYTES + self.stored.bytes() }
+    }
+
+    /// Returns the earliest of all deadlines of the group.
+    pub(crate) fn next_deadline(&self) -> Option<Tick> {
+        self.deadlines.next().into_iter().chain(self.matcher.due()).min()
+    }
+
+    /// Runs a decision, and passes on the records that it has written unless it fails.
+    fn try_decide<R, E>(
+        &mut self,
+        cx: &mut Cx<'_>,
+        decision: impl FnOnce(&mut Self, &mut Cx<'_>) -> Result<R, E>,
+    ) -> Result<R, E> {
+        let (records, events) = (cx.effects.records.len(), cx.effects.events.len());
+        let result = self.decide(cx, decision);
+        if result.is_err() {
+            cx.effects.records.truncate(records);
+            cx.effects.events.truncate(events);
+        }
+        result
+    }
+
+    /// Runs a decision, and passes on the records that it has written.
+    fn decide<R>(&mut self, cx: &mut Cx<'_>, decision: impl FnOnce(&mut Self, &mut Cx<'_>) -> R) -> R {
+        self.draft.bytes_max = self.bytes().saturating_add(cx.space);
+        let result = decision(self, cx);
+        let Draft { mut records, undo, .. } = std::mem::take(&mut self.draft);
+        for record in undo.into_iter().rev() {
+            self.stored.apply(record);
+        }
+        cx.effects.records.append(&mut records);
+        result
+    }
+
+    /// Adds a record to the decision in progress, whose further steps see the result.
+    fn write(&mut self, record: ConsumerRecord) {
+        self.draft.undo.push(self.stored.apply(record.clone()));
+        self.draft.records.push(Record::Consumer { group: self.id.clone(), record });
+    }
+
+    /// Returns whether the decision in progress may use this much more memory.
+    fn has_space(&self, more: u64) -> bool {
+        self.bytes() + more <= self.draft.bytes_max
+    }
+
+    /// Returns a member that the caller knows to exist.
+    fn member(&self, id: &str) -> &Member {
+        self.stored.member(id).expect("the caller has checked the member id")
+    }
+
+    /// Moves a member towards its target assignment. Returns whether its partitions have changed.
+    fn reconcile(&mut self, cx: &mut Cx<'_>, id: &Rc<str>, owned: Option<&Partitions>) -> bool {
+        let member = self.member(id);
+        let Some(next) = reconcile::next(&self.stored, member, owned) else { return false };
+        let (has_changed, generation) = (!next.assigned.keys().eq(member.current().assigned.keys()), next.epoch);
+        self.write(ConsumerRecord::Current(id.clone(), Some(next)));
+        if self.state() == GroupState::Stable {
+            self.event(cx, EventKind::Stable { generation });
+        }
+        has_changed
+    }
+
+    fn event(&self, cx: &mut Cx<'_>, kind: EventKind) {
+        cx.effects.events.push(GroupEvent { group: self.id.to_string(), members: self.members_count(), kind });
+    }
+
+    fn cause(&self, why: Why, id: &str, count: usize) -> Cause {
+        let profile = self.member(id).profile();
+        let (client_id, client_host) = (profile.client_id.clone(), profile.client_host.clone());
+        Cause { why, count, member_id: id.to_owned(), client_id, client_host }
+    }
+}

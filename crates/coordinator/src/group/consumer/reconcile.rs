@@ -1,0 +1,37 @@
+//! Reconciliation: moves a member's current assignment towards its target assignment.
+//!
+//! ```text
+//!            target lacks some of its partitions
+//!   Stable ──────────────────────────────────────▶ Revoking     (keeps its epoch)
+//!    ▲  │ target has partitions of others             │ the member reports that they are revoked
+//!    │  ▼                                             ▼
+//!   Waiting ◀──────────────────────────────── takes the target's epoch and all free partitions
+//! ```
+
+use crate::format::consumer::{Current, Held, Partitions, Progress};
+use crate::group::consumer::stored::{Member, Stored};
+
+/// Returns the next current assignment of a member, or `None` if it stays the same. `owned` has the
+/// partitions that the member reports, if it reports them.
+pub(super) fn next(stored: &Stored, member: &Member, owned: Option<&Partitions>) -> Option<Current> {
+    let (current, target, epoch) = (member.current(), member.target(), stored.target_epoch().epoch);
+    let may_own = |held: &Held| held.keys().any(|partition| owned.is_none_or(|owned| owned.contains(partition)));
+    if (current.progress == Progress::Stable && current.epoch == epoch) || may_own(&current.revoking) {
+        return None;
+    }
+    let (mut assigned, revoking): (Held, Held) = current.assigned.iter().partition(|(it, _)| target.contains(it));
+    if may_own(&revoking) {
+        return Some(Current { progress: Progress::Revoking, assigned, revoking, ..*current });
+    }
+    // The partitions that the member has just revoked are free, although they are still counted.
+    let is_free = |partition| !stored.is_owned(partition) || current.revoking.contains_key(partition);
+    assigned.extend(target.iter().filter(|partition| is_free(partition)).map(|partition| (*partition, epoch)));
+    let next = Current {
+        epoch,
+        previous_epoch: if epoch == current.epoch { current.previous_epoch } else { current.epoch },
+        progress: if assigned.len() == target.len() { Progress::Stable } else { Progress::Waiting },
+        assigned,
+        revoking: Held::new(),
+    };
+    (next != *current).then_some(next)
+}

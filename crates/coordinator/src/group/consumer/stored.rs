@@ -1,0 +1,284 @@
+//! The stored state of a consumer group: the latest value of each of its records, and indexes.
+//!
+//! Records can be applied in any order, because compaction keeps only the last one of each key. A
+//! member exists as long as one of its three records does.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::replace;
+use std::rc::Rc;
+
+use ailurus_base::HashMap;
+use ailurus_model::TopicIdPartition;
+
+use crate::format::consumer::{
+    ConsumerRecord, Current, GroupEpoch, Matches, Partitions, Profile, Progress, Subscription, TargetEpoch,
+};
+use crate::request::GroupState;
+
+/// Memory used for any member, without its names and partitions, in bytes: its structures, the
+/// first node of its maps, and its deadlines.
+const MEMBER_BYTES: u64 = 2048;
+/// Memory used for an assigned partition, in bytes: entries in the target assignment, the current
+/// assignment and the index of owners, whose maps may be half empty.
+pub(super) const PARTITION_BYTES: u64 = 224;
+/// Memory used for a subscription or the matches of an expression, without the names, in bytes.
+const NAMES_BYTES: u64 = 512;
+/// Memory used for a name in a set, without its text, in bytes.
+const NAME_BYTES: u64 = 64;
+
+/// The value of a record. Without a record, it is the default value.
+#[derive(Default, Debug)]
+struct Part<T> {
+    value: T,
+    is_stored: bool,
+}
+
+impl<T: Default> Part<T> {
+    fn replace(&mut self, value: Option<T>) -> Option<T> {
+        let was_stored = replace(&mut self.is_stored, value.is_some());
+        let before = replace(&mut self.value, value.unwrap_or_default());
+        was_stored.then_some(before)
+    }
+}
+
+/// A member of a consumer group.
+#[derive(Default, Debug)]
+pub(super) struct Member {
+    profile: Part<Profile>,
+    target: Part<Partitions>,
+    current: Part<Current>,
+}
+
+impl Member {
+    pub(super) fn profile(&self) -> &Profile {
+        &self.profile.value
+    }
+
+    pub(super) fn target(&self) -> &Partitions {
+        &self.target.value
+    }
+
+    pub(super) fn current(&self) -> &Current {
+        &self.current.value
+    }
+
+    /// Returns true if an assignor has considered the member.
+    pub(super) fn has_target(&self) -> bool {
+        self.target.is_stored
+    }
+
+    pub(super) fn is_classic(&self) -> bool {
+        self.profile().classic.is_some()
+    }
+
+    fn exists(&self) -> bool {
+        self.profile.is_stored || self.target.is_stored || self.current.is_stored
+    }
+
+    /// Returns the memory that the member uses without its subscription, in bytes.
+    fn bytes(&self, id: &str) -> u64 {
+        if !self.exists() {
+            return 0;
+        }
+        let Profile { instance_id, rack_id, client_id, client_host, assignor, classic, .. } = self.profile();
+        let optional = [instance_id, instance_id, rack_id, assignor].into_iter().flatten().map(String::len);
+        let names = id.len() + client_id.len() + client_host.len() + optional.sum::<usize>();
+        let protocols = classic.iter().flat_map(|classic| &classic.protocols);
+        let protocols = protocols.map(|protocol| NAME_BYTES + (protocol.name.len() + protocol.metadata.len()) as u64);
+        let partitions = self.target().len().max(self.current().assigned.len() + self.current().revoking.len());
+        MEMBER_BYTES + names as u64 + protocols.sum::<u64>() + partitions as u64 * PARTITION_BYTES
+    }
+}
+
+/// Returns the memory used for a set of topic names with a regular expression, in bytes.
+pub(super) fn names_bytes(names: &BTreeSet<String>, regex: &str) -> u64 {
+    NAMES_BYTES + 2 * regex.len() as u64 + names.iter().map(|name| NAME_BYTES + name.len() as u64).sum::<u64>()
+}
+
+fn subscription_bytes(subscription: &Subscription) -> u64 {
+    names_bytes(&subscription.names, subscription.regex.as_deref().unwrap_or_default())
+}
+
+/// The stored state, as described in the [module documentation](self).
+#[derive(Default, Debug)]
+pub(super) struct Stored {
+    epoch: Part<GroupEpoch>,
+    target_epoch: Part<TargetEpoch>,
+    /// The members are boxed, because a node of the map has space for eleven.
+    members: BTreeMap<Rc<str>, Box<Member>>,
+    matches: BTreeMap<String, Matches>,
+    /// The instance id and the member id of each static member.
+    instances: BTreeSet<(String, Rc<str>)>,
+    /// The different subscriptions, each with its number of members.
+    subscriptions: BTreeMap<Rc<Subscription>, usize>,
+    /// Number of members whose current assignment contains each partition. It can exceed one only
+    /// while a log is read, or if another program wrote the log.
+    owners: HashMap<TopicIdPartition, u32>,
+    /// Memory used by all of the above, in bytes.
+    bytes: u64,
+}
+
+impl Stored {
+    pub(super) fn epoch(&self) -> GroupEpoch {
+        self.epoch.value
+    }
+
+    pub(super) fn target_epoch(&self) -> TargetEpoch {
+        self.target_epoch.value
+    }
+
+    pub(super) fn member(&self, id: &str) -> Option<&Member> {
+        self.members.get(id).map(Box::as_ref)
+    }
+
+    /// Iterates over the members, ordered by id.
+    pub(super) fn members(&self) -> impl ExactSizeIterator<Item = (&Rc<str>, &Member)> + Clone {
+        self.members.iter().map(|(id, member)| (id, &**member))
+    }
+
+    /// Returns the id of the member with this `group.instance.id`.
+    pub(super) fn instance(&self, instance_id: &str) -> Option<&Rc<str>> {
+        let (found, id) = self.instances.range((instance_id.to_owned(), Rc::from(""))..).next()?;
+        (found == instance_id).then_some(id)
+    }
+
+    /// Iterates over the different subscriptions.
+    pub(super) fn subscriptions(&self) -> impl Iterator<Item = &Subscription> {
+        self.subscriptions.keys().map(Rc::as_ref)
+    }
+
+    pub(super) fn matches(&self) -> &BTreeMap<String, Matches> {
+        &self.matches
+    }
+
+    /// Iterates over the names of the topics of a subscription. A name may occur twice.
+    pub(super) fn topics_of<'a>(&'a self, subscription: &'a Subscription) -> impl Iterator<Item = &'a String> {
+        let matches = subscription.regex.as_ref().and_then(|regex| self.matches.get(regex));
+        subscription.names.iter().chain(matches.into_iter().flat_map(|matches| &matches.topics))
+    }
+
+    /// Returns true if a member consumes the partition or has yet to give it up.
+    pub(super) fn is_owned(&self, partition: &TopicIdPartition) -> bool {
+        self.owners.contains_key(partition)
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Returns true if the log has no record of the group.
+    pub(super) fn is_blank(&self) -> bool {
+        !self.epoch.is_stored && !self.target_epoch.is_stored && self.members.is_empty() && self.matches.is_empty()
+    }
+
+    pub(super) fn state(&self) -> GroupState {
+        let epoch = self.target_epoch().epoch;
+        let has_arrived = |current: &Current| current.progress == Progress::Stable && current.epoch == epoch;
+        if self.members.is_empty() {
+            GroupState::Empty
+        } else if self.epoch().epoch != epoch {
+            GroupState::Assigning
+        } else if self.members.values().all(|member| has_arrived(member.current())) {
+            GroupState::Stable
+        } else {
+            GroupState::Reconciling
+        }
+    }
+
+    /// Applies a record, and returns the record that restores the previous state.
+    pub(super) fn apply(&mut self, record: ConsumerRecord) -> ConsumerRecord {
+        match record {
+            ConsumerRecord::Epoch(epoch) => ConsumerRecord::Epoch(self.epoch.replace(epoch)),
+            ConsumerRecord::TargetEpoch(epoch) => ConsumerRecord::TargetEpoch(self.target_epoch.replace(epoch)),
+            ConsumerRecord::Profile(id, profile) => ConsumerRecord::Profile(id.clone(), self.set_profile(&id, profile)),
+            ConsumerRecord::Target(id, target) => {
+                ConsumerRecord::Target(id.clone(), self.change(&id, |member| member.target.replace(target)))
+            }
+            ConsumerRecord::Current(id, current) => ConsumerRecord::Current(id.clone(), self.set_current(&id, current)),
+            ConsumerRecord::Matches(regex, matches) => {
+                let before = self.set_matches(&regex, matches);
+                ConsumerRecord::Matches(regex, before)
+            }
+        }
+    }
+
+    /// Changes a member, which is added or removed as necessary.
+    fn change<R>(&mut self, id: &Rc<str>, change: impl FnOnce(&mut Member) -> R) -> R {
+        let member = self.members.entry(id.clone()).or_default();
+        self.bytes -= member.bytes(id);
+        let result = change(member);
+        self.bytes += member.bytes(id);
+        if !member.exists() {
+            self.members.remove(id);
+        }
+        result
+    }
+
+    fn set_profile(&mut self, id: &Rc<str>, mut profile: Option<Profile>) -> Option<Profile> {
+        let instance = |profile: &Profile| Some((profile.instance_id.clone()?, id.clone()));
+        let added = profile.as_ref().and_then(instance);
+        if let Some(profile) = &mut profile {
+            self.share(&mut profile.subscription);
+        }
+        let before = self.change(id, |member| member.profile.replace(profile));
+        if let Some(before) = &before {
+            self.unshare(&before.subscription);
+        }
+        if let Some(removed) = before.as_ref().and_then(instance) {
+            self.instances.remove(&removed);
+        }
+        self.instances.extend(added);
+        before
+    }
+
+    /// Counts a member of this subscription, and replaces it by an equal one that exists already.
+    fn share(&mut self, subscription: &mut Rc<Subscription>) {
+        let entry = self.subscriptions.entry(subscription.clone());
+        *subscription = entry.key().clone();
+        let members = entry.or_default();
+        if *members == 0 {
+            self.bytes += subscription_bytes(subscription);
+        }
+        *members += 1;
+    }
+
+    fn unshare(&mut self, subscription: &Subscription) {
+        let members = self.subscriptions.get_mut(subscription).expect("the subscription of a member is counted");
+        *members -= 1;
+        if *members == 0 {
+            self.subscriptions.remove(subscription);
+            self.bytes -= subscription_bytes(subscription);
+        }
+    }
+
+    fn set_current(&mut self, id: &Rc<str>, current: Option<Current>) -> Option<Current> {
+        for partition in current.iter().flat_map(owned) {
+            *self.owners.entry(*partition).or_default() += 1;
+        }
+        let before = self.change(id, |member| member.current.replace(current));
+        for partition in before.iter().flat_map(owned) {
+            let owners = self.owners.get_mut(partition).expect("the partitions of a member are counted");
+            *owners -= 1;
+            if *owners == 0 {
+                self.owners.remove(partition);
+            }
+        }
+        // Without this, the map would keep the memory of its largest size, which is not counted.
+        if self.owners.len() < self.owners.capacity() / 4 {
+            self.owners.shrink_to_fit();
+        }
+        before
+    }
+
+    fn set_matches(&mut self, regex: &str, matches: Option<Matches>) -> Option<Matches> {
+        let bytes = |matches: &Option<Matches>| matches.as_ref().map_or(0, |it| names_bytes(&it.topics, regex));
+        let before = self.matches.remove(regex);
+        self.bytes = self.bytes + bytes(&matches) - bytes(&before);
+        self.matches.extend(matches.map(|matches| (regex.to_owned(), matches)));
+        before
+    }
+}
+
+fn owned(current: &Current) -> impl Iterator<Item = &TopicIdPartition> {
+    current.assigned.keys().chain(current.revoking.keys())
+}

@@ -1,0 +1,175 @@
+//! Tests of the limits of a slice. Its other behaviour is tested by the conversations in `testdata`.
+
+use super::*;
+
+#[test]
+fn a_group_belongs_to_the_same_partition_as_in_kafka() {
+    // In Java, "hello".hashCode() is 99162322, "polygenelubricants".hashCode() is
+    // Integer.MIN_VALUE, and the next one is negative.
+    assert_eq!(slice_of("", 50), PartitionId(0));
+    assert_eq!(slice_of("hello", 50), PartitionId(22));
+    assert_eq!(slice_of("polygenelubricants", 50), PartitionId(0));
+    assert_eq!(slice_of("my-group", 50), PartitionId((-1906497762i32).abs() % 50));
+    // This character has two UTF-16 units.
+    assert_eq!(slice_of("𝄞", i32::MAX), PartitionId(0xd834 * 31 + 0xdd1e));
+}
+
+#[test]
+fn random_numbers_become_valid_uuids() {
+    assert_eq!(uuid_text(0), "00000000-0000-4000-8000-000000000000");
+    assert_eq!(uuid_text(u128::MAX), "ffffffff-ffff-4fff-bfff-ffffffffffff");
+    assert_eq!(uuid_text(u128::MAX).len() + 1, UUID_SUFFIX_LEN);
+}
+
+#[test]
+fn members_of_all_slices_share_their_memory() {
+    let now = Now { tick: Tick(0), unix_ms: 0 };
+    let config = GroupConfig { group_bytes_max: 100_000, initial_rebalance_delay_ms: 0, ..GroupConfig::default() };
+    let (config, held) = (Rc::new(config), Rc::new(Cell::new(0)));
+    let slices = [0, 1].map(|_| Slice::with_held(config.clone(), held.clone()));
+    let [mut one, mut other] = slices;
+    let join = |slice: &mut Slice, group: &str, id: &str, bytes: usize| {
+        let metadata = vec![0; bytes].into();
+        let request = JoinRequest {
+            group_id: group.to_owned(),
+            member_id: id.to_owned(),
+            session_timeout_ms: 10_000,
+            protocol_type: "consumer".to_owned(),
+            protocols: vec![crate::request::Protocol { name: "range".to_owned(), metadata }],
+            ..JoinRequest::default()
+        };
+        let mut effects = Effects::default();
+        slice.join(now, Token(0), 1, request, &mut effects);
+        match effects.answers.pop() {
+            Some((_, crate::Answer::Join(reply))) => (reply.error, reply.member_id),
+            other => unreachable!("a join without delay is answered: {other:?}"),
+        }
+    };
+    let full = Some(GroupError::GroupMaxSizeReached);
+    let (error, id) = join(&mut one, "g", "", 60_000);
+    assert_eq!(error, None);
+    assert_eq!(join(&mut other, "h", "", 60_000).0, full, "the slices count together");
+    assert_eq!(join(&mut one, "g", &id, 60_000).0, None, "a member repeats its request");
+    assert_eq!(join(&mut one, "g", &id, 120_000).0, full);
+    let sync = |bytes: usize| SyncRequest {
+        group_id: "g".to_owned(),
+        generation: 1,
+        member_id: id.clone(),
+        assignments: vec![(id.clone(), vec![0; bytes].into())],
+        ..SyncRequest::default()
+    };
+    let mut effects = Effects::default();
+    one.sync(now, Token(1), sync(60_000), &mut effects);
+    assert!(effects.records.is_empty(), "no space for the assignment");
+    one.sync(now, Token(2), sync(1_000), &mut effects);
+    one.appended(now, &std::mem::take(&mut effects.records), &mut effects);
+    assert!(held.get() > 61_000 && held.get() < 70_000, "{} bytes", held.get());
+    drop(one);
+    assert_eq!(held.get(), 0);
+    assert_eq!(join(&mut other, "h", "", 60_000).0, None);
+}
+
+#[test]
+fn offsets_share_the_memory_of_groups() {
+    let now = Now { tick: Tick(0), unix_ms: 0 };
+    let config = Rc::new(GroupConfig { group_bytes_max: 10_000, ..GroupConfig::default() });
+    let held = Rc::new(Cell::new(0));
+    let mut slice = Slice::with_held(config, held.clone());
+    let commit = |slice: &mut Slice, group: &str, partition: i32, metadata: &str| {
+        let metadata = metadata.to_owned();
+        let one = crate::request::CommitPartition { partition, offset: 1, leader_epoch: -1, metadata };
+        let topics = vec![("t".to_owned(), vec![one])];
+        let request = CommitRequest { group_id: group.to_owned(), generation: -1, topics, ..Default::default() };
+        let mut effects = Effects::default();
+        let error = slice.commit(now, request, &mut effects)[0].1[0].1;
+        slice.appended(now, &std::mem::take(&mut effects.records), &mut effects);
+        error
+    };
+    let full = Some(GroupError::InvalidCommitOffsetSize);
+    let groups = (0..10).take_while(|group| commit(&mut slice, &format!("g{group}"), 0, "").is_none()).count();
+    assert_eq!(groups, 4, "{} bytes", held.get());
+    assert_eq!(commit(&mut slice, "g0", 0, ""), None, "an offset that is there may move on");
+    assert_eq!(commit(&mut slice, "g0", 1, &"x".repeat(2000)), full);
+    let mut effects = Effects::default();
+    assert_eq!(slice.delete(now, "g0", &mut effects), Ok(()));
+    slice.appended(now, &std::mem::take(&mut effects.records), &mut effects);
+    assert_eq!(commit(&mut slice, "g9", 0, ""), None);
+    for group in slice.group_ids() {
+        assert_eq!(slice.delete(now, &group, &mut effects), Ok(()));
+        slice.appended(now, &std::mem::take(&mut effects.records), &mut effects);
+    }
+    assert_eq!(held.get(), 0);
+}
+
+#[test]
+fn a_short_request_stores_no_large_state() {
+    let now = Now { tick: Tick(0), unix_ms: 0 };
+    let (mut slice, mut effects) = (Slice::new(Rc::default()), Effects::default());
+    let long = "x".repeat(i16::MAX as usize);
+    let mut commit = |group: &str, count: usize| {
+        let partition =
+            |_| crate::request::CommitPartition { partition: 0, offset: 1, leader_epoch: -1, metadata: String::new() };
+        let topics = vec![("t".to_owned(), (0..count).map(partition).collect())];
+        let request = CommitRequest { group_id: group.to_owned(), generation: -1, topics, ..Default::default() };
+        slice.commit(now, request, &mut effects)[0].1[0].1
+    };
+    assert_eq!(commit(&long, 1000), None);
+    assert_eq!(commit(&long, 1030), Some(GroupError::InvalidCommitOffsetSize));
+    assert_eq!(commit("g", 100_000), None, "who has many partitions has short names");
+    let records = std::mem::take(&mut effects.records);
+    assert_eq!(records.len(), 101_000);
+    slice.appended(now, &records, &mut effects);
+    let mut delete = |count| {
+        let topics = vec![("t".to_owned(), vec![0; count])];
+        let request = OffsetDeleteRequest { group_id: long.clone(), topics };
+        slice.delete_offsets(now, request, &mut effects).err()
+    };
+    assert_eq!((delete(1000), delete(1030)), (None, Some(GroupError::InvalidRequest)));
+}
+
+#[test]
+fn strings_that_are_too_long_for_a_record_are_refused() {
+    let now = Now { tick: Tick(0), unix_ms: 0 };
+    let mut slice = Slice::new(Rc::default());
+    let mut effects = Effects::default();
+    let (long, longer) = ("x".repeat(i16::MAX as usize - UUID_SUFFIX_LEN), "x".repeat(i16::MAX as usize + 1));
+    let join = |group: &str, client: &str| JoinRequest {
+        group_id: group.to_owned(),
+        client_id: client.to_owned(),
+        session_timeout_ms: 10_000,
+        protocol_type: "consumer".to_owned(),
+        protocols: vec![crate::request::Protocol { name: "range".to_owned(), metadata: Default::default() }],
+        requires_known_member_id: true,
+        ..JoinRequest::default()
+    };
+    slice.join(now, Token(0), 1, join("g", &long), &mut effects);
+    slice.join(now, Token(1), 2, join("g", &(long + "x")), &mut effects);
+    slice.join(now, Token(2), 3, join(&longer, "c"), &mut effects);
+    for (token, protocols) in [(3, PROTOCOLS_MAX), (4, PROTOCOLS_MAX + 1)] {
+        let name = |n| crate::request::Protocol { name: format!("{n}"), metadata: Default::default() };
+        let many = JoinRequest { protocols: (0..protocols).map(name).collect(), ..join("g", "c") };
+        slice.join(now, Token(token), 4, many, &mut effects);
+    }
+    let error = |answer: &crate::Answer| match answer {
+        crate::Answer::Join(reply) => reply.error,
+        crate::Answer::Sync(_) => unreachable!("no member sent a sync request"),
+    };
+    let errors: Vec<_> = effects.answers.iter().map(|(_, answer)| error(answer)).collect();
+    let refused = Some(GroupError::InvalidRequest);
+    let asked = Some(GroupError::MemberIdRequired);
+    assert_eq!(errors, [asked, refused, refused, asked, refused]);
+
+    let partition =
+        crate::request::CommitPartition { partition: 0, offset: 1, leader_epoch: -1, metadata: String::new() };
+    let commit = |group: &str, topic: &str| CommitRequest {
+        group_id: group.to_owned(),
+        generation: -1,
+        topics: vec![(topic.to_owned(), vec![partition.clone()])],
+        ..CommitRequest::default()
+    };
+    let mut effects = Effects::default();
+    assert_eq!(slice.commit(now, commit("h", &longer), &mut effects)[0].1, [(0, refused)]);
+    assert_eq!(slice.commit(now, commit(&longer, "t"), &mut effects)[0].1, [(0, Some(GroupError::InvalidGroupId))]);
+    assert!(effects.records.is_empty());
+    assert_eq!(slice.state("h"), GroupState::Dead);
+}

@@ -1,0 +1,140 @@
+//! Handles ConsumerGroupHeartbeat and ConsumerGroupDescribe (KIP-848). This module only translates.
+
+use ailurus_coordinator::{
+    ConsumerHeartbeat, DescribedConsumer, DescribedConsumerGroup, GroupError, GroupRefusal, JOIN_EPOCH, NamedPartitions,
+};
+use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
+use ailurus_rt as rt;
+use ailurus_wire::consumer_group_describe::{
+    self as describe, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse,
+};
+use ailurus_wire::consumer_group_heartbeat::{
+    Assignment, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, TopicPartitions,
+};
+use ailurus_wire::{ErrorCode, Str};
+
+use crate::api::groups::GROUP_OPERATIONS;
+use crate::entries::once;
+use crate::request::{Request, enqueued};
+
+/// Maximum number of topics and partitions that a heartbeat may name. No member has nearly as many,
+/// and sorting more would occupy the shard.
+const ENTRIES_MAX: usize = 200_000;
+
+pub(crate) async fn consumer_group_heartbeat(
+    request: &mut Request,
+    body: ConsumerGroupHeartbeatRequest,
+) -> ConsumerGroupHeartbeatResponse {
+    let owned_count: usize = body.topic_partitions.iter().flatten().map(|topic| topic.partitions.len()).sum();
+    if owned_count + body.subscribed_topic_names.as_ref().map_or(0, Vec::len) > ENTRIES_MAX {
+        let message = Some(format!("the request names more than {ENTRIES_MAX} topics and partitions").into());
+        return refused(request, &body.group_id, GroupRefusal { error: GroupError::InvalidRequest, message });
+    }
+    let heartbeat = translated(request, body);
+    request.let_go_of_decoded();
+    // A topic may just have been created through another broker.
+    if heartbeat.topics.iter().flatten().any(|name| request.cluster().state().topic(name).is_none()) {
+        request.cluster().catch_up().await;
+    }
+    let (groups, group_id, member_id) = (request.groups(), heartbeat.group_id.clone(), heartbeat.member_id.clone());
+    let topic = |(topic_id, partitions)| TopicPartitions { topic_id, partitions };
+    let assignment = |topics: Vec<_>| Assignment { topic_partitions: topics.into_iter().map(topic).collect() };
+    match enqueued(request, groups.consumer_heartbeat(heartbeat)).await {
+        Ok(reply) => ConsumerGroupHeartbeatResponse {
+            member_id: Some(member_id.into()),
+            member_epoch: reply.member_epoch,
+            heartbeat_interval_ms: reply.heartbeat_interval_ms,
+            assignment: reply.assignment.map(assignment),
+            ..Default::default()
+        },
+        Err(refusal) => refused(request, &group_id, refusal),
+    }
+}
+
+fn translated(request: &Request, body: ConsumerGroupHeartbeatRequest) -> ConsumerHeartbeat {
+    let text = |text: Str| text.to_string();
+    let partitions = |TopicPartitions { topic_id: topic, partitions }| {
+        partitions.into_iter().map(move |number| TopicIdPartition { topic, partition: PartitionId(number) })
+    };
+    // In version 0, the broker chooses the id. Kafka writes it like the id of a topic.
+    let needs_id = request.version() == 0 && body.member_epoch == JOIN_EPOCH && body.member_id.is_empty();
+    ConsumerHeartbeat {
+        group_id: text(body.group_id),
+        member_id: if needs_id { TopicId(rt::random_u128()).to_string() } else { text(body.member_id) },
+        member_epoch: body.member_epoch,
+        instance_id: body.instance_id.map(text),
+        rack_id: body.rack_id.map(text),
+        client_id: request.client_id().to_string(),
+        client_host: format!("/{}", request.client_host()),
+        rebalance_timeout_ms: Some(body.rebalance_timeout_ms).filter(|timeout| *timeout >= 0),
+        topics: body.subscribed_topic_names.map(|names| names.into_iter().map(text).collect()),
+        regex: body.subscribed_topic_regex.map(text),
+        assignor: body.server_assignor.map(text),
+        owned: body.topic_partitions.map(|topics| topics.into_iter().flat_map(partitions).collect()),
+    }
+}
+
+/// Returns the response for a refusal, and logs it unless the member recovers by joining again.
+fn refused(request: &Request, group_id: &str, refusal: GroupRefusal) -> ConsumerGroupHeartbeatResponse {
+    let GroupRefusal { error, message } = refusal;
+    if let Some(why) = message.as_ref().filter(|_| error != GroupError::FencedMemberEpoch) {
+        request.log_refusal(format!("cannot be a member of group {}: {why}", rt::log_excerpt(group_id)));
+    }
+    let error_message = message.map(|message| message.into_owned().into());
+    ConsumerGroupHeartbeatResponse { error_code: error.into(), error_message, ..Default::default() }
+}
+
+pub(crate) async fn consumer_group_describe(
+    request: &mut Request,
+    body: ConsumerGroupDescribeRequest,
+) -> ConsumerGroupDescribeResponse {
+    let ids = once(body.group_ids, Str::clone);
+    let found = request.groups().describe_consumers(ids.iter().map(Str::to_string).collect()).await;
+    let operations = if body.include_authorized_operations { GROUP_OPERATIONS } else { i32::MIN };
+    let group = |(group_id, found): (Str, Result<_, GroupError>)| match found {
+        Ok(group) => described_group(group_id, group, operations),
+        Err(error) => {
+            let error_code = ErrorCode::from(error);
+            let why = || format!("consumer group {} not found", rt::log_excerpt(&group_id)).into();
+            let error_message = (error == GroupError::GroupIdNotFound).then(why);
+            describe::DescribedGroup { error_code, error_message, group_id, ..Default::default() }
+        }
+    };
+    ConsumerGroupDescribeResponse { groups: ids.into_iter().zip(found).map(group).collect(), ..Default::default() }
+}
+
+fn described_group(group_id: Str, group: DescribedConsumerGroup, operations: i32) -> describe::DescribedGroup {
+    describe::DescribedGroup {
+        group_id,
+        group_state: Str::from_static(group.state.name()),
+        group_epoch: group.epoch,
+        assignment_epoch: group.target_epoch,
+        assignor_name: Str::from_static(group.assignor),
+        members: group.members.into_iter().map(described_member).collect(),
+        authorized_operations: operations,
+        ..Default::default()
+    }
+}
+
+fn described_member(member: DescribedConsumer) -> describe::Member {
+    let topic = |NamedPartitions { id, name, partitions }| describe::TopicPartitions {
+        topic_id: id,
+        topic_name: name.into(),
+        partitions,
+    };
+    let assignment =
+        |topics: Vec<_>| describe::Assignment { topic_partitions: topics.into_iter().map(topic).collect() };
+    describe::Member {
+        member_id: member.member_id.into(),
+        instance_id: member.instance_id.map(Into::into),
+        rack_id: member.rack_id.map(Into::into),
+        member_epoch: member.epoch,
+        client_id: member.client_id.into(),
+        client_host: member.client_host.into(),
+        subscribed_topic_names: member.topics.into_iter().map(Into::into).collect(),
+        subscribed_topic_regex: member.regex.map(Into::into),
+        assignment: assignment(member.assignment),
+        target_assignment: assignment(member.target),
+        member_type: i8::from(!member.is_classic),
+    }
+}

@@ -131,9 +131,10 @@ fn wanted(version: i16, body: &MetadataRequest) -> Result<Option<Vec<Wanted>>, E
         // Requests may name topics by id from version 12 on. Versions 10 and 11 have the field, but
         // clients must not use it.
         _ if topic.topic_id != TopicId::NONE && version < 12 => Err(ErrorCode::InvalidRequest),
+        // The Java client sends an empty name with the id.
+        _ if topic.topic_id != TopicId::NONE => Ok(Wanted::Id(topic.topic_id)),
         Some(name) => Ok(Wanted::Name(name.clone())),
-        None if topic.topic_id == TopicId::NONE || version < 12 => Err(ErrorCode::InvalidRequest),
-        None => Ok(Wanted::Id(topic.topic_id)),
+        None => Err(ErrorCode::InvalidRequest),
     };
     let wanted = topics.iter().map(each).collect::<Result<_, _>>()?;
     // As in Kafka, a topic that is named more than once is returned once.

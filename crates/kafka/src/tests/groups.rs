@@ -11,6 +11,7 @@ use ailurus_wire::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 use ailurus_wire::heartbeat::HeartbeatRequest;
 use ailurus_wire::join_group::{JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse};
+use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic};
 use ailurus_wire::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ailurus_wire::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
@@ -152,6 +153,9 @@ fn a_member_of_a_consumer_group_commits_and_fetches_by_topic_id() {
         };
         assert_eq!(broker.call(1, &join).await.error_code, ErrorCode::InvalidRequest, "version 1 needs a member id");
         let (member_id, id) = (joined.member_id.unwrap(), joined.assignment.unwrap().topic_partitions[0].topic_id);
+        let topics = Some(vec![MetadataRequestTopic { topic_id: id, name: Some("".into()) }]);
+        let metadata = broker.call(12, &MetadataRequest { topics, ..Default::default() }).await;
+        assert_eq!(metadata.topics[0].name.as_deref(), Some("t"), "the member learns the name from the id");
         let describe = ConsumerGroupDescribeRequest { group_ids: vec!["g".into(), "h".into()], ..Default::default() };
         let described = broker.call(1, &describe).await.groups;
         assert_eq!((&described[0].members[0].member_id, described[0].members[0].member_type), (&member_id, 1));

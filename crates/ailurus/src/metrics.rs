@@ -238,7 +238,7 @@ fn face_families(faces: Vec<Face>) -> Vec<Family> {
         connections.level(&[], sum(|face| face.connections) as f64),
         loaded.level(&[], sum(|face| face.group_loaded_bytes) as f64),
         memory_free,
-        transactional_ids(faces),
+        transactional_ids(&faces),
     ]
 }
 

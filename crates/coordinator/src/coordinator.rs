@@ -18,6 +18,7 @@ use crate::driver::{SliceDriver, is_there};
 use crate::error::GroupError;
 use crate::group_log::GroupLog;
 use crate::request::CommitRequest;
+use crate::runtime::until_space;
 use crate::share::budget::Budget;
 use crate::slice::Slice;
 use crate::slices::Slices;
@@ -26,10 +27,6 @@ use crate::slices::Slices;
 /// shard has already applied. This normally takes one or two messages between shards. A longer wait
 /// indicates that the broker is stopping.
 const REVISION_WAIT_MAX: Duration = Duration::from_secs(5);
-
-/// Limit for the time that a commit waits for memory. After this time the commit is refused with an
-/// error after which clients try again, as in Kafka (`offsets.commit.timeout.ms`).
-const SPACE_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The coordinator on one shard. Used through [`crate::Groups`].
 pub struct Coordinator {
@@ -131,8 +128,7 @@ impl Coordinator {
     /// [`GroupError::CoordinatorNotAvailable`] if that takes too long.
     pub(crate) async fn until_commit(&self, revision: Revision) -> Result<(), GroupError> {
         self.until_known(revision).await?;
-        let space = rt::timeout(SPACE_WAIT_MAX, self.cluster.until_space()).await;
-        space.map_err(|rt::Elapsed| GroupError::CoordinatorNotAvailable)?;
+        until_space(&self.cluster).await?;
         self.forget_deleted_topics();
         Ok(())
     }

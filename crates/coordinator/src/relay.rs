@@ -7,7 +7,10 @@
 //! Services must be prepared for requests that arrive twice or late.
 
 use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::rc::Rc;
+use std::task::Poll;
 use std::time::Duration;
 
 use ailurus_cluster::Cluster;
@@ -17,8 +20,10 @@ use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Limit for the time of one call. It is longer than a failover usually takes.
-const CALL_TIME_MAX: Duration = Duration::from_secs(3);
+/// Limit for the time in which one request is served. It is longer than a failover usually takes.
+const SERVE_TIME_MAX: Duration = Duration::from_secs(3);
+/// Limit for the time of a call to another broker. It leaves time for the way there and back.
+const CALL_TIME_MAX: Duration = Duration::from_secs(4);
 
 /// The part of a service on one shard.
 pub(crate) trait Service: Sized + 'static {
@@ -112,7 +117,7 @@ pub(crate) async fn ask_here<S: Service>(parts: Sharded<S>, requests: Requests<S
     let owned = requests.into_iter().enumerate();
     let owned = owned.filter_map(|(place, request)| Some((cluster.shard_of(request.0)?, place, request)));
     for (places, call) in parts.on_owners(Lane::Kafka, owned, serve_all) {
-        places.into_iter().zip(call.await).for_each(|(place, response)| responses[place] = Some(response));
+        places.into_iter().zip(call.await).for_each(|(place, response)| responses[place] = response);
     }
     responses
 }
@@ -133,8 +138,15 @@ async fn ask_broker<S: Service>(
     // The list has a length, and each response a tag.
     let bytes_max = count.saturating_mul(S::RESPONSE_BYTES_MAX + 1).saturating_add(8);
     let peer = cluster.rpc().peer(node, shard);
-    let response = peer.call(S::CHANNEL, encode(&requests), bytes_max, CALL_TIME_MAX).await;
-    response.ok().and_then(|response| postcard::from_bytes(&response.head).ok()).unwrap_or_default()
+    let mut call = pin!(peer.call(S::CHANNEL, encode(&requests), bytes_max, CALL_TIME_MAX));
+    // A broker that has failed would be waited for until the time limit.
+    let leads = |(partition, _): &(_, _)| cluster.leader(*partition).is_some_and(|(leader, _)| leader == node);
+    let mut replaced = pin!(cluster.changed().until(|| (!requests.iter().any(leads)).then_some(())));
+    let response = poll_fn(|context| match call.as_mut().poll(context) {
+        Poll::Ready(response) => Poll::Ready(response.ok()),
+        Poll::Pending => replaced.as_mut().poll(context).map(|()| None),
+    });
+    response.await.and_then(|response| postcard::from_bytes(&response.head).ok()).unwrap_or_default()
 }
 
 async fn serve_encoded<S: Service>(parts: Sharded<S>, request: Received) -> Option<Content> {
@@ -143,10 +155,13 @@ async fn serve_encoded<S: Service>(parts: Sharded<S>, request: Received) -> Opti
     Some(encode(&ask_here(parts, requests).await))
 }
 
-async fn serve_all<S: Service>(service: Rc<S>, requests: Requests<S>) -> Vec<S::Response> {
+async fn serve_all<S: Service>(service: Rc<S>, requests: Requests<S>) -> Responses<S> {
     let Ok(_pass) = service.gate().enter() else { return Vec::new() };
-    let served = requests.into_iter().map(|(partition, request)| service.clone().serve(partition, request));
-    rt::timeout(CALL_TIME_MAX, join_all(served.collect())).await.unwrap_or_default()
+    let serve = |(partition, request)| -> LocalBoxFuture<_> {
+        let served = service.clone().serve(partition, request);
+        Box::pin(async { rt::timeout(SERVE_TIME_MAX, served).await.ok() })
+    };
+    join_all(requests.into_iter().map(serve).collect()).await
 }
 
 /// Runs the futures at the same time, and returns their outputs in order.

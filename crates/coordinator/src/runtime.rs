@@ -13,6 +13,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::Notify;
+use ailurus_cluster::Cluster;
 use ailurus_partition::Partition;
 use ailurus_replica::Receipt;
 use ailurus_rt as rt;
@@ -24,6 +25,10 @@ use crate::slice_log::{Loaded, LogRecord, SliceLog};
 
 /// Delay between a failed load and the next attempt.
 const LOAD_RETRY: Duration = Duration::from_secs(1);
+
+/// Limit for the time that a request waits for memory. After this time it is refused with an error
+/// after which clients try again, as in Kafka (`offsets.commit.timeout.ms`).
+const SPACE_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// A state machine that is fed from the log of a slice.
 pub(crate) trait Stm: Sized + 'static {
@@ -188,6 +193,11 @@ impl<S: Stm> Runtime<S> {
         Ok(result)
     }
 
+    /// Checks that the slice is loaded and that its partition still leads.
+    pub(crate) fn check_serving(&self) -> Result<(), GroupError> {
+        self.look(|_| ())
+    }
+
     /// Reads the state of the slice without waiting for commits.
     pub(crate) fn look<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, GroupError> {
         match &*self.state.borrow() {
@@ -235,7 +245,7 @@ impl<S: Stm> Runtime<S> {
     /// Runs one atomic step that appends and replays its records itself. Then sets the timer and
     /// delivers the other effects.
     pub(crate) fn step<R>(&self, step: impl FnOnce(&mut S, Now, &mut S::Effects) -> R) -> Result<R, GroupError> {
-        self.look(|_| ())?;
+        self.check_serving()?;
         let mut state = self.state.borrow_mut();
         let State::Ready(stm) = &mut *state else { return Err(GroupError::NotCoordinator) };
         let mut effects = S::Effects::default();
@@ -290,6 +300,11 @@ impl<S: Stm> Runtime<S> {
             rt::yield_if_needed().await;
         }
     }
+}
+
+/// Waits until this shard has memory for more appends.
+pub(crate) async fn until_space(cluster: &Cluster) -> Result<(), GroupError> {
+    rt::timeout(SPACE_WAIT_MAX, cluster.until_space()).await.map_err(|rt::Elapsed| GroupError::CoordinatorNotAvailable)
 }
 
 const NANOS_PER_MS: u64 = 1_000_000;

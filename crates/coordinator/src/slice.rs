@@ -292,7 +292,6 @@ impl Slice {
             Some(slot) => slot.group.offsets().commit_bytes_added(&request),
             None => group_bytes(&request.group_id) + Group::new(Rc::from("")).offsets().commit_bytes_added(&request),
         };
-        let more = more + self.pending_bytes_added(&request);
         let storable = is_storable(&request.group_id, topics) && self.has_space(more);
         let checked = checked.and(if storable { Ok(()) } else { Err(GroupError::InvalidCommitOffsetSize) });
         if let Err(error) = checked {
@@ -603,6 +602,9 @@ impl Slice {
     }
 }
 
+/// Pending offsets of a slice may always take one in this many bytes of the memory for groups.
+const PENDING_RESERVE_PART: u64 = 64;
+
 /// Offsets in transactions.
 impl Slice {
     /// Applies a record that was appended in the transaction of a producer.
@@ -647,11 +649,12 @@ impl Slice {
         matches!(record, Record::Offset { group, topic, partition, .. } if self.pending.contains(group, topic, *partition))
     }
 
-    /// Returns the memory that a commit takes until its transaction ends, in bytes.
-    fn pending_bytes_added(&self, request: &CommitRequest) -> u64 {
-        let topics = request.topics.iter().filter(|_| request.transactional);
-        let offsets = topics.flat_map(|(topic, partitions)| partitions.iter().map(move |offset| (topic, offset)));
-        offsets.map(|(topic, offset)| pending_bytes(&request.group_id, topic, &offset.metadata)).sum()
+    /// Returns whether there is memory to keep the offsets of a commit pending. Each slice has a
+    /// reserve for this, so that running applications go on when the memory for groups is used up.
+    pub(crate) fn has_space_for_pending(&self, request: &CommitRequest) -> bool {
+        let offsets = request.topics.iter().flat_map(|(topic, all)| all.iter().map(move |offset| (topic, offset)));
+        let more: u64 = offsets.map(|(topic, offset)| pending_bytes(&request.group_id, topic, &offset.metadata)).sum();
+        self.has_space(more) || self.pending.bytes() + more <= self.config.group_bytes_max / PENDING_RESERVE_PART
     }
 
     /// Withholds the offsets that an open transaction may replace, if the request asks for that.

@@ -179,8 +179,8 @@ impl SliceLog {
     }
 
     /// Reads the whole log in order and returns its size in bytes. Records of other kinds are
-    /// skipped. Damaged records are skipped as well, because they must not make all groups of the
-    /// slice unavailable. A group whose last record is damaged has an older offset, or none.
+    /// skipped. Damaged records are skipped as well, because they must not make the whole slice
+    /// unavailable. A key whose last record is damaged has an older value, or none.
     pub(crate) async fn load<R: LogRecord>(&self, mut take: impl FnMut(Loaded<R>)) -> Result<u64, LoadError> {
         let mut bytes = 0;
         let end = self.partition.replica().next_offset();

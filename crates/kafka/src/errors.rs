@@ -39,6 +39,17 @@ pub(crate) fn of_transaction(error: TransactionError, knows_fenced: bool) -> Err
     }
 }
 
+/// Returns the code for a TxnOffsetCommit that was refused as a whole. `knows_abortable` says
+/// whether the client's version knows TRANSACTION_ABORTABLE.
+pub(crate) fn of_transactional_commit(error: TransactionError, knows_abortable: bool) -> ErrorCode {
+    match error {
+        TransactionError::NotEnlisted if knows_abortable => ErrorCode::TransactionAbortable,
+        // Old clients do not expect CONCURRENT_TRANSACTIONS here.
+        TransactionError::Ending => ErrorCode::CoordinatorLoadInProgress,
+        error => of_transaction(error, false),
+    }
+}
+
 /// Returns the code and the reason for a write that its transaction coordinator has not confirmed.
 /// `knows_abortable` says whether the client's version knows TRANSACTION_ABORTABLE.
 pub(crate) fn of_enlistment(error: TransactionError, knows_abortable: bool) -> (ErrorCode, &'static str) {

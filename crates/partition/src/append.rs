@@ -225,8 +225,8 @@ impl Partition {
         Some(AppendOutcome::Refused(refusal))
     }
 
-    /// Checks that a batch joins the open transaction of its producer, or may open one, or neither
-    /// is nor has a transaction.
+    /// Checks a batch against its producer's open transaction. A transactional batch must join it,
+    /// or have the permission to open one. Other batches are refused while a transaction is open.
     fn check_transaction(
         &self,
         batch: &ProducerBatch,

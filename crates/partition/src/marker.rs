@@ -13,8 +13,8 @@ impl Partition {
     /// Appends a marker, which ends the open transaction of its producer and raises the producer's
     /// epoch. Never waits. [`Partition::until_committed`] waits until the marker cannot be lost.
     ///
-    /// A marker that is sent again is appended again, because it invalidates guards. It is a
-    /// [`AppendOutcome::Duplicate`] only if it was decided before the open transaction began.
+    /// A repeated marker is appended again, so that it invalidates guards. A marker that was
+    /// decided before the open transaction began is ignored, as an [`AppendOutcome::Duplicate`].
     ///
     /// The limits for clients do not apply: a marker is accepted on a full disk, and in a stalled
     /// log if it ends a transaction.

@@ -2,8 +2,8 @@
 //! from the log; producers are forgotten after some time.
 //!
 //! An append calls [`Producers::check`] first and, once the batch has its offset,
-//! [`Producers::replay`]. Recovery calls only `replay`. So the answer to a batch is the same before
-//! and after a restart.
+//! [`Producers::observe`]. Recovery calls only `observe`. So the answer to a batch is the same
+//! before and after a restart.
 //!
 //! # Batches after a gap
 //!
@@ -47,7 +47,7 @@ use ailurus_record::{BatchHeader, MarkerRecord};
 use crate::fields::take;
 use crate::transactions::{Transaction, Transactions};
 
-/// The first sequence number of a marker, and the last one before the first batch of an epoch.
+/// Stands for no sequence number: the first of a marker, and the last of an epoch without batches.
 const NO_SEQUENCE: i32 = -1;
 /// The last sequence number of a marker whose producer was not known. The producer may have been
 /// forgotten, and may continue with any sequence number.

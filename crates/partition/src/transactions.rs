@@ -39,7 +39,7 @@ pub struct Marker {
     pub coordinator_epoch: i32,
     /// Whether the transaction is committed.
     pub outcome: Outcome,
-    /// A position in the coordinator's log at or after which the decision stands; `None` for the
+    /// The end of the coordinator's log after the decision was appended; `None` for the
     /// marker of an operator.
     pub decided_at: Option<Offset>,
 }

@@ -110,8 +110,8 @@ impl Stm for TransactionStm {
 }
 
 impl TransactionDriver {
-    /// Decides a request about `id`. If the previous transaction is still ending, waits for that and
-    /// decides again. Returns when the answer is known to be that of the current coordinator.
+    /// Decides a request about `id`. If the previous transaction is still ending, waits for that
+    /// and decides again. Returns when the answer is known to be that of the current coordinator.
     pub(super) async fn decide<R>(
         &self,
         id: &str,

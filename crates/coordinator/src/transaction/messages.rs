@@ -1,6 +1,6 @@
 //! The requests between transaction coordinators and the leaders of partitions.
 
-use ailurus_model::{Offset, Term};
+use ailurus_model::{Offset, Term, TopicId};
 use ailurus_partition::{Marker, Outcome};
 use serde::{Deserialize, Serialize};
 
@@ -10,8 +10,9 @@ use super::state::Producer;
 /// A request to the leader of a partition.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Request {
-    /// Asks the coordinator whether a partition may open a transaction.
-    Enlist(Enlistment),
+    /// Asks the coordinator whether a partition may open a transaction. The ids are those of the
+    /// named topics, as the sender knows them.
+    Enlist(Enlistment, Vec<TopicId>),
     /// Asks a partition to end a transaction.
     Mark(MarkerRequest),
 }

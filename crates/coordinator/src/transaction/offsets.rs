@@ -6,7 +6,7 @@ use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_model::Revision;
 use ailurus_partition::Verified;
 
-use super::request::{Enlist, Enlistment, TransactionError};
+use super::request::{Enlist, Enlistment, TransactionError, VERIFICATIONS_MAX};
 use super::service::TransactionService;
 use super::state::{Partitions, Producer};
 use crate::clock::Tick;
@@ -14,10 +14,6 @@ use crate::driver::SliceDriver;
 use crate::error::GroupError;
 use crate::request::{CommitRequest, PartitionErrors, Refuse};
 use crate::slice_log::Writer;
-
-/// Number of times that a write is verified. The marker of the previous transaction may arrive
-/// during the first verification, which must then be repeated.
-const VERIFICATIONS_MAX: usize = 2;
 
 /// A TxnOffsetCommit request.
 pub struct TransactionalCommit {
@@ -44,11 +40,14 @@ pub(super) async fn commit(
     let number = groups.partition_of(&offsets.group_id).ok_or(GroupError::CoordinatorNotAvailable)?.partition;
     let driver = groups.slice(number).ok_or(GroupError::NotCoordinator)?;
     groups.until_commit(checked_at).await?;
-    driver.look(|_| ())?;
+    driver.check_serving()?;
     let partitions = Partitions::from([(OFFSETS_TOPIC.to_owned(), BTreeSet::from([number.0]))]);
     let verified = verify(service, &driver, Enlistment { id, producer, how, partitions }).await?;
     if how == Enlist::Verify && !driver.outlet.is_newest_connection(producer.id, connected_at) {
         return Err(TransactionError::OldConnection);
+    }
+    if !driver.look(|slice| slice.has_space_for_pending(&offsets))? {
+        return Err(TransactionError::NoMemory);
     }
     groups.forget_missing_topics(&mut offsets);
     let writer = Writer::Transaction { producer_id: producer.id, producer_epoch: producer.epoch, verified };

@@ -7,6 +7,10 @@ use crate::error::GroupError;
 use crate::pattern::Pattern;
 use crate::request::Refuse;
 
+/// Number of times that a write is verified. The marker of the previous transaction may arrive
+/// during the first verification, which must then be repeated.
+pub const VERIFICATIONS_MAX: usize = 2;
+
 /// The reason why a request about a transaction was refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum TransactionError {

@@ -6,10 +6,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_cluster::Cluster;
-use ailurus_model::{Offset, PartitionId, TopicIdPartition};
+use ailurus_model::{Offset, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::{Outcome, Partition};
 use ailurus_rpc::Channel;
-use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
+use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
 
 use super::driver::{TransactionDriver, TransactionOutlet};
 use super::markers;
@@ -18,15 +18,19 @@ use super::request::{Enlistment, TransactionError};
 use super::shard::TransactionShard;
 use super::state::Transaction;
 use super::stm::{Effects, TransactionStm};
+use crate::clock::Tick;
 use crate::coordinator::Coordinator;
 use crate::error::GroupError;
 use crate::relay::{self, Service};
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, tick_of};
 
 /// The first pause before markers are sent again. Each further pause is twice as long.
 const RETRY_MIN: Duration = Duration::from_millis(2);
-/// The longest such pause. A new leader of a partition gets its marker within this time.
+/// The longest such pause.
 const RETRY_MAX: Duration = Duration::from_millis(200);
+
+/// Time after which a transaction whose markers are not accepted is logged.
+const STUCK_TIME: Duration = Duration::from_secs(30);
 
 /// The transaction coordinator on one shard, with its tasks.
 pub(super) struct TransactionService {
@@ -55,7 +59,7 @@ impl Service for TransactionService {
     fn serve(self: Rc<Self>, partition: TopicIdPartition, request: Request) -> LocalBoxFuture<Response> {
         Box::pin(async move {
             match request {
-                Request::Enlist(request) => Response::Enlist(self.shard.enlist(&request, None).await),
+                Request::Enlist(request, topics) => Response::Enlist(self.enlist_here(&request, &topics).await),
                 Request::Mark(request) => Response::Mark(markers::write(&self.groups, partition, request).await),
             }
         })
@@ -92,10 +96,31 @@ impl TransactionService {
             return Err(unavailable.into());
         }
         let partition = find().ok_or(TransactionError::UnknownProducer)?;
-        match relay::ask_leader(self.parts(), partition, Request::Enlist(request)).await {
+        let topics =
+            request.partitions.keys().filter_map(|name| Some(self.cluster().state().topic(name)?.id)).collect();
+        match relay::ask_leader(self.parts(), partition, Request::Enlist(request, topics)).await {
             Some(Response::Enlist(result)) => result,
             _ => Err(unavailable.into()),
         }
+    }
+
+    /// Serves [`Request::Enlist`]. Transactions store the names of topics. If this broker still
+    /// knew a deleted topic of the same name, it would send the markers there.
+    async fn enlist_here(&self, request: &Enlistment, topics: &[TopicId]) -> Result<Offset, TransactionError> {
+        let are_known = topics.iter().all(|topic| self.cluster().state().topic_by_id(*topic).is_some());
+        if !are_known && !self.cluster().catch_up().await {
+            return Err(GroupError::CoordinatorNotAvailable.into());
+        }
+        self.shard.enlist(request, None).await
+    }
+
+    /// Returns the time before which connections may carry a delayed EndTxn for a slice that loads
+    /// now. Clients have sent such requests here only if this broker has led the slice before.
+    async fn old_before(&self, slice: PartitionId) -> Tick {
+        let has_led = move |part: &Rc<TransactionService>| part.shard.ever_led.borrow().contains(&slice);
+        let has_led = self.parts().map(Lane::Kafka, has_led).await.contains(&true);
+        self.shard.ever_led.borrow_mut().insert(slice);
+        if has_led { tick_of(rt::now()) } else { Tick::default() }
     }
 
     fn parts(&self) -> Sharded<TransactionService> {
@@ -119,7 +144,8 @@ impl TransactionService {
 
     /// Loads a slice, and then ends its transactions as they are decided.
     async fn run_slice(self: Rc<Self>, slice: Rc<TransactionDriver>) {
-        let Some(stm) = slice.read_log(|| self.shard.empty_slice()).await else { return };
+        let old_before = self.old_before(slice.log().partition().id().partition).await;
+        let Some(stm) = slice.read_log(|| self.shard.empty_slice(old_before)).await else { return };
         let ending = stm.after("").filter(|(_, transaction)| transaction.state.is_ending());
         let mut ending: Vec<Rc<str>> = ending.map(|(id, _)| id.clone()).collect();
         slice.serve(stm);
@@ -155,11 +181,19 @@ impl TransactionService {
             stm.complete(now, &id, effects);
             Ok::<(), GroupError>(())
         };
-        let mut pause = RETRY_MIN;
-        while slice.look(|_| ()).is_ok() {
+        let (mut pause, mut stuck_at) = (RETRY_MIN, Some(rt::now() + STUCK_TIME));
+        while slice.check_serving().is_ok() {
+            // A deleted topic may have a successor of the same name, to which the producer wrote.
+            if unmarked.iter().any(|partition| self.cluster().state().topic_by_id(partition.topic).is_none()) {
+                unmarked = self.partitions_of(&transaction).await;
+            }
             unmarked = self.send_markers(unmarked, marker, decided_at).await;
             if unmarked.is_empty() && slice.carry_out(complete).flatten().is_ok() {
                 return;
+            }
+            if let Some(partition) = unmarked.first().filter(|_| stuck_at.take_if(|at| *at <= rt::now()).is_some()) {
+                let transactional_id = rt::log_excerpt(&id);
+                tracing::warn!(transactional_id, %partition, "a transaction cannot end: a partition takes no marker");
             }
             rt::sleep(pause).await;
             pause = RETRY_MAX.min(2 * pause);
@@ -192,12 +226,11 @@ impl TransactionService {
     /// Sends the marker to each partition once. Returns the partitions that still need it.
     async fn send_markers(
         &self,
-        mut partitions: Vec<TopicIdPartition>,
+        partitions: Vec<TopicIdPartition>,
         marker: MarkerRequest,
         decided_at: Offset,
     ) -> Vec<TopicIdPartition> {
         let cluster = self.cluster();
-        partitions.retain(|partition| cluster.state().topic_by_id(partition.topic).is_some());
         let request = |partition: &TopicIdPartition| {
             let term = cluster.leader(*partition).map(|(_, term)| term).unwrap_or_default();
             (*partition, Request::Mark(MarkerRequest { origin: Some((decided_at, term)), ..marker }))

@@ -3,51 +3,57 @@
 //! The controller reserves producer ids in blocks, and each shard uses one block at a time. No id
 //! is used twice. The unused ids of a block are lost when the broker restarts.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::rc::Rc;
-use std::time::Duration;
 
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::{Cluster, TRANSACTIONS_TOPIC};
-use ailurus_model::Offset;
-use ailurus_rt as rt;
+use ailurus_model::{Offset, PartitionId};
 
 use super::driver::TransactionDriver;
 use super::request::{Enlistment, TransactionError};
-use super::stm::{Effects, TransactionConfig, TransactionStm};
+use super::stm::{Effects, Held, TransactionConfig, TransactionStm};
 use crate::clock::{Now, Tick};
 use crate::error::GroupError;
+use crate::runtime::until_space;
 use crate::slices::Slices;
 
 /// Number of producer ids that a shard reserves at once. A Kafka broker reserves as many.
 const BLOCK: i64 = 1000;
 
-/// Limit for the time that a request waits for memory for appends. It is then refused as retriable.
-const SPACE_WAIT_MAX: Duration = Duration::from_secs(2);
-
 /// The transaction coordinator on one shard.
 pub(super) struct TransactionShard {
     pub(super) cluster: Rc<Cluster>,
     pub(super) slices: Slices<TransactionStm>,
-    /// Memory used by all ids of this shard, in bytes.
-    held: Rc<Cell<u64>>,
+    /// The partitions whose slices this shard has begun to load since the broker started.
+    pub(super) ever_led: RefCell<BTreeSet<PartitionId>>,
+    held: Rc<Held>,
     producer_ids: RefCell<Range<i64>>,
 }
 
 impl TransactionShard {
     pub(super) fn new(cluster: Rc<Cluster>) -> Self {
         let slices = Slices::new(cluster.clone(), TRANSACTIONS_TOPIC);
-        TransactionShard { cluster, slices, held: Rc::default(), producer_ids: RefCell::new(0..0) }
+        TransactionShard {
+            cluster,
+            slices,
+            ever_led: RefCell::default(),
+            held: Rc::default(),
+            producer_ids: RefCell::new(0..0),
+        }
     }
 
-    /// Returns a state machine without ids, with the current settings.
-    pub(super) fn empty_slice(&self) -> TransactionStm {
+    /// Returns a state machine without ids, with the current settings. For `old_before`, see
+    /// [`TransactionConfig`].
+    pub(super) fn empty_slice(&self, old_before: Tick) -> TransactionStm {
         let settings = self.cluster.settings();
         let config = TransactionConfig {
             timeout_ms_max: settings.transaction_max_timeout_ms,
             expiration_ms: settings.transactional_id_expiration_ms.into(),
             bytes_max: self.cluster.limits().transaction_bytes,
+            old_before,
         };
         TransactionStm::new(config, self.held.clone())
     }
@@ -66,8 +72,7 @@ impl TransactionShard {
         verb: impl Fn(&mut TransactionStm, Now, &mut Range<i64>, &mut Effects) -> Result<R, TransactionError>,
     ) -> Result<R, TransactionError> {
         let slice = self.slice_of(id)?;
-        let space = rt::timeout(SPACE_WAIT_MAX, self.cluster.until_space()).await;
-        space.map_err(|rt::Elapsed| GroupError::CoordinatorNotAvailable)?;
+        until_space(&self.cluster).await?;
         loop {
             let decided =
                 slice.decide(id, |stm, now, effects| verb(stm, now, &mut self.producer_ids.borrow_mut(), effects));
@@ -78,8 +83,8 @@ impl TransactionShard {
         }
     }
 
-    /// Adds or verifies partitions. Returns the end of the slice's log at that moment. It lies after
-    /// the Complete record of the previous transaction, and not after the Prepare record of this one.
+    /// Adds or verifies partitions. Returns the end of the slice's log at that moment. It lies
+    /// after the Complete record of the previous transaction, and not after this one's Prepare.
     pub(super) async fn enlist(
         &self,
         request: &Enlistment,

@@ -26,9 +26,9 @@ use crate::format::codec::string_fits;
 const TIMEOUT_RETRY_MS: u64 = 1000;
 /// Maximum number of ids that one decision aborts or removes, so that each step is short.
 const STEP_IDS_MAX: usize = 500;
-/// Maximum memory of one id in bytes. It limits the size of a record, and is enough for more than
-/// 100,000 partitions.
-const ID_BYTES_MAX: u64 = 2 << 20;
+/// Maximum memory for the partitions of one transaction, in bytes. It limits the size of a record,
+/// and is enough for more than 100,000 partitions.
+const PARTITION_BYTES_MAX: u64 = 2 << 20;
 /// Number of inactive ids that are removed for a new one when the memory is used up.
 const DISPLACED_MAX: usize = 16;
 
@@ -39,9 +39,35 @@ pub(super) struct TransactionConfig {
     pub(super) timeout_ms_max: i32,
     /// `transactional.id.expiration.ms`.
     pub(super) expiration_ms: i64,
-    /// Memory for all ids of the shard, in bytes. New ids get three quarters of it, so that known
-    /// producers can still open transactions.
+    /// Memory for all ids of the shard, in bytes. New ids get three quarters of it. Partitions can
+    /// always use one quarter, also if the shard has loaded more ids than it would have accepted.
     pub(super) bytes_max: u64,
+    /// The connections of a loaded transaction are unknown. Those that were accepted before this
+    /// time count as old.
+    pub(super) old_before: Tick,
+}
+
+/// The memory that all slices of a shard use, in bytes.
+#[derive(Default, PartialEq, Eq, Debug)]
+pub(super) struct Held {
+    ids: Cell<u64>,
+    partitions: Cell<u64>,
+}
+
+impl Held {
+    fn total(&self) -> u64 {
+        self.ids.get() + self.partitions.get()
+    }
+
+    fn add(&self, id: &str, transaction: &Transaction) {
+        self.ids.update(|bytes| bytes + id_bytes(id));
+        self.partitions.update(|bytes| bytes + partition_bytes(transaction));
+    }
+
+    fn subtract(&self, id: &str, transaction: &Transaction) {
+        self.ids.update(|bytes| bytes - id_bytes(id));
+        self.partitions.update(|bytes| bytes - partition_bytes(transaction));
+    }
 }
 
 /// The results of a decision.
@@ -76,21 +102,20 @@ pub(super) struct TransactionStm {
     deadlines: BTreeSet<(Tick, Rc<str>)>,
     /// The time of the last change of each id that has no transaction.
     idle: BTreeSet<(i64, Rc<str>)>,
-    /// Memory used by all ids of the shard, in bytes.
-    held: Rc<Cell<u64>>,
+    held: Rc<Held>,
 }
 
 struct Slot {
     transaction: Transaction,
     /// The time of the entry in `deadlines`.
     deadline: Option<Tick>,
-    /// The time at which the producer's newest known connection was accepted.
+    /// The time at which the newest connection that has added partitions was accepted.
     connected_at: Tick,
 }
 
 impl TransactionStm {
     /// Creates a slice without ids, which adds its memory to the shard's counter `held`.
-    pub(super) fn new(config: TransactionConfig, held: Rc<Cell<u64>>) -> Self {
+    pub(super) fn new(config: TransactionConfig, held: Rc<Held>) -> Self {
         TransactionStm { config, slots: BTreeMap::new(), deadlines: BTreeSet::new(), idle: BTreeSet::new(), held }
     }
 
@@ -125,7 +150,7 @@ impl TransactionStm {
     /// idle for longer than any transaction may last, as if they had expired.
     fn make_room(&self, now: Now, id: &str, effects: &mut Effects) -> Result<(), TransactionError> {
         let needed = id_bytes(id);
-        if self.held.get() + needed <= self.config.bytes_max / 4 * 3 {
+        if self.held.total() + needed <= self.config.bytes_max / 4 * 3 {
             return Ok(());
         }
         let inactive = self.idle_for(now, self.config.timeout_ms_max.into()).take(DISPLACED_MAX);
@@ -145,8 +170,10 @@ impl TransactionStm {
         let slot = self.slots.get_mut(request.id.as_str()).ok_or(TransactionError::UnknownProducer)?;
         let next = slot.transaction.enlist(request, now.unix_ms)?;
         if let Some(next) = &next {
-            let (before, after) = (bytes(&request.id, &slot.transaction), bytes(&request.id, next));
-            if after > ID_BYTES_MAX || self.held.get() + after - before > self.config.bytes_max {
+            let (bytes, most) = (partition_bytes(next), self.config.bytes_max);
+            let more = bytes - partition_bytes(&slot.transaction);
+            let fits = self.held.total() + more <= most || self.held.partitions.get() + more <= most / 4;
+            if !fits || bytes > PARTITION_BYTES_MAX {
                 return Err(TransactionError::NoMemory);
             }
         }
@@ -213,7 +240,7 @@ impl TransactionStm {
         self.slots.get(id).map(|slot| &slot.transaction)
     }
 
-    /// Returns the ids after `id` in their order, with their states. No id is empty.
+    /// Returns the ids after `id` in order, with their states. The empty string returns all ids.
     pub(super) fn after(&self, id: &str) -> impl Iterator<Item = (&Rc<str>, &Transaction)> + use<'_> {
         let later = self.slots.range::<str, _>((Bound::Excluded(id), Bound::Unbounded));
         later.map(|(id, slot)| (id, &slot.transaction))
@@ -239,9 +266,8 @@ impl TransactionStm {
         } else if transaction.state.is_ending() {
             effects.ending.push(id.clone());
         }
-        self.held.set(self.held.get() + bytes(&id, &transaction));
-        // The connections of a loaded transaction are unknown, so all present ones count as old.
-        let connected_at = before.map_or(now.tick, |slot| slot.connected_at);
+        self.held.add(&id, &transaction);
+        let connected_at = before.map_or(self.config.old_before, |slot| slot.connected_at);
         self.slots.insert(id, Slot { transaction, deadline, connected_at });
     }
 
@@ -251,7 +277,7 @@ impl TransactionStm {
         if let Some(deadline) = slot.deadline {
             self.deadlines.remove(&(deadline, id.clone()));
         }
-        self.held.set(self.held.get() - bytes(id, &slot.transaction));
+        self.held.subtract(id, &slot.transaction);
         Some(slot)
     }
 
@@ -263,8 +289,7 @@ impl TransactionStm {
 
 impl Drop for TransactionStm {
     fn drop(&mut self) {
-        let own: u64 = self.slots.iter().map(|(id, slot)| bytes(id, &slot.transaction)).sum();
-        self.held.set(self.held.get() - own);
+        self.slots.iter().for_each(|(id, slot)| self.held.subtract(id, &slot.transaction));
     }
 }
 
@@ -292,8 +317,8 @@ fn id_bytes(id: &str) -> u64 {
     400 + id.len() as u64
 }
 
-/// Returns the memory of an id with its partitions, in bytes.
-fn bytes(id: &str, transaction: &Transaction) -> u64 {
+/// Returns the memory of a transaction's partitions, in bytes.
+fn partition_bytes(transaction: &Transaction) -> u64 {
     let topics = transaction.partitions.iter().map(|(topic, numbers)| 256 + topic.len() + 12 * numbers.len());
-    id_bytes(id) + topics.sum::<usize>() as u64
+    topics.sum::<usize>() as u64
 }

@@ -3,7 +3,6 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use std::cell::Cell;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -12,16 +11,17 @@ use bytes::Bytes;
 use proptest::prelude::*;
 
 use super::rules::{End, Init};
-use super::stm::{Effects, TransactionConfig, TransactionStm};
+use super::stm::{Effects, Held, TransactionConfig, TransactionStm};
 use super::{Enlist, Enlistment, Partitions, Producer, Transaction, TransactionError, TransactionRecord};
 use super::{TransactionState, TransactionVersion};
 use crate::clock::{Now, Tick};
 
-const CONFIG: TransactionConfig = TransactionConfig { timeout_ms_max: 9000, expiration_ms: 100_000, bytes_max: 1800 };
+const CONFIG: TransactionConfig =
+    TransactionConfig { timeout_ms_max: 9000, expiration_ms: 100_000, bytes_max: 1800, old_before: Tick(0) };
 
 struct Coordinator {
     stm: TransactionStm,
-    held: Rc<Cell<u64>>,
+    held: Rc<Held>,
     log: Vec<(Bytes, Option<Bytes>)>,
     ids: Range<i64>,
     now: Now,
@@ -29,13 +29,13 @@ struct Coordinator {
 
 impl Coordinator {
     fn new() -> Self {
-        let held = Rc::new(Cell::new(0));
+        let held = Rc::<Held>::default();
         let now = Now { tick: Tick(0), unix_ms: 1_000_000 };
         Coordinator { stm: TransactionStm::new(CONFIG, held.clone()), held, log: Vec::new(), ids: 1..100, now }
     }
 
-    fn loaded(&self, held: Rc<Cell<u64>>) -> TransactionStm {
-        let mut stm = TransactionStm::new(CONFIG, held);
+    fn loaded(&self, held: Rc<Held>) -> TransactionStm {
+        let mut stm = TransactionStm::new(TransactionConfig { old_before: self.now.tick, ..CONFIG }, held);
         for (key, value) in &self.log {
             let record = TransactionRecord::decode(key, value.as_deref()).unwrap().unwrap();
             stm.replay(self.now, record, &mut Effects::default());
@@ -56,7 +56,7 @@ impl Coordinator {
         let held = Rc::default();
         let loaded = self.loaded(Rc::clone(&held));
         assert!(loaded.after("").eq(self.stm.after("")), "the log describes the live state");
-        assert_eq!((loaded.counts(), held.get()), (self.stm.counts(), self.held.get()));
+        assert_eq!((loaded.counts(), &held), (self.stm.counts(), &self.held));
         said.join("; ")
     }
 
@@ -121,7 +121,7 @@ fn conversations() {
             assert_eq!(coordinator.run(command.trim()), expected, "`{command}` in\n{conversation}");
         }
         drop(coordinator.stm);
-        assert_eq!(coordinator.held.get(), 0);
+        assert_eq!(*coordinator.held, Held::default());
     }
 }
 

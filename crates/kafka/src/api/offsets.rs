@@ -2,7 +2,7 @@
 //! partitions exist. The group coordinator does everything else.
 
 use ailurus_cluster::Cluster;
-use ailurus_coordinator::transaction::{Enlist, Producer, TransactionError, TransactionVersion, TransactionalCommit};
+use ailurus_coordinator::transaction::{Enlist, Producer, TransactionVersion, TransactionalCommit};
 use ailurus_coordinator::{
     CommitPartition, CommitRequest, FetchRequest, FetchedPartition, FetchedTopics, GroupError, OffsetDeleteRequest,
     PartitionErrors,
@@ -16,6 +16,11 @@ use crate::entries::{distinct, once};
 use crate::errors;
 use crate::partitions;
 use crate::request::{Request, enqueued};
+
+/// The first version of TxnOffsetCommit whose clients know TRANSACTION_ABORTABLE.
+const ABORTABLE_VERSION_MIN: i16 = 4;
+/// The first version of TxnOffsetCommit that adds the group's partition to the transaction.
+const ADDS_VERSION_MIN: i16 = 5;
 
 /// The answers for the partitions of a request, in its order. Partitions that do not exist already
 /// have their error. The others are `None` until the coordinator has answered.
@@ -172,14 +177,14 @@ pub(crate) async fn txn_offset_commit(
         ..CommitRequest::default()
     };
     let producer = Producer { id: body.producer_id, epoch: body.producer_epoch };
-    let how = if request.version() >= 5 { Enlist::Add(TransactionVersion::Two) } else { Enlist::Verify };
+    let how = if request.version() >= ADDS_VERSION_MIN { Enlist::Add(TransactionVersion::Two) } else { Enlist::Verify };
     let commit = TransactionalCommit { id: body.transactional_id.to_string(), producer, how, offsets };
     let results = match request.transactions().commit_offsets(commit, request.connected_at()).await {
         Ok(results) => answers.filled(results),
-        Err(TransactionError::NotEnlisted) if request.version() >= 4 => answers.all(ErrorCode::TransactionAbortable),
-        // Old clients do not expect CONCURRENT_TRANSACTIONS here.
-        Err(TransactionError::Ending) => answers.all(ErrorCode::CoordinatorLoadInProgress),
-        Err(error) => answers.all(transactions::refusal(request, error, false)),
+        Err(error) => {
+            transactions::note_refusal(request, error);
+            answers.all(errors::of_transactional_commit(error, request.version() >= ABORTABLE_VERSION_MIN))
+        }
     };
     let partition = |(partition_index, error_code)| txn_offset_commit::TxnOffsetCommitResponsePartition {
         partition_index,

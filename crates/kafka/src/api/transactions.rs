@@ -48,17 +48,24 @@ const STATES: [&str; 8] = [
     "PrepareEpochFence",
 ];
 
-/// Returns the code for a refusal, and carries out what the refusal requires of the connection.
-/// `knows_fenced` says whether the client's version knows PRODUCER_FENCED.
+/// Calls [`note_refusal`], and returns the code of the refusal. `knows_fenced` says whether the
+/// client's version knows PRODUCER_FENCED.
 pub(crate) fn refusal(request: &Request, error: TransactionError, knows_fenced: bool) -> ErrorCode {
+    note_refusal(request, error);
+    errors::of_transaction(error, knows_fenced)
+}
+
+/// Logs a refusal that operators must know of, and closes the connection if the refusal needs that.
+pub(crate) fn note_refusal(request: &Request, error: TransactionError) {
     match error {
         TransactionError::OldConnection => request.close(
             "the request may belong to an earlier transaction, so the client must send it over a new connection",
         ),
-        TransactionError::NoMemory => request.log_refusal("the memory for transactions is used up"),
+        TransactionError::NoMemory => {
+            request.log_refusal("the memory for transactions or for their offsets is used up")
+        }
         _ => {}
     }
-    errors::of_transaction(error, knows_fenced)
 }
 
 pub(crate) async fn add_partitions_to_txn(

@@ -7,11 +7,12 @@
 //! All of this happens within the request's turn, so later batches of the connection cannot
 //! overtake the first one.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use ailurus_cluster::Cluster;
 use ailurus_coordinator::transaction::{
-    Enlist, Enlistment, Partitions, Producer, TransactionError, TransactionVersion,
+    Enlist, Enlistment, Partitions, Producer, TransactionVersion, VERIFICATIONS_MAX,
 };
 use ailurus_model::TopicIdPartition;
 use ailurus_partition::{Guard, Partition, Verified};
@@ -19,8 +20,9 @@ use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::ProduceResponse;
 
-use super::response::{Failure, fill};
+use super::response::{Failure, Place, fill};
 use super::verify::Item;
+use crate::api::transactions;
 use crate::errors;
 use crate::partitions::ask_leaders;
 use crate::request::Request;
@@ -29,9 +31,6 @@ use crate::request::Request;
 const ABORTABLE_VERSION_MIN: i16 = 11;
 /// The first version that adds its partitions to the transaction.
 const ADDS_VERSION_MIN: i16 = 12;
-/// Number of times that a request is verified. The marker of the previous transaction may arrive
-/// during the first verification, which must then be repeated.
-const VERIFICATIONS_MAX: usize = 2;
 
 /// Obtains the permissions that the transactional batches among `items` need. Enters the refused
 /// batches in `response`, and returns the others.
@@ -69,7 +68,7 @@ fn producer_of(item: &Item) -> Option<Producer> {
     header.is_transactional().then_some(Producer { id: header.producer_id, epoch: header.producer_epoch })
 }
 
-/// Returns the places in `items` of the batches that would be refused for lack of a permission,
+/// Returns the indexes in `items` of the batches that would be refused for lack of a permission,
 /// each with a new guard. Partitions that this broker does not lead refuse their batches later.
 async fn unverified(cluster: &Cluster, producer: Producer, items: &[Item]) -> Vec<(usize, Guard)> {
     let transactional = items.iter().enumerate().filter(|(_, item)| producer_of(item).is_some());
@@ -102,13 +101,10 @@ async fn verify(
             }
         }
         Err(error) => {
-            if error == TransactionError::NoMemory {
-                request.log_refusal("the memory for transactions is used up");
-            }
+            transactions::note_refusal(request, error);
             let (code, message) = errors::of_enlistment(error, request.version() >= ABORTABLE_VERSION_MIN);
-            let mut place = 0..;
-            let is_refused = |_: &mut Item| unverified.binary_search_by_key(&place.next(), |(it, _)| Some(*it)).is_ok();
-            let refused: Vec<Item> = items.extract_if(.., is_refused).collect();
+            let places: BTreeSet<Place> = unverified.iter().map(|(index, _)| items[*index].place).collect();
+            let refused: Vec<Item> = items.extract_if(.., |item| places.contains(&item.place)).collect();
             fill(response, refused.iter().map(|item| (item.place, Err(Failure::because(code, message)))));
             if code == ErrorCode::NotEnoughReplicas {
                 note_refused(request.cluster(), refused).await;

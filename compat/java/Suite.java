@@ -85,6 +85,7 @@ public class Suite {
         step("a regular expression and the range assignor", this::regularExpression);
         step("commits resumed by another process", this::resume);
         step("idempotent production", this::idempotent);
+        step("transactions", this::transactions);
         step("console producer and consumer", this::console);
         step("configs", this::configs);
         step("partitions and records", this::partitionsAndRecords);
@@ -367,6 +368,52 @@ public class Suite {
         require(producers.stream().anyMatch(state -> !state.activeProducers().isEmpty()), "no producer is known");
     }
 
+    /** Aborts a transaction, commits one, and fences the producer in the middle of a third one. */
+    void transactions() throws Exception {
+        String name = create(run + "-transactions", PARTITIONS);
+        try (Producer<byte[], byte[]> first = transactional(name);
+                Consumer<byte[], byte[]> reader = consumer(name, Map.of("isolation.level", "read_committed"))) {
+            reader.assign(partitions(name));
+            beginWith(first, name, 0, reader);
+            require(reader.endOffsets(partitions(name)).equals(byPartition(name, p -> 0L)), "an open transaction is stable");
+            require(committed(name).isEmpty(), "the offsets of an open transaction are visible");
+            first.abortTransaction();
+            beginWith(first, name, PARTITIONS, reader);
+            first.commitTransaction();
+            beginWith(first, name, 2 * PARTITIONS, reader);
+            TransactionDescription open = get(admin.describeTransactions(List.of(name)).description(name));
+            require(open.state() == TransactionState.ONGOING && open.topicPartitions().containsAll(partitions(name)), "" + open);
+            require(get(admin.listTransactions().all()).stream().anyMatch(listed -> listed.transactionalId().equals(name)), "not listed");
+            try (Producer<byte[], byte[]> second = transactional(name)) {
+                expect(ProducerFencedException.class, first::commitTransaction);
+                OffsetAndMetadata offset = reader.committed(Set.copyOf(partitions(name))).get(partitions(name).get(0));
+                require(offset.offset() == PARTITIONS, "committed " + offset);
+                beginWith(second, name, 3 * PARTITIONS, reader);
+                second.commitTransaction();
+            }
+            partitions(name).forEach(partition -> reader.seek(partition, 0));
+            int[] seen = new int[PARTITIONS];
+            for (ConsumerRecord<byte[], byte[]> found : take(reader, 2 * PARTITIONS)) {
+                int transaction = 1 + 2 * seen[found.partition()]++;
+                check(found, name, transaction * PARTITIONS + found.partition());
+            }
+        }
+    }
+
+    /** Begins a transaction with the records from n on, one in each partition, and with the offset n for a group. */
+    void beginWith(Producer<byte[], byte[]> producer, String topic, int n, Consumer<?, ?> member) {
+        producer.beginTransaction();
+        for (int p = 0; p < PARTITIONS; p++) get(producer.send(record(topic, topic, n + p, true)));
+        producer.sendOffsetsToTransaction(Map.of(new TopicPartition(topic, 0), new OffsetAndMetadata(n)), member.groupMetadata());
+    }
+
+    Producer<byte[], byte[]> transactional(String id) {
+        Map<String, Object> config = Map.of("bootstrap.servers", bootstrap, "transactional.id", id);
+        Producer<byte[], byte[]> producer = new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
+        producer.initTransactions();
+        return producer;
+    }
+
     void console() throws Exception {
         String topic = create(run + "-console", 1);
         String lines = IntStream.range(0, 500).mapToObj(n -> "h:" + n + "\tk" + n + "\tvalue " + n + "\n").collect(Collectors.joining());
@@ -520,7 +567,7 @@ public class Suite {
         });
     }
 
-    /** Admin calls about security, quotas and transactions, which are not configured. */
+    /** Admin calls about security and quotas, which are not configured. */
     void notConfigured() throws Exception {
         QuorumInfo quorum = admin.describeMetadataQuorum().quorumInfo().get();
         require(quorum.voters().size() >= REPLICAS && quorum.voters().size() + quorum.observers().size() == BROKERS, "" + quorum);
@@ -538,7 +585,6 @@ public class Suite {
         require(admin.describeClientQuotas(org.apache.kafka.common.quota.ClientQuotaFilter.all()).entities().get().isEmpty(), "quotas");
         require(admin.describeUserScramCredentials().users().get().isEmpty(), "SCRAM users");
         expect(ResourceNotFoundException.class, () -> admin.describeUserScramCredentials(List.of("nobody")).description("nobody").get());
-        require(admin.listTransactions().all().get().isEmpty(), "transactions");
         expect(SecurityDisabledException.class,
             () -> admin.describeAcls(org.apache.kafka.common.acl.AclBindingFilter.ANY).values().get());
         int leader = describe(source()).partitions().get(0).leader().id();

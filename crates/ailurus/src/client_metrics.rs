@@ -1,5 +1,5 @@
-//! The metrics that clients send (KIP-714), and the broker's metrics about them. One shard hands
-//! over the reports. They are converted on the thread of the admin HTTP server.
+//! The metrics that clients send (KIP-714), and the broker's metrics about them. Shard 0
+//! supplies the reports. They are converted on the thread of the admin HTTP server.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

@@ -296,7 +296,7 @@ impl Client {
     }
 }
 
-/// Returns whether an error of ConsumerGroupDescribe leaves open that the group is a classic one.
+/// Returns whether the group may be a classic group, given this error of ConsumerGroupDescribe.
 fn is_other_type(error: &ClientError) -> bool {
     matches!(error, ClientError::Unsupported { .. })
         || matches!(error.code(), Some(ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion))

@@ -27,7 +27,7 @@ pub struct ListedTransaction {
 /// A transactional id with its latest transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedTransaction {
-    /// The facts that a list also has.
+    /// The fields that ListTransactions also returns.
     pub listed: ListedTransaction,
     /// The producer's epoch.
     pub epoch: i16,

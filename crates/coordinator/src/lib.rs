@@ -1,13 +1,12 @@
-//! Group coordinator: classic consumer groups and committed offsets, stored in the partitions of
-//! `__consumer_offsets`.
+//! The coordinators. Classic, consumer and share groups are stored in `__consumer_offsets`,
+//! with their committed offsets. Transactions are stored in `__transaction_state`.
 //!
 //! The crate contains the decisions, which are pure functions of their arguments and `now`, and the
-//! driver, which supplies them with requests, time and a log. It does not know the Kafka protocol:
+//! drivers, which supply them with requests, time and a log. It does not know the Kafka protocol:
 //! requests arrive as plain structs without versions. The caller checks authorization and the
-//! existence of topics, and translates replies for old versions. Transactions and the newer group
-//! protocols are not supported yet.
+//! existence of topics, and translates replies for old versions.
 //!
-//! Terms: a *slice* is one partition of `__consumer_offsets` with all groups stored in it. A
+//! Terms: a *slice* is one partition of an internal topic with all state that is stored in it. A
 //! *parked* request has been accepted, but its reply must wait, for example for other members.
 //!
 //! Invariants:
@@ -28,7 +27,7 @@
 //! - `catalog`: the topics that groups subscribe to; `pattern`: regular expressions
 //! - `group`: decisions about one group, and the replay of its records; `assignor`: the strategies
 //!   with which the broker assigns partitions
-//! - `slice`: all groups of a partition, with one timer
+//! - `slice`: all groups of a partition, with one timer; `pending`: offsets in open transactions
 //! - `slice_log`: the log of a slice; `runtime`: runs a state machine on such a log; `slices`: the
 //!   runtimes of a shard; `relay`: calls to the leader of a partition on any broker
 //! - `group_log`: log lines about groups; `driver`: the runtime of a slice of groups;
@@ -36,6 +35,7 @@
 //! - `lag`: consumer lag
 //! - [`share`]: share groups, with a reading order of their own
 //! - `groups`: the interface for the Kafka API and the admin HTTP server
+//! - [`transaction`]: the transaction coordinator, with a reading order of its own
 
 mod assignor;
 mod catalog;

@@ -2,7 +2,7 @@
 //! from the log; producers are forgotten after some time.
 //!
 //! An append calls [`Producers::check`] first and, once the batch has its offset,
-//! [`Producers::observe`]. Recovery calls only `observe`. So the answer to a batch is the same
+//! `Producers::observe`. Recovery calls only `observe`. So the answer to a batch is the same
 //! before and after a restart.
 //!
 //! # Batches after a gap

@@ -372,7 +372,7 @@ impl Slice {
 
     /// Returns the number of members and the lag of a group, or `None` if the group does not exist.
     pub fn lag(&self, group_id: &str, readable: &Readable) -> Option<GroupLag> {
-        self.groups.get(group_id).map(|slot| slot.group.lag(readable))
+        self.groups.get(group_id).map(|slot| slot.group.lag(readable)).or_else(|| self.shares.lag(group_id, readable))
     }
 
     /// Handles ListGroups. The groups are ordered by id.

@@ -8,7 +8,7 @@ use std::ops::Bound;
 use std::rc::Rc;
 
 use ailurus_base::crc::crc32c_append;
-use ailurus_model::{Revision, TopicIdPartition};
+use ailurus_model::{Offset, Revision, TopicIdPartition};
 
 use super::assignor::partitions_of;
 use super::budget::Charge;
@@ -21,6 +21,7 @@ use crate::catalog::Catalog;
 use crate::clock::Tick;
 use crate::error::GroupError;
 use crate::format::share::{ShareChange, ShareMember, SharePartitionState};
+use crate::lag::{GroupLag, Readable, TopicLag};
 
 /// Memory of a group, a member, a subscription and a share-partition without their strings and
 /// lists, in bytes.
@@ -204,6 +205,19 @@ impl ShareGroup {
             assignment: self.assignment(member_id, catalog),
         };
         DescribedShareGroup { epoch: self.epoch, members: self.members.iter().map(describe).collect() }
+    }
+
+    /// Returns the lag for the metrics. The start offsets take the place of committed offsets.
+    pub(super) fn lag(&self, group_id: &str, readable: &Readable) -> GroupLag {
+        let mut topics = BTreeMap::new();
+        for (id, SharePartitionState { topic, progress, .. }) in &self.partitions {
+            let log = readable.get(topic).and_then(|logs| logs.get(usize::try_from(id.partition.0).ok()?)?.as_ref());
+            let Some((progress, log)) = progress.as_ref().zip(log) else { continue };
+            let sum = topics.entry(topic).or_insert_with(|| TopicLag { topic: topic.clone(), committed: 0, lag: 0 });
+            sum.committed = sum.committed.saturating_add(progress.start.0);
+            sum.lag += progress.lag(Offset(log.start)..Offset(log.end));
+        }
+        GroupLag { group: group_id.to_owned(), members: self.members.len(), topics: topics.into_values().collect() }
     }
 
     /// Returns the memory that the group takes after `changes`, in bytes. No two of them may have

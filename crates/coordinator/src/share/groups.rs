@@ -18,6 +18,7 @@ use crate::error::GroupError;
 use crate::format::Record;
 use crate::format::codec::string_fits;
 use crate::format::share::{ShareChange, SharePartitionState};
+use crate::lag::{GroupLag, Readable};
 use crate::request::{GroupState, GroupType, ListedGroup};
 
 /// Maximum size of the group ids in the records that one request may cause, in bytes. Each record
@@ -123,6 +124,11 @@ impl ShareGroups {
 
     pub(crate) fn describe(&self, group_id: &str, catalog: &dyn Catalog) -> Result<DescribedShareGroup, GroupError> {
         Ok(self.group(group_id)?.describe(catalog))
+    }
+
+    /// Returns the number of members and the lag of a group, or `None` if it does not exist.
+    pub(crate) fn lag(&self, group_id: &str, readable: &Readable) -> Option<GroupLag> {
+        self.group(group_id).ok().map(|group| group.lag(group_id, readable))
     }
 
     /// Returns the progress in the partitions that the group has read or subscribes to.

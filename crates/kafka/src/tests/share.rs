@@ -1,7 +1,9 @@
 //! Share groups on one broker. The pure state machines have their own tests in the coordinator.
 
+use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_client::{Client, ClientConfig};
 use ailurus_record::BatchBuilder;
 use ailurus_rt::{self as rt, Lane};
 use ailurus_wire::ErrorCode;
@@ -21,7 +23,8 @@ use ailurus_wire::share_group_describe::ShareGroupDescribeRequest;
 use super::groups::join_as;
 use super::produce::record;
 use super::share_member::{ACCEPT, Member, REJECT, RELEASE, RENEW, shown};
-use super::{Broker, PORT, on_shards, on_shards_with};
+use super::{Broker, PORT, on_shards_with};
+use crate::shard::KafkaShard;
 
 const OK: ErrorCode = ErrorCode::None;
 const SECOND: Duration = Duration::from_secs(1);
@@ -60,6 +63,8 @@ fn each_record_goes_to_one_member_until_it_is_accepted_or_rejected() {
         assert_eq!(b.acknowledge(&[(4, 6, 5)]).await, ErrorCode::InvalidRequest);
         assert_eq!(b.acknowledge(&[(4, 6, ACCEPT)]).await, OK);
         assert_eq!(a.offsets().await, [(0, 5)]);
+        let lags = async |shard: Rc<KafkaShard>| shard.group_lags(&[("t".into(), vec![Some(0..8)])].into()).await;
+        assert_eq!(broker.shards.map_async(Lane::Kafka, lags).await.concat()[0].topics[0].lag, 5);
 
         let mut request = a.request(10);
         let acknowledge_types = vec![ACCEPT, REJECT, RELEASE, ACCEPT];
@@ -352,7 +357,7 @@ fn share_groups_and_other_groups_have_one_namespace() {
 
 #[test]
 fn a_relocation_keeps_what_was_acknowledged() {
-    on_shards(3, async |broker| {
+    on_shards_with(3, SMALL, async |broker| {
         let mut a = begin(broker, 3).await;
         let owner = |partition| broker.cluster.local().shard_of(broker.target("t", partition)).unwrap().0;
         let moved = (0..3).find(|partition| owner(*partition) != 0).unwrap();
@@ -366,9 +371,10 @@ fn a_relocation_keeps_what_was_acknowledged() {
 
         let waiting = rt::spawn(rt::TaskClass::Kafka, async move { a.poll(5, 20 * SECOND).await });
         let broker_id = broker.cluster.local().node().0;
-        broker
-            .call(0, &AlterBalanceRequest { action: "shards".into(), broker_id, shards: 1, ..Default::default() })
-            .await;
+        Client::new(ClientConfig::default())
+            .alter_balance(&AlterBalanceRequest { action: "shards".into(), broker_id, shards: 1, ..Default::default() })
+            .await
+            .unwrap();
         assert_eq!((waiting.await, owner(moved)), (format!("{moved}:1-2#1"), 0));
     });
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const (
@@ -84,6 +85,7 @@ func (s *suite) scenario() {
 	step("commits resumed by another process", s.resume)
 	step("idempotent production", s.idempotent)
 	step("transactions", s.transactions)
+	step("share group", s.shareGroup)
 	step("a record too large", s.tooLarge)
 	step("delete topics", s.deleteTopics)
 }
@@ -336,6 +338,43 @@ func (s *suite) transactions() {
 	var consumed int64
 	offsets.Each(func(at kadm.OffsetResponse) { consumed += at.At })
 	require(consumed == 10, "committed offsets: %v", offsets)
+}
+
+// shareGroup accepts every 100th record only at its second delivery.
+func (s *suite) shareGroup() {
+	group := s.run + "-share"
+	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
+	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
+	resource.Configs = append(resource.Configs,
+		kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "share.auto.offset.reset", Value: kadm.StringPtr("earliest")})
+	admin := s.client()
+	defer admin.Close()
+	altered, err := (&kmsg.IncrementalAlterConfigsRequest{
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource},
+	}).RequestWith(s.ctx, admin)
+	must(err)
+	must(kerr.ErrorForCode(altered.Resources[0].ErrorCode))
+
+	client := s.client(kgo.ShareGroup(group), kgo.ConsumeTopics(s.source()), kgo.FetchMaxWait(50*time.Millisecond))
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(s.ctx, patience)
+	defer cancel()
+	for accepted := map[int]bool{}; len(accepted) < count; {
+		fetches := client.PollFetches(ctx)
+		must(fetches.Err())
+		for _, found := range fetches.Records() {
+			n := numberAt(found)
+			check(found, "none", n)
+			require(!accepted[n], "record %d came after its acceptance", n)
+			if n%100 == 0 && found.DeliveryCount() == 1 {
+				found.Ack(kgo.AckRelease)
+			} else {
+				found.Ack(kgo.AckAccept)
+				accepted[n] = true
+			}
+		}
+	}
+	must(client.FlushAcks(ctx))
 }
 
 func (s *suite) tooLarge() {

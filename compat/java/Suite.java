@@ -90,6 +90,7 @@ public class Suite {
         step("configs", this::configs);
         step("partitions and records", this::partitionsAndRecords);
         step("groups", this::groups);
+        step("share group", this::shareGroup);
         step("cluster", this::cluster);
         step("special offsets", this::specialOffsets);
         step("what is not configured", this::notConfigured);
@@ -692,6 +693,63 @@ public class Suite {
             leaving.set(true);
             get(end);
         }
+    }
+
+    // -- share groups ----------------------------------------------------------------------------------------------
+
+    void shareGroup() throws Exception {
+        String group = run + "-share";
+        alter(new ConfigResource(ConfigResource.Type.GROUP, group), "share.auto.offset.reset", "earliest", AlterConfigOp.OpType.SET);
+        try (var whole = shareConsumer(group, "batch_optimized"); var strict = shareConsumer(group, "record_limit")) {
+            Set<Integer> accepted = new HashSet<>();
+            until("all records are accepted", () -> {
+                acceptOrRelease(whole, accepted);
+                require(acceptOrRelease(strict, accepted) <= 300, "record_limit exceeds max.poll.records");
+                return accepted.size() == COUNT;
+            });
+            require(get(admin.describeShareGroups(List.of(group)).all()).get(group).groupState() == GroupState.STABLE, "not stable");
+            expect(GroupNotEmptyException.class, () -> admin.deleteShareGroups(List.of(group)).all().get());
+        }
+        require(shareOffsets(group).equals(byPartition(source(), p -> List.of((long) COUNT / PARTITIONS, 0L))), "" + shareOffsets(group));
+        get(admin.alterShareGroupOffsets(group, byPartition(source(), p -> COUNT / PARTITIONS - 1L)).all());
+        try (var again = shareConsumer(group, "batch_optimized")) {
+            Set<Integer> accepted = new HashSet<>();
+            until("the last records come again", () -> acceptOrRelease(again, accepted) >= 0 && accepted.size() >= PARTITIONS);
+            require(Collections.min(accepted) == COUNT - PARTITIONS, "after the reset: " + accepted);
+        }
+        require(get(admin.listGroups(ListGroupsOptions.forShareGroups()).all()).stream().anyMatch(it -> it.groupId().equals(group)), "not listed");
+        get(admin.deleteShareGroupOffsets(group, Set.of(source())).all());
+        require(shareOffsets(group).isEmpty(), "offsets are left");
+        get(admin.deleteShareGroups(List.of(group)).all());
+    }
+
+    ShareConsumer<byte[], byte[]> shareConsumer(String group, String mode) {
+        Map<String, Object> config = Map.of("bootstrap.servers", bootstrap, "group.id", group, "fetch.max.wait.ms", 50,
+            "share.acknowledgement.mode", "explicit", "share.acquire.mode", mode, "max.poll.records", 300);
+        var consumer = new KafkaShareConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+        consumer.subscribe(List.of(source()));
+        return consumer;
+    }
+
+    /** Polls once, and returns the number of records. Every 100th record is accepted only at its second delivery. */
+    static int acceptOrRelease(ShareConsumer<byte[], byte[]> consumer, Set<Integer> accepted) {
+        ConsumerRecords<byte[], byte[]> records = consumer.poll(Duration.ofMillis(50));
+        for (ConsumerRecord<byte[], byte[]> found : records) {
+            int n = numberAt(found);
+            check(found, "none", n);
+            boolean releases = n % 100 == 0 && found.deliveryCount().orElseThrow() == 1;
+            consumer.acknowledge(found, releases ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT);
+            require(releases || accepted.add(n), "record " + n + " came after its acceptance");
+        }
+        consumer.commitSync().forEach((partition, error) -> require(error.isEmpty(), partition + ": " + error));
+        return records.count();
+    }
+
+    /** Returns the start offset and the lag of each partition. */
+    Map<TopicPartition, List<Long>> shareOffsets(String group) {
+        var listed = admin.listShareGroupOffsets(Map.of(group, new ListShareGroupOffsetsSpec())).partitionsToOffsetInfo(group);
+        return get(listed).entrySet().stream().collect(
+            Collectors.toMap(Map.Entry::getKey, it -> List.of(it.getValue().startOffset(), it.getValue().lag().orElse(-1L))));
     }
 
     // -- helpers of the steps --------------------------------------------------------------------------------

@@ -179,21 +179,43 @@ impl Describe {
         let mut values = Vec::new();
         let mut sections = Vec::new();
         for name in &self.groups {
-            let group = session.client.describe_group(name).await?;
+            let (group, committed, lags) = inspect(session, name).await?;
             let coordinator = session.client.find_coordinator(name).await?;
-            let committed = session.client.committed(name).await?;
             if group.state == "Dead" && committed.is_empty() {
                 // Older brokers describe a group that does not exist as dead.
                 return Err(ClientError::refused(format!("group {name}"), ErrorCode::GroupIdNotFound, None).into());
             }
             let partitions = read_partitions(&group, &committed);
             let bounds = known_bounds(session, &partitions).await?;
-            let (value, page) = describe_report(&group, coordinator, &committed, &bounds, self.members);
+            let (value, page) = describe_report(&group, coordinator, &committed, &lags, &bounds, self.members);
             values.push(value);
             sections.extend(page);
         }
         session.output.show(&Value::Array(values), &sections)
     }
+}
+
+/// Returns a group with its committed offsets. A share group has start offsets in their place, and
+/// also the lag in each partition, because records after its start offset may be finished.
+async fn inspect(
+    session: &Session,
+    name: &str,
+) -> Result<(DescribedGroup, BTreeMap<TopicPartition, Committed>, Offsets), ClientError> {
+    let client = &session.client;
+    let missing = match client.describe_group(name).await {
+        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => error,
+        group => return Ok((group?, client.committed(name).await?, Offsets::new())),
+    };
+    let group = match client.describe_share_group(name).await {
+        Err(ClientError::Unsupported { .. }) => return Err(missing),
+        group => group?,
+    };
+    let (mut starts, mut lags) = (BTreeMap::new(), Offsets::new());
+    for (place, offset) in client.share_offsets(name).await? {
+        lags.extend(offset.lag.map(|lag| (place.clone(), lag)));
+        starts.insert(place, Committed { offset: offset.start, leader_epoch: -1, metadata: String::new() });
+    }
+    Ok((group, starts, lags))
 }
 
 /// Returns the partitions for which a group has committed offsets or that are assigned to its
@@ -225,6 +247,7 @@ fn describe_report(
     group: &DescribedGroup,
     coordinator: i32,
     committed: &BTreeMap<TopicPartition, Committed>,
+    known_lags: &Offsets,
     bounds: &Bounds,
     members: bool,
 ) -> (Value, Vec<Section>) {
@@ -238,8 +261,8 @@ fn describe_report(
     let ends = &bounds.end;
     // Deleted records do not count as lag.
     let lag = |place: &TopicPartition| {
-        let (end, committed) = (ends.get(place)?, committed.get(place)?);
-        Some((end - committed.offset.max(bounds.start[place])).max(0))
+        let behind = || Some((ends.get(place)? - committed.get(place)?.offset.max(bounds.start[place])).max(0));
+        known_lags.get(place).copied().or_else(behind)
     };
     // Without a committed offset the lag is unknown, which is not the same as 0.
     let lags: Vec<i64> = partitions.iter().filter_map(lag).collect();
@@ -314,10 +337,9 @@ impl Names {
     async fn delete(self, session: &Session) -> Result<(), Fault> {
         let mut rows = Vec::new();
         for name in &self.groups {
-            let group = session.client.describe_group(name).await?;
+            let (group, committed, _) = inspect(session, name).await?;
             check_inactive(group.members.len(), "deleting the group")?;
-            let committed = session.client.committed(name).await?.len();
-            rows.push(vec![name.clone(), group.state, committed.to_string()]);
+            rows.push(vec![name.clone(), group.state, committed.len().to_string()]);
         }
         let json = self.groups.iter().map(|name| json!({ "group": name, "dry_run": true })).collect();
         let line = Section::line(format!("would delete {}", counted(rows.len() as i64, "group")));
@@ -530,7 +552,7 @@ t              1          -    5    -  m-1     /127.0.0.1
 MEMBER  INSTANCE  CLIENT  HOST        READS
 m-1               c       /127.0.0.1  t:0,1
 ";
-        let (json, sections) = describe_report(&group, 1, &committed, &bounds, true);
+        let (json, sections) = describe_report(&group, 1, &committed, &Offsets::new(), &bounds, true);
         assert_eq!(render(&sections), expected);
         assert_eq!(json["partitions"][1]["lag"], 50, "records before the start of the log are gone");
         assert_eq!(json["members"][0]["assignment"]["t"], json!([0, 1]));
@@ -546,7 +568,7 @@ m-1               c       /127.0.0.1  t:0,1
             protocol: String::new(),
             members: vec![],
         };
-        let (json, sections) = describe_report(&group, 1, &BTreeMap::new(), &Bounds::default(), false);
+        let (json, sections) = describe_report(&group, 1, &BTreeMap::new(), &Offsets::new(), &Bounds::default(), false);
         assert_eq!(json["lag"], Value::Null);
         assert!(render(&sections).contains("lag          -"), "{}", render(&sections));
     }

@@ -106,6 +106,11 @@ pub(crate) async fn suggest(client: &Client, fault: Fault) -> Fault {
         })
     };
     match rt::timeout(SEARCH_TIME, search).await {
+        // The coordinator answers like this for a group of another type.
+        Ok(Some(Some(near))) if matches!(&missing, Missing::Group(name) if *name == near) => {
+            Fault::refused(format!("group `{near}` is not a consumer group"))
+                .hint("the offsets of a share group are changed with Apache Kafka's `kafka-share-groups.sh`")
+        }
         Ok(Some(Some(near))) => fault.did_you_mean(&near),
         _ => fault,
     }

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use ailurus_wire::ErrorCode;
 use ailurus_wire::leave_group::{LeaveGroupRequest, MemberIdentity};
+use ailurus_wire::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use serde_json::Value;
 use support::client::{Client, batch};
 use support::{BINARY, Broker, failed_start, fresh, until};
@@ -346,6 +347,31 @@ fn a_group_continues_at_its_committed_offsets() {
     broker.out(&["group", "delete", "g", "--yes"]);
     let (code, fault) = broker.fault(&["group", "delete", "g", "--yes"]);
     assert!(code == 1 && fault.contains("group `g` does not exist"), "{fault}");
+}
+
+#[test]
+fn a_share_group_is_described_and_deleted() {
+    let broker = Broker::start(&fresh("share"), &[]);
+    broker.feed(&["produce", "t"], "a\n");
+    broker.out(&["group", "reset", "other", "-t", "t", "--to-earliest", "--yes"]);
+    let mut client = Client::connect(broker.address());
+    let mut beat = |member_epoch| {
+        let (group_id, member_id, subscribed_topic_names) = ("s".into(), "m".into(), Some(vec!["t".into()]));
+        let request =
+            ShareGroupHeartbeatRequest { group_id, member_id, member_epoch, subscribed_topic_names, rack_id: None };
+        client.call(1, &request).error_code == ErrorCode::None
+    };
+    until("the member has joined", || beat(0));
+    let described = broker.json(&["group", "describe", "s"]);
+    assert_eq!(
+        (&described[0]["protocol_type"], &described[0]["partitions"][0]["member"]),
+        (&"share".into(), &"m".into())
+    );
+    assert!(beat(-1));
+    let (code, fault) = broker.fault(&["group", "delete-offsets", "s", "-t", "t", "--yes"]);
+    assert!(code == 1 && fault.contains("group `s` is not a consumer group"), "{fault}");
+    broker.out(&["group", "delete", "s", "--yes"]);
+    assert_eq!(broker.json(&["group", "list"]).as_array().unwrap().len(), 1);
 }
 
 /// A consumer in the background. The lines that it prints arrive through a channel.

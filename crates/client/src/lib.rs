@@ -40,6 +40,7 @@ mod offsets;
 mod partitioner;
 mod producer;
 mod replicas;
+pub mod share_groups;
 mod transactional;
 pub mod transactions;
 

@@ -41,7 +41,7 @@ pub struct ListedGroup {
 pub struct DescribedGroup {
     /// The group id.
     pub id: String,
-    /// `classic` or `consumer`.
+    /// `classic`, `consumer` or `share`.
     pub group_type: &'static str,
     /// `Empty`, `Stable`, `Dead`, or a step of a rebalance: `PreparingRebalance` and
     /// `CompletingRebalance` for a classic group, `Assigning` and `Reconciling` for a consumer group.

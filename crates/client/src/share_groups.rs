@@ -36,6 +36,7 @@ impl Client {
                 id: group.to_owned(),
                 state: found.group_state.to_string(),
                 protocol_type: "share".to_owned(),
+                group_type: "share",
                 protocol: found.assignor_name.to_string(),
                 members: found.members.iter().map(member).collect(),
             })

@@ -112,6 +112,15 @@ pub(crate) fn of_share(error: ShareError) -> Explained {
     (code, error.to_string())
 }
 
+/// Like [`of_share`], for a partition of a ShareFetch. There, the Java client throws an exception
+/// for GROUP_ID_NOT_FOUND, although its next heartbeat may create the group again.
+pub(crate) fn of_share_fetch(error: ShareError) -> Explained {
+    match error {
+        ShareError::NoGroup => (ErrorCode::UnknownServerError, error.to_string()),
+        _ => of_share(error),
+    }
+}
+
 /// Returns the code for a read that failed.
 pub(crate) fn of_read(error: ReadError) -> ErrorCode {
     match error {

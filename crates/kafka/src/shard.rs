@@ -48,7 +48,7 @@ pub struct KafkaShard {
 impl KafkaShard {
     pub(crate) fn new(cluster: Rc<Cluster>, groups: Groups, transactions: Transactions, nodes: Arc<Nodes>) -> Self {
         let slots = cluster.settings().max_incremental_fetch_session_cache_slots as usize;
-        let share_partitions = groups.share_partitions();
+        let share_partitions = groups.new_share_partitions();
         KafkaShard {
             telemetry: RefCell::new(Instances::new(cluster.settings().telemetry_memory_bytes as usize)),
             share_sessions: RefCell::new(SessionTable::new(share_partitions.budget().clone())),

@@ -52,6 +52,9 @@ pub struct SharePartitionState {
     pub leader_epoch: Term,
     /// The only claim whose writes are accepted. `None` after an operator has set the start offset.
     pub claim: Option<Claim>,
+    /// Number of claims that were accepted. A claim that arrives a second time after another one
+    /// gets a new state epoch, so the earlier writes of its sender stay fenced.
+    pub state_epoch: u32,
     /// The number of the claim's latest write.
     pub sequence: u64,
     /// The progress. `None` until the first leader has chosen a start offset.

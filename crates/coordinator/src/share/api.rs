@@ -19,7 +19,7 @@ use crate::slice::Slice;
 
 impl Groups {
     /// Creates the set of this shard's share-partitions. A shard must have only one.
-    pub fn share_partitions(&self) -> SharePartitions {
+    pub fn new_share_partitions(&self) -> SharePartitions {
         SharePartitions::new(self.parts())
     }
 

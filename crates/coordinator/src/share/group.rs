@@ -12,7 +12,7 @@ use ailurus_model::{Offset, Revision, TopicIdPartition};
 
 use super::assignor::partitions_of;
 use super::budget::Charge;
-use super::progress::Progress;
+use super::progress::Run;
 use super::request::{
     AssignedTopic, DescribedShareGroup, DescribedShareMember, JOIN, MembershipRules, ShareHeartbeat,
     ShareHeartbeatReply,
@@ -30,6 +30,10 @@ const MEMBER_BYTES: u64 = 512;
 const SUBSCRIPTION_BYTES: u64 = 256;
 const PARTITION_BYTES: u64 = 256;
 
+/// Number of runs whose memory every share-partition takes. So its ordinary progress is stored even
+/// when the memory is used up.
+const RUNS_RESERVED: usize = 32;
+
 /// Delay before a member is removed again if the log has refused its removal, in milliseconds.
 const REMOVAL_RETRY_MS: u64 = 1000;
 
@@ -45,7 +49,8 @@ fn member_bytes(member_id: &str, member: &ShareMember) -> u64 {
 }
 
 fn partition_bytes(state: &SharePartitionState) -> u64 {
-    PARTITION_BYTES + state.topic.len() as u64 + state.progress.as_ref().map_or(0, Progress::bytes)
+    let runs = state.progress.as_ref().map_or(0, |progress| progress.runs.len()).max(RUNS_RESERVED);
+    PARTITION_BYTES + (state.topic.len() + runs * size_of::<Run>()) as u64
 }
 
 struct Member {
@@ -56,7 +61,7 @@ struct Member {
     deadline: Tick,
 }
 
-/// The topics with which the assignments of an epoch are computed.
+/// Identifies the subscribed topics as they were when an epoch was last answered.
 #[derive(Clone, Copy)]
 struct Basis {
     epoch: i32,
@@ -137,7 +142,7 @@ impl ShareGroup {
         })
     }
 
-    /// After the greatest epoch, the group continues with 1. Members that this fences join again.
+    /// Returns the change to the next epoch. The greatest one is followed by 1.
     fn next_epoch(&self) -> ShareChange {
         ShareChange::Epoch(Some(self.epoch.checked_add(1).unwrap_or(1)))
     }

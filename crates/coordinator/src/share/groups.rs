@@ -10,14 +10,15 @@ use super::budget::Budget;
 use super::group::{ShareGroup, group_bytes};
 use super::progress::Progress;
 use super::request::{
-    DescribedShareGroup, JOIN, LEAVE, LeaderRequest, LeaderVerb, MembershipRules, ShareHeartbeat, ShareHeartbeatReply,
+    Claimed, DescribedShareGroup, JOIN, LEAVE, LeaderRequest, LeaderVerb, MembershipRules, ShareHeartbeat,
+    ShareHeartbeatReply,
 };
 use crate::catalog::Catalog;
 use crate::clock::Tick;
 use crate::error::GroupError;
 use crate::format::Record;
 use crate::format::codec::string_fits;
-use crate::format::share::{ShareChange, SharePartitionState};
+use crate::format::share::{Claim, ShareChange, SharePartitionState};
 use crate::lag::{GroupLag, Readable};
 use crate::request::{GroupState, GroupType, ListedGroup};
 
@@ -148,26 +149,13 @@ impl ShareGroups {
         let group = self.group(&request.group_id)?;
         let stored = group.partitions().get(&request.partition);
         let claimed = stored.filter(|stored| stored.claim == Some(request.claim));
-        let state = match (&request.verb, claimed) {
-            (LeaderVerb::Claim { .. } | LeaderVerb::Check, Some(_)) => return Ok(Vec::new()),
-            (LeaderVerb::Store { .. } | LeaderVerb::Check, None) => return Err(GroupError::FencedStateEpoch),
-            (LeaderVerb::Claim { topic, leader_epoch }, None) => {
-                if stored.is_some_and(|stored| stored.leader_epoch > *leader_epoch) {
-                    return Err(GroupError::FencedLeaderEpoch);
-                }
-                let (topic, progress) = (topic.clone(), stored.and_then(|stored| stored.progress.clone()));
-                SharePartitionState {
-                    topic,
-                    leader_epoch: *leader_epoch,
-                    claim: Some(request.claim),
-                    sequence: 0,
-                    progress,
-                }
-            }
+        let state = match (&request.verb, claimed.filter(|stored| stored.state_epoch == request.state_epoch)) {
+            (LeaderVerb::Claim { .. }, _) if claimed.is_some() => return Ok(Vec::new()),
+            (LeaderVerb::Claim { topic, leader_epoch }, _) => after_claim(stored, topic, *leader_epoch, request.claim)?,
+            (_, None) => return Err(GroupError::FencedStateEpoch),
+            (LeaderVerb::Check, _) => return Ok(Vec::new()),
             (LeaderVerb::Store { sequence, .. }, Some(stored)) if *sequence <= stored.sequence => return Ok(Vec::new()),
-            (LeaderVerb::Store { progress, .. }, Some(_)) if !progress.is_valid() => {
-                return Err(GroupError::InvalidRequest);
-            }
+            (LeaderVerb::Store { progress, .. }, _) if !progress.is_valid() => return Err(GroupError::InvalidRequest),
             (LeaderVerb::Store { sequence, progress }, Some(stored)) => {
                 let topic = stored.topic.clone();
                 SharePartitionState { topic, sequence: *sequence, progress: Some(progress.clone()), ..*stored }
@@ -177,9 +165,10 @@ impl ShareGroups {
         if group.has_space(&changes) { Ok(changes) } else { Err(GroupError::InvalidCommitOffsetSize) }
     }
 
-    /// Returns the stored progress of a share-partition.
-    pub(crate) fn progress_in(&self, group_id: &str, partition: TopicIdPartition) -> Option<Progress> {
-        self.group(group_id).ok()?.partitions().get(&partition)?.progress.clone()
+    /// Returns the state epoch and the stored progress of a share-partition.
+    pub(crate) fn claimed(&self, group_id: &str, partition: TopicIdPartition) -> Option<Claimed> {
+        let stored = self.group(group_id).ok()?.partitions().get(&partition)?;
+        Some(Claimed { state_epoch: stored.state_epoch, progress: stored.progress.clone() })
     }
 
     /// Decides about AlterShareGroupOffsets. Creates the group if it does not exist, and fences the
@@ -199,9 +188,11 @@ impl ShareGroups {
         self.decide_or_create(group_id, GroupError::InvalidCommitOffsetSize, |group| {
             let set = |(partition, start): (&TopicIdPartition, &Offset)| {
                 let topic = catalog.topic_by_id(partition.topic)?.name.to_string();
-                let leader_epoch = group.partitions().get(partition).map_or(Term(0), |stored| stored.leader_epoch);
+                let epochs = group.partitions().get(partition).map(|stored| (stored.leader_epoch, stored.state_epoch));
+                let (leader_epoch, state_epoch) = epochs.unwrap_or_default();
                 let progress = Some(Progress::at(*start));
-                let state = SharePartitionState { topic, leader_epoch, claim: None, sequence: 0, progress };
+                let state =
+                    SharePartitionState { topic, leader_epoch, claim: None, state_epoch, sequence: 0, progress };
                 Some(ShareChange::Partition(*partition, Some(state)))
             };
             let creation = (!self.contains(group_id)).then_some(ShareChange::Epoch(Some(0)));
@@ -293,4 +284,24 @@ impl ShareGroups {
         }
         self.timers.extend(deadline.map(|due| (due, id)));
     }
+}
+
+/// Returns a share-partition as it is after a new claim.
+fn after_claim(
+    stored: Option<&SharePartitionState>,
+    topic: &str,
+    leader_epoch: Term,
+    claim: Claim,
+) -> Result<SharePartitionState, GroupError> {
+    if stored.is_some_and(|stored| stored.leader_epoch > leader_epoch) {
+        return Err(GroupError::FencedLeaderEpoch);
+    }
+    Ok(SharePartitionState {
+        topic: topic.to_owned(),
+        leader_epoch,
+        claim: Some(claim),
+        state_epoch: stored.map_or(0, |stored| stored.state_epoch).wrapping_add(1),
+        sequence: 0,
+        progress: stored.and_then(|stored| stored.progress.clone()),
+    })
 }

@@ -2,23 +2,23 @@
 
 use std::time::Duration;
 
-use ailurus_model::TopicIdPartition;
+use ailurus_model::{Term, TopicIdPartition};
 use ailurus_rt::{self as rt, Sharded};
 
 use super::error::ShareError;
 use super::progress::Progress;
-use super::request::{LeaderRequest, LeaderVerb};
+use super::request::{Claimed, LeaderRequest, LeaderVerb};
 use crate::coordinator::Coordinator;
 use crate::error::GroupError;
 use crate::format::share::Claim;
 use crate::relay;
 
-/// Time for which a call is repeated. It covers a failover of the coordinator. Two calls in a row
-/// still end before the 30 s after which clients give up a request.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Time for which a call is repeated. It covers a failover of the coordinator. Two calls in a row,
+/// each with a last attempt of 3 s, take 26 s. Clients give up a request after 30 s.
+const RETRY_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Delay between two attempts.
-const RETRY: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// The connection of a share-partition with its coordinator.
 pub(super) struct Link {
@@ -26,6 +26,7 @@ pub(super) struct Link {
     group_id: String,
     partition: TopicIdPartition,
     claim: Claim,
+    state_epoch: u32,
     /// The number of the latest write.
     sequence: u64,
 }
@@ -33,7 +34,28 @@ pub(super) struct Link {
 impl Link {
     /// Creates a link with a new claim, which the coordinator does not know yet.
     pub(super) fn new(coordinators: Sharded<Coordinator>, group_id: &str, partition: TopicIdPartition) -> Self {
-        Link { coordinators, group_id: group_id.to_owned(), partition, claim: Claim(rt::random_u64()), sequence: 0 }
+        Link {
+            coordinators,
+            group_id: group_id.to_owned(),
+            partition,
+            claim: Claim(rt::random_u64()),
+            state_epoch: 0,
+            sequence: 0,
+        }
+    }
+
+    /// Ends all earlier claims, and returns the stored progress.
+    pub(super) async fn claim(&mut self, topic: String, leader_epoch: Term) -> Result<Option<Progress>, ShareError> {
+        let claimed = self.ask(LeaderVerb::Claim { topic, leader_epoch }).await?;
+        let claimed = claimed.filter(|it| it.progress.as_ref().is_none_or(Progress::is_valid));
+        let claimed = claimed.ok_or(ShareError::Unconfirmed)?;
+        self.state_epoch = claimed.state_epoch;
+        Ok(claimed.progress)
+    }
+
+    /// Succeeds if the claim is still the latest one.
+    pub(super) async fn check(&self) -> Result<(), ShareError> {
+        self.ask(LeaderVerb::Check).await.map(|_| ())
     }
 
     /// Returns when `progress` is committed.
@@ -43,24 +65,29 @@ impl Link {
     }
 
     /// Sends a request until the coordinator has answered it.
-    pub(super) async fn ask(&self, verb: LeaderVerb) -> Result<Option<Progress>, ShareError> {
-        let request =
-            LeaderRequest { group_id: self.group_id.clone(), partition: self.partition, claim: self.claim, verb };
-        let deadline = rt::now() + PATIENCE;
+    async fn ask(&self, verb: LeaderVerb) -> Result<Option<Claimed>, ShareError> {
+        let request = LeaderRequest {
+            group_id: self.group_id.clone(),
+            partition: self.partition,
+            claim: self.claim,
+            state_epoch: self.state_epoch,
+            verb,
+        };
+        let deadline = rt::now() + RETRY_TIME_MAX;
         while rt::now() < deadline {
             if let Some(answer) = self.attempt(request.clone()).await {
                 return answer;
             }
-            rt::sleep(RETRY).await;
+            rt::sleep(RETRY_DELAY).await;
         }
         Err(ShareError::Unconfirmed)
     }
 
     /// Sends a request once. Returns `None` if it should be sent again.
-    async fn attempt(&self, request: LeaderRequest) -> Option<Result<Option<Progress>, ShareError>> {
+    async fn attempt(&self, request: LeaderRequest) -> Option<Result<Option<Claimed>, ShareError>> {
         let slice = self.coordinators.local().partition_of(&self.group_id)?;
         let error = match relay::ask_leader(self.coordinators, slice, request).await? {
-            Ok(progress) => return progress.as_ref().is_none_or(Progress::is_valid).then_some(Ok(progress)),
+            Ok(claimed) => return Some(Ok(claimed)),
             Err(error) => error,
         };
         Some(Err(match error {

@@ -7,7 +7,8 @@
 //!
 //! An operator may change the start offset while the group is empty, and the leader is not told.
 //! So the claim is *doubted* when a session adds the partition, or when it was last confirmed long
-//! ago. No record is acquired until the coordinator has resolved the doubt.
+//! ago. That session, or in the second case every session, acquires no record until the
+//! coordinator has resolved the doubt.
 
 use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
@@ -15,6 +16,7 @@ use std::ops::Range;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
+use ailurus_base::HashMap;
 use ailurus_base::sync::{Notify, Semaphore};
 use ailurus_cluster::Cluster;
 use ailurus_model::{Offset, Term};
@@ -23,11 +25,10 @@ use ailurus_rt::{self as rt, Instant};
 use ailurus_settings::{GroupConfig, IsolationLevel, OffsetReset};
 
 use super::budget::Charge;
-use super::delivery::{Acknowledgement, Holder};
+use super::delivery::{Acknowledgement, Acquired, Holder};
 use super::error::ShareError;
 use super::link::Link;
 use super::progress::Progress;
-use super::request::LeaderVerb;
 use super::window::{NotHeld, Rules, SPAN_BYTES, Window};
 use crate::clock::Tick;
 use crate::runtime::now;
@@ -36,13 +37,13 @@ use crate::runtime::now;
 const FIXED_BYTES: u64 = 4096;
 
 /// Age of the coordinator's last answer at which the claim is doubted.
-const TRUST_MAX: Duration = Duration::from_secs(10);
+const CONFIRMATION_AGE_MAX: Duration = Duration::from_secs(10);
 
 /// Time for which a share-partition reports its error to fetches, before it is loaded again.
-const ERROR_TIME: Duration = Duration::from_millis(500);
+const ERROR_REPORT_TIME: Duration = Duration::from_millis(500);
 
 /// Time without a fetch after which a share-partition without locks is dropped.
-const IDLE_MAX: Duration = Duration::from_secs(120);
+const IDLE_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// Number of ranges that one request may acknowledge even if the memory is used up, because
 /// acknowledgements are what frees the memory of a window.
@@ -74,9 +75,11 @@ pub struct SharePartition {
     charge: RefCell<Charge>,
     /// The latest version of the window that is committed.
     stored: Cell<u64>,
-    /// Number of doubts so far, and how many of them are resolved.
-    doubts: Cell<u64>,
-    resolved: Cell<u64>,
+    /// Number of calls to the coordinator that have begun.
+    calls: Cell<u64>,
+    /// The holders that doubt the claim, each with the number of the first call that can resolve
+    /// its doubt. `None` stands for all holders.
+    doubts: RefCell<HashMap<Option<Holder>, u64>>,
     confirmed_at: Cell<Instant>,
     used_at: Cell<Instant>,
     /// Notified when the task has work, and when it has finished some.
@@ -100,8 +103,8 @@ impl SharePartition {
             state: RefCell::new(State::Loading),
             charge: RefCell::new(charge),
             stored: Cell::new(0),
-            doubts: Cell::new(0),
-            resolved: Cell::new(0),
+            calls: Cell::new(0),
+            doubts: RefCell::default(),
             confirmed_at: Cell::new(rt::now()),
             used_at: Cell::new(rt::now()),
             changed: Notify::new(),
@@ -137,7 +140,7 @@ impl SharePartition {
     pub(super) fn is_outdated(&self) -> bool {
         match *self.state.borrow() {
             State::Ended(ShareError::Fenced | ShareError::Unconfirmed, _) => true,
-            State::Ended(_, at) => at.elapsed() >= ERROR_TIME,
+            State::Ended(_, at) => at.elapsed() >= ERROR_REPORT_TIME,
             State::Loading | State::Ready(_) => self.partition().is_err(),
         }
     }
@@ -145,36 +148,42 @@ impl SharePartition {
     /// Returns whether the share-partition can be dropped without a loss.
     pub(super) fn is_idle(&self) -> bool {
         let is_at_rest = |window: &Window| window.deadline().is_none() && window.version() == self.stored.get();
-        self.used_at.get().elapsed() >= IDLE_MAX && self.look(is_at_rest).unwrap_or(true)
+        self.used_at.get().elapsed() >= IDLE_TIME_MAX && self.look(is_at_rest).unwrap_or(true)
     }
 
     /// Notes a fetch. `is_new` says whether its session has just added the partition.
-    pub(super) fn note_fetch(&self, is_new: bool) {
+    pub(super) fn note_fetch(&self, holder: Holder, is_new: bool) {
         self.used_at.set(rt::now());
-        if is_new || (self.is_settled() && self.confirmed_at.get().elapsed() >= TRUST_MAX) {
-            self.doubts.set(self.doubts.get() + 1);
+        let (mut doubts, next_call) = (self.doubts.borrow_mut(), self.calls.get() + 1);
+        if is_new {
+            doubts.insert(Some(holder), next_call);
+        }
+        if self.confirmed_at.get().elapsed() >= CONFIRMATION_AGE_MAX {
+            doubts.entry(None).or_insert(next_call);
+        }
+        if doubts.values().any(|call| *call == next_call) {
             self.changed.notify_all();
         }
     }
 
-    fn is_settled(&self) -> bool {
+    fn is_settled(&self, holder: Holder) -> bool {
         match *self.state.borrow() {
             State::Loading => false,
-            State::Ready(_) => self.resolved.get() == self.doubts.get(),
+            State::Ready(_) => [None, Some(holder)].iter().all(|who| !self.doubts.borrow().contains_key(who)),
             State::Ended(..) => true,
         }
     }
 
-    /// Waits until the share-partition is loaded and not doubted, or has ended.
-    pub async fn until_settled(&self) {
-        self.changed.until(|| self.is_settled().then_some(())).await;
+    /// Waits until the share-partition is loaded and `holder` has no doubt, or until it has ended.
+    pub async fn until_settled(&self, holder: Holder) {
+        self.changed.until(|| self.is_settled(holder).then_some(())).await;
     }
 
-    /// Returns the first consecutive offsets from `from` on that a fetch can acquire now.
+    /// Returns the first consecutive offsets from `from` on that `holder` can acquire now.
     ///
     /// # Errors
-    /// The reason why the share-partition has ended, unless the next fetch repairs it.
-    pub fn available(&self, from: Offset) -> Result<Option<Range<Offset>>, ShareError> {
+    /// The reason why the share-partition has ended. An end that a reload repairs gives `Ok(None)`.
+    pub fn available(&self, holder: Holder, from: Offset) -> Result<Option<Range<Offset>>, ShareError> {
         let partition = self.partition()?;
         let end = match self.config().share_isolation_level {
             IsolationLevel::ReadUncommitted => partition.high_watermark(),
@@ -188,7 +197,7 @@ impl SharePartition {
         });
         match available {
             Ok(available) => {
-                let available = available.filter(|range| range.start < end && self.is_settled());
+                let available = available.filter(|range| range.start < end && self.is_settled(holder));
                 Ok(available.map(|range| range.start..range.end.min(end)))
             }
             Err(ShareError::Fenced | ShareError::Unconfirmed) => Ok(None),
@@ -237,9 +246,16 @@ impl SharePartition {
         })
     }
 
-    /// Makes the records of a session that has ended available.
+    /// Ends the locks of a session that has ended.
     pub(super) fn release(&self, holder: Holder) {
-        let _no_window_no_locks = self.change(|window, _, _| window.release(holder));
+        let _no_window_no_locks = self.change(|window, _, rules| window.release(rules, holder));
+    }
+
+    /// Undoes the acquisition of records that were never sent.
+    pub fn take_back(&self, holder: Holder, acquired: &[Acquired]) {
+        for Acquired { offsets, .. } in acquired {
+            let _no_window_no_locks = self.change(|window, _, _| window.take_back(holder, offsets.clone()));
+        }
     }
 
     fn look<R>(&self, look: impl FnOnce(&Window) -> R) -> Option<R> {
@@ -289,30 +305,31 @@ impl SharePartition {
     }
 
     async fn keep_stored(&self, link: &mut Link) -> Result<Infallible, ShareError> {
-        let doubts = self.doubts.get();
+        self.calls.set(1);
         let window = self.load(link).await?;
         self.state.replace(State::Ready(window));
-        self.confirm(doubts, 0);
+        self.confirm(0);
         self.wake_fetches();
         loop {
             self.until_work().await?;
-            let (doubts, stored) = (self.doubts.get(), self.stored.get());
+            self.calls.set(self.calls.get() + 1);
+            let stored = self.stored.get();
             let (version, progress) =
                 self.change(|window, _, _| (window.version(), (window.version() > stored).then(|| window.progress())))?;
             match progress {
                 Some(progress) => link.store(progress).await?,
-                None => _ = link.ask(LeaderVerb::Check).await?,
+                None => link.check().await?,
             }
-            self.confirm(doubts, version);
+            self.confirm(version);
         }
     }
 
-    /// Records the answer to a call that began after `doubts` doubts and at this version.
-    fn confirm(&self, doubts: u64, version: u64) {
+    /// Records that the latest call has confirmed the claim, and that `version` is committed.
+    fn confirm(&self, version: u64) {
         self.confirmed_at.set(rt::now());
         self.stored.set(version);
         self.changed.notify_all();
-        if self.resolved.replace(doubts) != doubts {
+        if self.doubts.borrow_mut().extract_if(|_, call| *call <= self.calls.get()).count() > 0 {
             self.wake_fetches();
         }
     }
@@ -324,7 +341,7 @@ impl SharePartition {
                 window.expire(now, rules);
                 (window.version(), window.deadline().map(|deadline| deadline.0 - now.0))
             })?;
-            if version > self.stored.get() || !self.is_settled() {
+            if version > self.stored.get() || !self.doubts.borrow().is_empty() {
                 return Ok(());
             }
             match wait_ms {
@@ -337,7 +354,7 @@ impl SharePartition {
     async fn load(&self, link: &mut Link) -> Result<Window, ShareError> {
         let topic = self.partition()?.id().topic;
         let topic = self.cluster.state().topic_by_id(topic).ok_or(ShareError::NotLeader)?.name.to_string();
-        let stored = link.ask(LeaderVerb::Claim { topic, leader_epoch: self.leader_epoch }).await?;
+        let stored = link.claim(topic, self.leader_epoch).await?;
         let progress = match &stored {
             Some(progress) => progress.clone(),
             None => Progress::at(self.first_start().await?),
@@ -352,7 +369,7 @@ impl SharePartition {
     /// Returns the offset at which a group without progress begins.
     async fn first_start(&self) -> Result<Offset, ShareError> {
         // The operator may have set `share.auto.offset.reset` through another broker a moment ago.
-        // Without a controller, no such change can be pending for long.
+        // If no controller answers, the known settings are used.
         self.cluster.catch_up().await;
         let partition = self.partition()?;
         let latest = partition.high_watermark().ok_or(ShareError::NotLeader)?;

@@ -19,7 +19,7 @@ use super::partition::{SharePartition, fixed_bytes};
 use crate::coordinator::Coordinator;
 
 /// Interval between two searches for share-partitions that can be dropped.
-const SWEEP: Duration = Duration::from_secs(5);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 type ByGroup = RefCell<BTreeMap<Rc<str>, BTreeMap<TopicIdPartition, Entry>>>;
 
@@ -61,13 +61,19 @@ impl SharePartitions {
     ///
     /// # Errors
     /// [`ShareError::NotLeader`] and [`ShareError::NoMemory`].
-    pub fn open(&self, group_id: &str, id: TopicIdPartition, is_new: bool) -> Result<Rc<SharePartition>, ShareError> {
+    pub fn open(
+        &self,
+        group_id: &str,
+        id: TopicIdPartition,
+        holder: Holder,
+        is_new: bool,
+    ) -> Result<Rc<SharePartition>, ShareError> {
         let partition = self.led(id)?;
         let share = match self.get(group_id, id) {
             Some(share) => share,
             None => self.load(group_id, &partition)?,
         };
-        share.note_fetch(is_new);
+        share.note_fetch(holder, is_new);
         Ok(share)
     }
 
@@ -87,7 +93,7 @@ impl SharePartitions {
         self.get(group_id, id).ok_or(ShareError::NotHeld)?.acknowledge(holder, acknowledgements)
     }
 
-    /// Makes the records of a session that has ended available.
+    /// Ends the locks of a session that has ended.
     pub fn release(&self, group_id: &str, holder: Holder) {
         let groups = self.groups.borrow();
         groups.get(group_id).into_iter().flat_map(BTreeMap::values).for_each(|entry| entry.share.release(holder));
@@ -129,7 +135,7 @@ impl Drop for SharePartitions {
 
 async fn sweep(groups: Rc<ByGroup>) {
     loop {
-        rt::sleep_coarse(SWEEP).await;
+        rt::sleep_coarse(SWEEP_INTERVAL).await;
         groups.borrow_mut().retain(|_, entries| {
             entries.retain(|_, entry| !entry.share.is_outdated() && !entry.share.is_idle());
             !entries.is_empty()

@@ -76,11 +76,6 @@ impl Progress {
         let complete = self.ranges().filter(|(_, mark)| *mark == Mark::COMPLETE);
         within_log(self.start..log.end) - complete.map(|(range, _)| within_log(range)).sum::<i64>()
     }
-
-    /// Returns the memory of the runs, in bytes.
-    pub(super) fn bytes(&self) -> u64 {
-        size_of_val(self.runs.as_slice()) as u64
-    }
 }
 
 #[cfg(test)]

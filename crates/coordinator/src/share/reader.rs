@@ -1,7 +1,7 @@
 //! Reads the log for a fetch, and offers its batches to the window of a share-partition.
 //!
-//! The window may change during a read. That is harmless, because the window decides about each
-//! batch afterwards, and the facts about the log that it is told do not depend on it.
+//! The window may change during a read. This is harmless: the read yields only facts about the log,
+//! and the window decides afterwards.
 
 use std::ops::Range;
 
@@ -76,7 +76,10 @@ impl SharePartition {
 
     /// Reads the first available records. Returns whether the fetch can take more.
     async fn read_and_offer(&self, reader: &mut Reader<'_>) -> Result<bool, ShareError> {
-        let Some(wanted) = self.available(reader.next)?.filter(|_| reader.demand.records > 0) else { return Ok(false) };
+        let Some(wanted) = self.available(reader.demand.holder, reader.next)?.filter(|_| reader.demand.records > 0)
+        else {
+            return Ok(false);
+        };
         let records = wanted.end.since(wanted.start).min(reader.demand.records).unsigned_abs();
         let space = reader.bytes_max.saturating_sub(reader.delivery.bytes);
         let bytes_max = space.min(records.saturating_mul(self.record_bytes.get()).max(READ_BYTES_MIN) as usize);
@@ -154,7 +157,7 @@ async fn read(
     Ok(Stretch { batches, end })
 }
 
-/// Drops the bytes of control batches, of empty batches, and of those of `aborted` transactions.
+/// Returns each batch's offsets, with its bytes unless it is a control batch, empty or aborted.
 fn classify(batches: Vec<Bytes>, mut aborted: Vec<AbortedTransaction>) -> Vec<(Range<Offset>, Option<Bytes>)> {
     aborted.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
     let mut aborting = HashSet::default();

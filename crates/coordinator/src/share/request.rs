@@ -15,7 +15,7 @@ pub(super) const JOIN: i32 = 0;
 pub(super) const LEAVE: i32 = -1;
 
 /// Maximum size of the topic names of one member, in bytes. The member's record must fit a batch.
-const SUBSCRIPTION_BYTES_MAX: usize = 512 << 10;
+const TOPIC_NAMES_BYTES_MAX: usize = 512 << 10;
 
 /// A ShareGroupHeartbeat request.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -49,7 +49,7 @@ impl ShareHeartbeat {
             (self.member_epoch == JOIN && topics.is_empty(), "a member that joins must name its topics"),
             (!names.into_iter().all(|name| string_fits(name)), "a name has more than 32767 bytes"),
             (
-                topics.iter().map(|name| name.len() + 1).sum::<usize>() > SUBSCRIPTION_BYTES_MAX,
+                topics.iter().map(|name| name.len() + 1).sum::<usize>() > TOPIC_NAMES_BYTES_MAX,
                 "the names of the topics have more than 512 KiB",
             ),
         ];
@@ -114,7 +114,16 @@ pub(crate) struct LeaderRequest {
     pub(crate) group_id: String,
     pub(crate) partition: TopicIdPartition,
     pub(crate) claim: Claim,
+    /// The state epoch that the claim was given. A claim itself has none yet, and sends 0.
+    pub(crate) state_epoch: u32,
     pub(crate) verb: LeaderVerb,
+}
+
+/// The reply to [`LeaderVerb::Claim`].
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Claimed {
+    pub(crate) state_epoch: u32,
+    pub(crate) progress: Option<Progress>,
 }
 
 /// What a leader asks for. New variants may only be added at the end.

@@ -7,18 +7,23 @@ use ailurus_model::{Revision, TopicIdPartition};
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture};
 
-use super::progress::{PROGRESS_BYTES_MAX, Progress};
-use super::request::{LeaderRequest, LeaderVerb};
+use super::progress::PROGRESS_BYTES_MAX;
+use super::request::{Claimed, LeaderRequest, LeaderVerb};
 use crate::coordinator::Coordinator;
 use crate::error::GroupError;
+use crate::group::Effects;
 use crate::relay::Service;
+use crate::slice::Slice;
+
+/// Maximum size of a response without its progress: three tags and a state epoch.
+const ENVELOPE_BYTES_MAX: u32 = 8;
 
 impl Service for Coordinator {
     const CHANNEL: Channel = Channel::Shares;
-    const RESPONSE_BYTES_MAX: u32 = PROGRESS_BYTES_MAX + 2;
+    const RESPONSE_BYTES_MAX: u32 = PROGRESS_BYTES_MAX + ENVELOPE_BYTES_MAX;
     type Request = LeaderRequest;
-    /// The stored progress if the request is a claim.
-    type Response = Result<Option<Progress>, GroupError>;
+    /// `Some` if the request is a claim.
+    type Response = Result<Option<Claimed>, GroupError>;
 
     fn cluster(&self) -> &Rc<Cluster> {
         Coordinator::cluster(self)
@@ -37,18 +42,20 @@ async fn serve(
     coordinator: &Coordinator,
     slice: TopicIdPartition,
     request: &LeaderRequest,
-) -> Result<Option<Progress>, GroupError> {
+) -> Result<Option<Claimed>, GroupError> {
     coordinator.until_commit(Revision::default()).await?;
     let slice = coordinator.slice(slice.partition).ok_or(GroupError::NotCoordinator)?;
     let (group_id, is_claim) = (&request.group_id, matches!(request.verb, LeaderVerb::Claim { .. }));
-    let progress = slice.ask(|slice, _, effects| {
-        slice.decide_share(group_id, effects, |shares| shares.serve_leader(request))?;
-        Ok(is_claim.then(|| slice.shares().progress_in(group_id, request.partition)).flatten())
-    });
-    let progress = progress.await??;
+    let serve = |slice: &mut Slice, _, effects: &mut Effects| {
+        slice.decide_share(group_id, effects, |shares| shares.serve_leader(request))
+    };
+    // No await separates the decision from its reply, which needs the replayed state.
+    let claimed = |slice: &Slice| is_claim.then(|| slice.shares().claimed(group_id, request.partition)).flatten();
+    let mut reply = slice.carry_out(serve)?.and_then(|()| slice.look(claimed));
+    slice.until_acked(&mut reply).await;
     // A check writes nothing, so a coordinator that was replaced would not notice it.
     if request.verb == LeaderVerb::Check && !slice.confirm_leadership().await {
         return Err(GroupError::NotCoordinator);
     }
-    Ok(progress)
+    reply
 }

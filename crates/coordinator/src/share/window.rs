@@ -6,7 +6,8 @@
 //!   Available  ------------>  Acquired  --------------------->  Complete
 //!       ^                        |                                 ^
 //!       +------------------------+---------------------------------+
-//!        release, expiry of the lock        the same, at the limit of deliveries
+//!        release, expiry of the lock,    one of these after the last
+//!        end of the session              allowed delivery
 //! ```
 //!
 //! Invariants:
@@ -240,10 +241,18 @@ impl Window {
         range.end <= self.end() && self.spans_in(range).all(|(_, state)| allows(state))
     }
 
-    /// Frees the records of a session that has ended. Their last delivery does not count, because
-    /// a client fetches records before its application sees them.
-    pub(super) fn release(&mut self, holder: Holder) {
+    /// Ends the locks of a session that has ended. Their deliveries count as failed, because one of
+    /// the records may have crashed the member.
+    pub(super) fn release(&mut self, rules: Rules, holder: Holder) {
         self.update(self.start..self.end(), |state| match state {
+            State::Acquired { deliveries, .. } if state.is_held_by(holder) => rules.after_failure(deliveries),
+            _ => state,
+        });
+    }
+
+    /// Undoes an acquisition whose records were never sent.
+    pub(super) fn take_back(&mut self, holder: Holder, offsets: Range<Offset>) {
+        self.update(offsets, |state| match state {
             State::Acquired { deliveries, .. } if state.is_held_by(holder) => {
                 State::Available { deliveries: deliveries - 1 }
             }
@@ -268,7 +277,7 @@ impl Window {
         self.spans.last_key_value().map_or(self.start, |(_, span)| span.end)
     }
 
-    /// Returns the offset from which no further batch is begun.
+    /// Returns the offset at or after which no batch may begin to be acquired.
     fn limit(&self, rules: Rules) -> Offset {
         self.end().max(self.start.plus(rules.in_flight_max)).min(self.start.plus(OFFSETS_MAX))
     }

@@ -159,9 +159,15 @@ fn sessions_are_ordered_and_limited_and_release_their_records_when_they_end() {
         again.epoch = -1;
         assert_eq!(again.acknowledge(&[(0, 0, ACCEPT)]).await, OK);
         c.epoch = 0;
-        assert_eq!(c.poll(5, SECOND).await, "0:1-1#1");
+        assert_eq!(c.poll(5, SECOND).await, "0:1-1#2");
         drop(b);
-        assert_eq!(c.poll(5, SECOND).await, "0:2-2#1");
+        assert_eq!(c.poll(5, SECOND).await, "0:2-2#2");
+        for (partitions, expected) in
+            [(0..2000, "INVALID_REQUEST"), (0..600, "1:UNKNOWN"), (600..1200, "SHARE_SESSION_LIMIT")]
+        {
+            (c.epoch, c.partitions) = (i32::from(partitions.start > 0), partitions.collect());
+            assert!(c.fetch(1).await.starts_with(expected), "{expected}");
+        }
     });
 }
 
@@ -286,7 +292,7 @@ fn operators_change_only_empty_groups_and_leaders_notice() {
             assert_eq!(broker.call(0, &delete_offsets).await.responses[0].error_code, expected);
         }
         assert_eq!((a.offsets().await, delete_group(broker).await), (vec![], OK));
-        assert_eq!(c.poll(1, SECOND).await, "0:GROUP_ID_NOT_FOUND");
+        assert_eq!(c.poll(1, SECOND).await, "0:UNKNOWN_SERVER_ERROR");
         c.join().await;
         rt::sleep(SECOND).await;
         assert_eq!(c.fetch(1).await, "0:0-0#1");
@@ -387,7 +393,7 @@ fn a_member_has_one_session_with_each_shard_that_is_a_node() {
         batch(broker, 0, 2).await;
         assert_eq!((first.fetch(1).await, second.fetch(1).await), ("0:0-0#1".into(), "0:1-1#1".into()));
         drop(second);
-        assert_eq!(first.poll(2, SECOND).await, "0:1-1#1");
+        assert_eq!(first.poll(2, SECOND).await, "0:1-1#2");
         assert_eq!(first.acknowledge(&[(0, 1, ACCEPT)]).await, OK);
     });
 }

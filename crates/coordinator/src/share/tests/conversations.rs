@@ -71,7 +71,8 @@ impl Stage {
                     return "refused".into();
                 }
             }
-            ["close", member] => self.window.release(holder(member)),
+            ["close", member] => self.window.release(self.rules, holder(member)),
+            ["unsent", member, offsets] => self.window.take_back(holder(member), range(offsets)),
             ["wait", ms] => {
                 self.now = self.now.plus_ms(ms.parse().unwrap());
                 self.window.expire(self.now, self.rules);

@@ -27,6 +27,8 @@ struct Stage {
     held: Rc<Cell<u64>>,
     /// The log after a complete compaction.
     log: BTreeMap<Bytes, Option<Bytes>>,
+    /// The state epoch that each claim was given first.
+    state_epochs: BTreeMap<u64, u32>,
     now: Tick,
 }
 
@@ -35,7 +37,7 @@ impl Stage {
         let (catalog, held) = (MemoryCatalog::default(), Rc::<Cell<u64>>::default());
         catalog.set("t", PARTITION.topic, 2);
         let groups = ShareGroups::new(Budget::new(held.clone(), MEMORY));
-        Stage { groups, catalog, held, log: BTreeMap::new(), now: Tick(0) }
+        Stage { groups, catalog, held, log: BTreeMap::new(), state_epochs: BTreeMap::new(), now: Tick(0) }
     }
 
     fn replay(&mut self, key: &[u8], value: Option<&[u8]>) {
@@ -87,8 +89,12 @@ impl Stage {
     }
 
     fn ask(&mut self, claim: u64, verb: LeaderVerb) -> Result<(), GroupError> {
-        let request = LeaderRequest { group_id: "g".into(), partition: PARTITION, claim: Claim(claim), verb };
-        self.decide(|stage| stage.groups.serve_leader(&request))
+        let state_epoch = self.state_epochs.get(&claim).copied().unwrap_or(0);
+        let request =
+            LeaderRequest { group_id: "g".into(), partition: PARTITION, claim: Claim(claim), state_epoch, verb };
+        self.decide(|stage| stage.groups.serve_leader(&request))?;
+        self.state_epochs.entry(claim).or_insert(self.groups.claimed("g", PARTITION).unwrap().state_epoch);
+        Ok(())
     }
 
     fn claim(&mut self, claim: u64, leader_epoch: i32) -> Result<(), GroupError> {
@@ -100,7 +106,7 @@ impl Stage {
     }
 
     fn start(&self) -> Option<i64> {
-        self.groups.progress_in("g", PARTITION).map(|progress| progress.start.0)
+        self.groups.claimed("g", PARTITION)?.progress.map(|progress| progress.start.0)
     }
 }
 
@@ -153,6 +159,8 @@ fn only_the_latest_claim_stores_progress() {
     assert_eq!((stage.claim(1, 5), stage.store(1, 1, 10)), (Ok(()), Ok(())), "requests arrive late");
     assert_eq!((stage.claim(2, 4), stage.start()), (Err(GroupError::FencedLeaderEpoch), Some(20)));
     assert_eq!((stage.claim(3, 5), stage.store(1, 3, 30), stage.start()), (Ok(()), fenced, Some(20)));
+    assert_eq!((stage.store(3, 1, 25), stage.claim(1, 5)), (Ok(()), Ok(())), "the first claim arrives once more");
+    assert_eq!((stage.store(1, 3, 22), stage.start()), (fenced, Some(25)));
 
     stage.beat("a", -1, &[]);
     let starts = [(PARTITION, Offset(7))].into();
@@ -175,7 +183,9 @@ fn members_and_progress_stay_within_the_memory() {
     assert_eq!(stage.claim(1, 1), Ok(()));
     assert_eq!(stage.ask(1, LeaderVerb::Store { sequence: 1, progress }), Err(GroupError::InvalidCommitOffsetSize));
     let _all = Budget::new(stage.held.clone(), MEMORY).charge(MEMORY);
-    assert_eq!((stage.store(1, 2, 9), stage.beat("a", 1, &[])), (Ok(()), "1".into()), "nothing grows");
+    let progress = Progress { start: Offset(1), runs: vec![Run { length: 1, mark: Mark(1) }; 10] };
+    assert_eq!(stage.ask(1, LeaderVerb::Store { sequence: 2, progress }), Ok(()), "a few runs are reserved");
+    assert_eq!(stage.beat("a", 1, &[]), "1");
 }
 
 #[test]
@@ -190,7 +200,7 @@ fn the_format_of_records_does_not_change() {
     let expected = [
         ("4000000167", "000002"),
         ("4001000167000161", "0000000000e807010174"),
-        ("40020001670000000000000000000000000000000100000000", "0000017406010701010a020201ac02ff"),
+        ("40020001670000000000000000000000000000000100000000", "000001740601070101010a020201ac02ff"),
     ];
     assert_eq!(stored, expected.map(|(key, value)| (key.to_owned(), value.to_owned())));
     for (key, value) in stage.log.iter().map(|(key, value)| (key, value.as_deref().unwrap())) {

@@ -137,11 +137,8 @@ impl Pair {
             Step::Fetch(holder, mode, records) => self.check_fetch(holder, mode, records),
             Step::Acknowledge(holder, at, verdicts) => self.check_acknowledge(holder, self.start() + at, verdicts),
             Step::Close(holder) => {
-                self.window.release(holder);
-                self.records
-                    .iter_mut()
-                    .filter(|record| record.is_held_by(holder))
-                    .for_each(|record| record.lock = None);
+                self.window.release(RULES, holder);
+                self.records.iter_mut().filter(|record| record.is_held_by(holder)).for_each(Record::fail);
             }
             Step::Wait(ms) => {
                 self.now = self.now.plus_ms(ms);

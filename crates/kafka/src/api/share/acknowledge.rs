@@ -6,9 +6,8 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_cluster::Cluster;
 use ailurus_coordinator::share::{Acknowledgement, Holder, Verdict};
-use ailurus_model::{PartitionId, ShardId, TopicId, TopicIdPartition};
+use ailurus_model::{ShardId, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::share_acknowledge::{
@@ -16,35 +15,20 @@ use ailurus_wire::share_acknowledge::{
     ShareAcknowledgeResponse, ShareAcknowledgeTopicResponse,
 };
 
+use super::leaders::{Hints, check_count, owner_of, partition_id};
 use super::session::{Session, key_of};
 use super::table::{CLOSE, OPEN};
 use crate::api::fetch::calls::OwnerCall;
-use crate::brokers::{Node, Redirects};
+use crate::brokers::Node;
 use crate::errors::{self, Explained};
 use crate::request::Request;
 use crate::shard::KafkaShard;
-use crate::succession::until_succeeded;
 
 /// The verdicts in the order of their numbers in the protocol.
 const VERDICTS: [Verdict; 5] = [Verdict::Gap, Verdict::Accept, Verdict::Release, Verdict::Reject, Verdict::Renew];
 
 /// The result of the acknowledgements of each partition.
 pub(super) type Outcomes = BTreeMap<TopicIdPartition, Result<(), Explained>>;
-
-pub(super) fn partition_id(topic: TopicId, partition: i32) -> TopicIdPartition {
-    TopicIdPartition { topic, partition: PartitionId(partition) }
-}
-
-/// Returns the shard that owns a partition.
-pub(super) fn owner_of(cluster: &Cluster, id: TopicIdPartition) -> Result<ShardId, Explained> {
-    let state = cluster.state();
-    let owner = match (state.topic_by_id(id.topic), state.partition(id)) {
-        (None, _) => Err(ErrorCode::UnknownTopicId),
-        (_, None) => Err(ErrorCode::UnknownTopicOrPartition),
-        _ => cluster.shard_of(id).ok_or(ErrorCode::NotLeaderOrFollower),
-    };
-    owner.map_err(|code| (code, code.message().to_owned()))
-}
 
 /// The acknowledgements of a request, checked for their form.
 pub(super) struct Acknowledgements {
@@ -131,30 +115,6 @@ async fn apply(
     outcomes
 }
 
-/// The leaders that a response names for the partitions that this broker has refused.
-pub(super) struct Hints {
-    leaders: BTreeMap<TopicIdPartition, (i32, i32)>,
-    pub(super) nodes: Vec<Node>,
-}
-
-impl Hints {
-    /// Looks up the leaders of the partitions with the error NOT_LEADER_OR_FOLLOWER. Waits a moment
-    /// for those that are being elected.
-    pub(super) async fn find(shard: &KafkaShard, errors: impl Iterator<Item = (TopicIdPartition, ErrorCode)>) -> Self {
-        let refused = errors.filter(|(_, code)| *code == ErrorCode::NotLeaderOrFollower);
-        let refused: Vec<_> = refused.map(|(id, _)| id).collect();
-        until_succeeded(shard.cluster(), refused.clone()).await;
-        let mut redirects = Redirects::from(shard.cluster().node());
-        let hint = |id| redirects.add(shard.brokers().leader(id)).map(|leader| (id, (leader.node, leader.epoch)));
-        Hints { leaders: refused.into_iter().filter_map(hint).collect(), nodes: redirects.nodes(shard.brokers()) }
-    }
-
-    /// Returns the leader's node id and epoch, or -1 for both.
-    pub(super) fn leader(&self, id: TopicIdPartition) -> (i32, i32) {
-        self.leaders.get(&id).copied().unwrap_or((-1, -1))
-    }
-}
-
 /// Returns the partitions whose acknowledgements have failed, with the error codes.
 pub(super) fn failures(outcomes: &Outcomes) -> impl Iterator<Item = (TopicIdPartition, ErrorCode)> {
     outcomes.iter().filter_map(|(id, outcome)| Some((*id, outcome.as_ref().err()?.0)))
@@ -179,6 +139,7 @@ async fn acknowledge(
     if epoch == OPEN {
         return Err((ErrorCode::InvalidShareSessionEpoch, "only ShareFetch opens a share session".to_owned()));
     }
+    check_count(request.cluster(), body.topics.iter().map(|topic| topic.partitions.len()).sum())?;
     let (mut acknowledgements, mut outcomes) = (Acknowledgements::new(body.is_renew_ack), Outcomes::new());
     for topic in body.topics {
         for partition in topic.partitions {

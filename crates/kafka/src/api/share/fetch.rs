@@ -1,9 +1,8 @@
 //! Handles ShareFetch: applies the acknowledgements, and acquires records meanwhile.
 //!
-//! The limits of a fetch hold for all of its partitions together, and an acquisition cannot be
-//! taken back without a trace. So the owners acquire one after the other, each with the demand that
-//! the earlier ones have left. If there are no records, all owners wait at the same time, and the
-//! first that has some begins the next round.
+//! The limits of a fetch hold for all of its partitions together. So the owners acquire one after
+//! the other, each with the demand that the earlier ones have left. If there are no records, all
+//! owners wait at the same time, and the first that has some begins the next round.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -18,7 +17,8 @@ use ailurus_wire::share_fetch::{
 };
 use ailurus_wire::{ErrorCode, Records};
 
-use super::acknowledge::{Acknowledgements, Hints, Outcomes, failures, owner_of, partition_id};
+use super::acknowledge::{Acknowledgements, Outcomes, failures};
+use super::leaders::{Hints, check_count, owner_of, partition_id, partitions_max};
 use super::owner::{OwnerFetch, acquire_here, wait_here};
 use super::session::{Session, key_of};
 use super::table::{CLOSE, OPEN, Update, Wanted};
@@ -83,7 +83,8 @@ pub(crate) async fn share_fetch(request: &mut Request, body: ShareFetchRequest) 
 async fn fetch(request: &mut Request, body: ShareFetchRequest) -> Result<ShareFetchResponse, Explained> {
     let (key, epoch) = (key_of(body.group_id.as_ref(), body.member_id.as_ref())?, body.share_session_epoch);
     let mut limits = Limits::of(request, &body)?;
-    let (update, acknowledgements) = parse(body);
+    check_count(request.cluster(), body.topics.iter().map(|topic| topic.partitions.len()).sum())?;
+    let (update, acknowledgements) = parse(body, partitions_max(request.cluster()));
     if epoch == OPEN && !acknowledgements.is_empty() {
         return Err((ErrorCode::InvalidRequest, "the request that opens a share session cannot acknowledge".into()));
     }
@@ -108,8 +109,12 @@ async fn fetch(request: &mut Request, body: ShareFetchRequest) -> Result<ShareFe
     request.keep_of_frame(bytes, kept);
     // A client that does not read its responses gets no memory for further ones.
     request.until_next().await;
-    let deliveries = poll(request, &session, wanted, limits).await;
+    let mut deliveries = poll(request, &session, wanted, limits).await;
     let outcomes = outcomes.await;
+    // After this error, the locks of the records that were acquired meanwhile are gone.
+    for (id, _) in failures(&outcomes).filter(|(_, code)| *code == ErrorCode::CoordinatorNotAvailable) {
+        deliveries.remove(&id);
+    }
     if epoch == CLOSE {
         session.close().await;
     }
@@ -119,8 +124,9 @@ async fn fetch(request: &mut Request, body: ShareFetchRequest) -> Result<ShareFe
     Ok(ShareFetchResponse { acquisition_lock_timeout_ms: lock_ms, ..response(deliveries, outcomes, hints) })
 }
 
-fn parse(body: ShareFetchRequest) -> (Update, Acknowledgements) {
-    let (mut update, mut acknowledgements) = (Update::default(), Acknowledgements::new(body.is_renew_ack));
+fn parse(body: ShareFetchRequest, partitions_max: usize) -> (Update, Acknowledgements) {
+    let mut update = Update { partitions_max, added: Vec::new(), forgotten: Vec::new() };
+    let mut acknowledgements = Acknowledgements::new(body.is_renew_ack);
     for topic in &body.topics {
         for partition in &topic.partitions {
             let id = partition_id(topic.topic_id, partition.partition_index);
@@ -166,6 +172,12 @@ async fn poll(request: &mut Request, session: &Session, mut wanted: Vec<Wanted>,
         waits = true;
         rt::yield_if_needed().await;
     };
+    // Clients ask again at once after these errors, and no new metadata repairs them.
+    if deliveries.values().all(|delivery| matches!(delivery, Err((ErrorCode::UnknownServerError, _))))
+        && !deliveries.is_empty()
+    {
+        rt::sleep(limits.deadline - rt::now()).await;
+    }
     if deliveries.values().any(Result::is_ok) && session.release_if_ended().await {
         deliveries.retain(|_, delivery| delivery.is_err());
     }
@@ -192,9 +204,9 @@ fn by_owner(shard: &KafkaShard, wanted: &[Wanted]) -> (Vec<(ShardId, Vec<Wanted>
 async fn wait_at_owners(shard: &Rc<KafkaShard>, session: &Session, owners: &[(ShardId, Vec<Wanted>)], limits: Limits) {
     let goal = (limits.bytes_min.div_ceil(owners.len() as u64), limits.deadline);
     let call = |(owner, partitions): &(ShardId, Vec<Wanted>)| {
-        let (group_id, partitions) = (session.group_id().clone(), partitions.clone());
+        let (group_id, holder, partitions) = (session.group_id().clone(), session.holder(), partitions.clone());
         let wait = async move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| {
-            wait_here(&owner, &group_id, &partitions, goal, &waiting).await;
+            wait_here(&owner, &group_id, holder, &partitions, goal, &waiting).await;
         };
         OwnerCall::start(shard, *owner, wait)
     };
@@ -223,7 +235,8 @@ async fn acquire_at_owners(
         let got = OwnerCall::start(request.shard(), owner, acquire).answer().await;
         (demand, bytes) = (got.demand, bytes + got.bytes);
         request.hold(got.held.into_iter().collect());
-        deliveries.extend(got.partitions.into_iter().map(|(id, delivery)| (id, delivery.map_err(errors::of_share))));
+        deliveries
+            .extend(got.partitions.into_iter().map(|(id, delivery)| (id, delivery.map_err(errors::of_share_fetch))));
     }
     deliveries
 }

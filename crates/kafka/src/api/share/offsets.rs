@@ -21,7 +21,7 @@ use ailurus_wire::describe_share_group_offsets::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
-use super::acknowledge::partition_id;
+use super::leaders::partition_id;
 use crate::entries::{distinct, once};
 use crate::errors::{self, Explained};
 use crate::partitions::find;

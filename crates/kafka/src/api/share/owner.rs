@@ -1,10 +1,11 @@
 //! The parts of a ShareFetch that run at the owner of its partitions: it waits until records are
 //! available, or it acquires them.
 
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_coordinator::share::{Delivery, Demand, ShareError, SharePartition};
+use ailurus_coordinator::share::{Delivery, Demand, Holder, ShareError, SharePartition};
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 
@@ -16,6 +17,9 @@ use crate::shard::KafkaShard;
 /// Even a fetch that does not want to wait gives its share-partitions this long to be loaded or
 /// checked. Otherwise it would report no records where there are some.
 const SETTLE_TIME_MAX: Duration = Duration::from_millis(250);
+
+/// The result of a step for one partition.
+type ForPartition<T> = (TopicIdPartition, Result<T, ShareError>);
 
 /// The part of a ShareFetch that concerns one owner.
 pub(super) struct OwnerFetch {
@@ -30,7 +34,7 @@ pub(super) struct OwnerFetch {
 /// What a fetch has acquired at one owner.
 pub(super) struct OwnerDelivery {
     /// The partitions with records or with an error.
-    pub(super) partitions: Vec<(TopicIdPartition, Result<Delivery, ShareError>)>,
+    pub(super) partitions: Vec<ForPartition<Delivery>>,
     /// What the fetch still wants.
     pub(super) demand: Demand,
     pub(super) bytes: usize,
@@ -40,12 +44,13 @@ pub(super) struct OwnerDelivery {
 /// Acquires the records that are available now, in the order of the partitions.
 pub(super) async fn acquire_here(shard: &KafkaShard, fetch: OwnerFetch, waiting: &Waiting) -> OwnerDelivery {
     let OwnerFetch { group_id, partitions, mut demand, bytes_max, at_least_one } = fetch;
-    let open = |wanted: Wanted| (wanted.id, shard.share_partitions().open(&group_id, wanted.id, wanted.is_new));
+    let holder = demand.holder;
+    let open = |wanted: Wanted| (wanted.id, shard.share_partitions().open(&group_id, wanted.id, holder, wanted.is_new));
     let opened: Vec<_> = partitions.into_iter().map(open).collect();
     if demand.records > 0 {
         let settled = async {
             for share in opened.iter().flat_map(|(_, share)| share) {
-                share.until_settled().await;
+                share.until_settled(holder).await;
             }
         };
         let _unsettled_ones_deliver_nothing = rt::timeout(SETTLE_TIME_MAX, settled).await;
@@ -54,26 +59,36 @@ pub(super) async fn acquire_here(shard: &KafkaShard, fetch: OwnerFetch, waiting:
     let mut permit = shard.admission().for_answers().try_acquire(wanted);
     let space = if permit.is_some() { wanted as usize } else { bytes_max.min(MEAGRE_BYTES) };
     let (mut partitions, mut bytes) = (Vec::new(), 0);
-    for (id, share) in opened {
+    for (id, share) in &opened {
         let is_first = at_least_one && bytes == 0;
         let delivery = match share {
             Ok(_) if demand.records <= 0 || (bytes >= space && !is_first) => continue,
             Ok(share) => share.acquire(&mut demand, space.saturating_sub(bytes), is_first).await,
-            Err(error) => Err(error),
+            Err(error) => Err(*error),
         };
         if !delivery.as_ref().is_ok_and(|delivery| delivery.acquired.is_empty()) {
             bytes += delivery.as_ref().map_or(0, |delivery| delivery.bytes);
-            partitions.push((id, delivery));
+            partitions.push((*id, delivery));
         }
         rt::yield_if_needed().await;
     }
     // The request was dropped, because its connection has ended.
     if waiting.has_ended() {
-        shard.share_partitions().release(&group_id, demand.holder);
+        take_back(&opened, &partitions, holder);
     }
     shard.stats().bytes_fetched.update(|fetched| fetched + bytes as u64);
     let held = permit.as_mut().filter(|_| bytes > 0).map(|all| Foreign::new(all.split(all.bytes().min(bytes as u64))));
     OwnerDelivery { partitions, demand, bytes, held }
+}
+
+/// Undoes the acquisitions of a fetch. `deliveries` are in the order of `opened`.
+fn take_back(opened: &[ForPartition<Rc<SharePartition>>], deliveries: &[ForPartition<Delivery>], holder: Holder) {
+    let mut opened = opened.iter();
+    for (id, delivery) in deliveries {
+        if let (Some((_, Ok(share))), Ok(delivery)) = (opened.find(|(other, _)| other == id), delivery) {
+            share.take_back(holder, &delivery.acquired);
+        }
+    }
 }
 
 /// Waits until about `min_bytes` can be acquired, a partition has an error, the time is over, or
@@ -81,6 +96,7 @@ pub(super) async fn acquire_here(shard: &KafkaShard, fetch: OwnerFetch, waiting:
 pub(super) async fn wait_here(
     shard: &KafkaShard,
     group_id: &str,
+    holder: Holder,
     partitions: &[Wanted],
     (min_bytes, deadline): (u64, Instant),
     waiting: &Waiting,
@@ -88,9 +104,9 @@ pub(super) async fn wait_here(
     let logs = partitions.iter().filter_map(|wanted| shard.cluster().partition(wanted.id));
     let _registered: Vec<_> = logs.map(|partition| partition.register(waiting.waiter())).collect();
     let look = |wanted: &Wanted| {
-        let share = shard.share_partitions().open(group_id, wanted.id, false)?;
+        let share = shard.share_partitions().open(group_id, wanted.id, holder, false)?;
         share.register(waiting.waiter());
-        available_bytes(&share, min_bytes)
+        available_bytes(&share, holder, min_bytes)
     };
     while !waiting.has_ended() && rt::now() < deadline {
         if !partitions.iter().map(look).sum::<Result<u64, _>>().is_ok_and(|available| available < min_bytes) {
@@ -100,9 +116,10 @@ pub(super) async fn wait_here(
     }
 }
 
-/// Estimates the bytes from the first available record on. They are not counted if one is enough.
-fn available_bytes(share: &SharePartition, min_bytes: u64) -> Result<u64, ShareError> {
-    Ok(match share.available(Offset::ZERO)? {
+/// Estimates the bytes from the first available record on. Returns 1 without counting if
+/// `min_bytes` is at most 1.
+fn available_bytes(share: &SharePartition, holder: Holder, min_bytes: u64) -> Result<u64, ShareError> {
+    Ok(match share.available(holder, Offset::ZERO)? {
         None => 0,
         Some(_) if min_bytes <= 1 => 1,
         Some(offsets) => share.partition()?.readable_bytes(offsets.start),

@@ -2,7 +2,7 @@
 //!
 //! A client may use several connections for one session, and they may be on different shards. So
 //! each session has a *home* shard, which its key determines. In shard-direct mode each shard is a
-//! node, and the home of that node's sessions. Shard 0 counts the sessions of the whole broker.
+//! node, and keeps the sessions of that node. Shard 0 counts the sessions of the whole broker.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;

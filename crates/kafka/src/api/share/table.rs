@@ -29,8 +29,9 @@ pub(super) struct SessionKey {
 }
 
 /// The changes of a session's partitions that a ShareFetch asks for.
-#[derive(Default)]
 pub(super) struct Update {
+    /// The session may not grow beyond this number of partitions.
+    pub(super) partitions_max: usize,
     pub(super) added: Vec<TopicIdPartition>,
     pub(super) forgotten: Vec<TopicIdPartition>,
 }
@@ -143,7 +144,8 @@ impl SessionTable {
 impl Session {
     fn apply(&mut self, key: &SessionKey, update: Update) -> Result<Vec<Wanted>, ErrorCode> {
         let new: BTreeSet<_> = update.added.into_iter().filter(|id| !self.partitions.contains(id)).collect();
-        if !new.is_empty() && !self.charge.may_become(bytes(key, self.partitions.len() + new.len())) {
+        let count = self.partitions.len() + new.len();
+        if !new.is_empty() && (count > update.partitions_max || !self.charge.may_become(bytes(key, count))) {
             return Err(ErrorCode::ShareSessionLimitReached);
         }
         self.partitions.extend(&new);

@@ -1,0 +1,69 @@
+//! Finds the owners of the partitions that a request names, and their leaders on other brokers.
+
+use std::collections::BTreeMap;
+
+use ailurus_cluster::Cluster;
+use ailurus_model::{PartitionId, ShardId, TopicId, TopicIdPartition};
+use ailurus_wire::ErrorCode;
+
+use crate::brokers::{Node, Redirects};
+use crate::errors::Explained;
+use crate::shard::KafkaShard;
+use crate::succession::until_succeeded;
+
+/// Number of partitions that a request or a session may have beyond those of the cluster. Their
+/// topics may have just been deleted, or not be known here yet.
+const UNKNOWN_PARTITIONS_MAX: usize = 1000;
+
+/// Returns the largest number of partitions of a request or a session. Each gets an answer, which
+/// is much longer than its part of the request.
+pub(super) fn partitions_max(cluster: &Cluster) -> usize {
+    cluster.state().partitions_count() + UNKNOWN_PARTITIONS_MAX
+}
+
+/// Refuses a request that names more than [`partitions_max`] partitions.
+pub(super) fn check_count(cluster: &Cluster, partitions: usize) -> Result<(), Explained> {
+    match partitions <= partitions_max(cluster) {
+        true => Ok(()),
+        false => Err((ErrorCode::InvalidRequest, "the request names many more partitions than there are".to_owned())),
+    }
+}
+
+pub(super) fn partition_id(topic: TopicId, partition: i32) -> TopicIdPartition {
+    TopicIdPartition { topic, partition: PartitionId(partition) }
+}
+
+/// Returns the shard that owns a partition.
+pub(super) fn owner_of(cluster: &Cluster, id: TopicIdPartition) -> Result<ShardId, Explained> {
+    let state = cluster.state();
+    let owner = match (state.topic_by_id(id.topic), state.partition(id)) {
+        (None, _) => Err(ErrorCode::UnknownTopicId),
+        (_, None) => Err(ErrorCode::UnknownTopicOrPartition),
+        _ => cluster.shard_of(id).ok_or(ErrorCode::NotLeaderOrFollower),
+    };
+    owner.map_err(|code| (code, code.message().to_owned()))
+}
+
+/// The leaders that a response names for the partitions that this broker has refused.
+pub(super) struct Hints {
+    leaders: BTreeMap<TopicIdPartition, (i32, i32)>,
+    pub(super) nodes: Vec<Node>,
+}
+
+impl Hints {
+    /// Looks up the leaders of the partitions with the error NOT_LEADER_OR_FOLLOWER. Waits a moment
+    /// for those that are being elected.
+    pub(super) async fn find(shard: &KafkaShard, errors: impl Iterator<Item = (TopicIdPartition, ErrorCode)>) -> Self {
+        let refused = errors.filter(|(_, code)| *code == ErrorCode::NotLeaderOrFollower);
+        let refused: Vec<_> = refused.map(|(id, _)| id).collect();
+        until_succeeded(shard.cluster(), refused.clone()).await;
+        let mut redirects = Redirects::from(shard.cluster().node());
+        let hint = |id| redirects.add(shard.brokers().leader(id)).map(|leader| (id, (leader.node, leader.epoch)));
+        Hints { leaders: refused.into_iter().filter_map(hint).collect(), nodes: redirects.nodes(shard.brokers()) }
+    }
+
+    /// Returns the leader's node id and epoch, or -1 for both.
+    pub(super) fn leader(&self, id: TopicIdPartition) -> (i32, i32) {
+        self.leaders.get(&id).copied().unwrap_or((-1, -1))
+    }
+}

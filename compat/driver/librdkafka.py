@@ -33,12 +33,12 @@ TEST_SECONDS = 200
 #: The limit for the files in full.txt.
 SLOW_TEST_SECONDS = 1200
 #: The tests that take longest. They run first, so that none of them runs alone at the end.
-SLOW = ["0077", "0045", "0089", "0076", "0091", "0026", "0094", "0102", "0122", "0113", "0033", "0093", "0018"]
+SLOW = ["0077", "0181", "0103", "0137", "0045", "0089", "0076", "0091", "0026", "0094", "0102", "0122", "0113", "0033", "0093", "0018"]
 #: The broker version that the tests assume, which selects the tested features.
 KAFKA_VERSION = "4.2.0"
 KIP_848 = "+848"
 #: The units that run with KIP-848 without `--full`, too.
-KIP_848_SHORT = ["0018+848", "0056+848", "0069+848", "0103+848", "0113+848/x_incremental_rebalances", "0118+848"]
+KIP_848_SHORT = ["0018+848", "0030+848", "0056+848", "0113+848/x_incremental_rebalances", "0118+848"]
 PASSED_MIN = 60
 #: Most tests ask a function in test.c for a topic with one or three replicas. This replacement makes
 #: the function ask for the default of the cluster instead. The library is not changed.
@@ -46,8 +46,8 @@ REPLICATION_PATCH = (
     "rd_kafka_NewTopic_new(topicname, partition_cnt, replication_factor,",
     "rd_kafka_NewTopic_new(topicname, partition_cnt, replication_factor == 1 || replication_factor == 3 ? -1 : replication_factor,",
 )
-#: Tests that run only with at least three brokers.
-CLUSTER_ONLY = ["0101"]
+#: Tests that run only with at least three brokers. 0179 expects two partitions to have two leaders.
+CLUSTER_ONLY = ["0101", "0101+848", "0179"]
 
 
 @dataclasses.dataclass
@@ -140,17 +140,18 @@ def uses_group(number: str) -> bool:
 
 
 def units(skip: dict[str, str], only: list[str], full: bool) -> list[str]:
-    """Returns the units to run, the slowest first."""
+    """Returns the units to run: those with KIP-848 first, and the slowest first."""
     slow = reasons("full.txt")
     chosen = [number for number in numbers() if number not in skip] + parts()
-    chosen += [unit[:4] + KIP_848 + unit[4:] for unit in chosen if uses_group(unit[:4])]
+    chosen += [unit[:4] + KIP_848 + unit[4:] for unit in chosen if KIP_848 not in unit and uses_group(unit[:4])]
     chosen = [unit for unit in chosen if unit not in skip]
     if only:
         chosen = [unit for unit in chosen if unit in only or unit.partition("/")[0] in only]
     elif not full:
         chosen = [unit for unit in chosen if unit in KIP_848_SHORT or (KIP_848 not in unit and unit not in slow)]
     order = [*(unit for unit in slow if "/" not in unit), *SLOW]
-    return sorted(chosen, key=lambda unit: order.index(unit[:4]) if unit[:4] in order else len(order))
+    # The two runs of a test should not overlap, because their subscriptions can match each other's topics.
+    return sorted(chosen, key=lambda unit: (KIP_848 not in unit, order.index(unit[:4]) if unit[:4] in order else len(order)))
 
 
 def run(address: str, brokers: int, scripts: pathlib.Path, only: list[str], full: bool, out: typing.TextIO) -> collections.Counter:

@@ -417,6 +417,8 @@ def _all() -> list[Suite]:
                 "group.initial.rebalance.delay.ms": "500",
                 # Test 0101 reads from a follower.
                 "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
+                # Test 0081 writes records of 1970, which retention could delete before it lists them.
+                "log.retention.ms": "-1",
                 # The tests of share groups wait for locks to expire.
                 "group.share.min.record.lock.duration.ms": "1000",
             },

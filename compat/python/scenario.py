@@ -202,14 +202,15 @@ def transactions(client: base.Client, name: str) -> None:
         raise AssertionError("a fenced producer has committed")
     except base.Fenced:
         first.close()
-    assert client.committed(name, name, 1) == {0: 1}
-    second.write(name, b"last", name, 4)
+    second.write(name, b"last", f"{name}-last", 4)
     second.end(commit=True)
     second.close()
     found = client.read(name, {p: 0 for p in range(PARTITIONS)}, 2 * PARTITIONS)
     wanted = [(p, value) for p in range(PARTITIONS) for value in (b"committed", b"last")]
     assert sorted((r.partition, r.value) for r in found) == wanted, found
-    base.wait_until("the last offset is committed", lambda: client.committed(name, name, 1) == {0: 4})
+    base.wait_until("the last offset is committed", lambda: client.committed(name, f"{name}-last", 1) == {0: 4})
+    # The earlier transactions are complete now, so none of their offsets is still pending.
+    assert client.committed(name, name, 1) == {0: 1}
 
 
 def delete_topics(client: base.Client, run: str) -> None:

@@ -31,6 +31,7 @@ Violations = typing.Iterator[str]
 class Process:
     """One life of a transactional id. Times are line numbers of the history."""
 
+    name: str
     id: str
     group: str
     started: int
@@ -75,6 +76,8 @@ class History:
         self.first_read: dict[str, int] = {}
         #: The number of confirmed commits by transactional id.
         self.commits: collections.Counter[str] = collections.Counter()
+        #: The number of reported results by process.
+        self.ends: collections.Counter[str] = collections.Counter()
         #: The events of the proxy by name, API and version.
         self.requests: collections.Counter[tuple[str, str, int]] = collections.Counter()
 
@@ -82,7 +85,7 @@ class History:
         self.now += 1
         match event["event"]:
             case "start":
-                self.processes[event["process"]] = Process(event["id"], event["group"], self.now)
+                self.processes[event["process"]] = Process(event["process"], event["id"], event["group"], self.now)
             case "ready":
                 self.processes[event["process"]].ready = self.now
             case "begin":
@@ -95,6 +98,7 @@ class History:
                 transaction = self.transactions[event["transaction"]]
                 transaction.committed = event["committed"]
                 self.commits[transaction.process.id] += event["committed"]
+                self.ends[transaction.process.name] += 1
             case "read":
                 for place, offset, value in event["records"]:
                     self.reads[event["process"], place].append((offset, value))

@@ -72,13 +72,15 @@ class Rounds:
     def fence_producer(self) -> None:
         """A producer wakes up after a successor has taken its transactional id."""
         job, since = random.choice(self.producers), self.history.now
-        zombie = self.workers.current[job]
+        zombie, name = self.workers.current[job], self.workers.names[job]
         zombie.send_signal(signal.SIGSTOP)
         self.workers.start(job)
         is_successor = lambda process: process.id == job.name and since < process.started and process.ready <= self.history.now
         self.until(f"{job.name} is initialized", lambda: any(map(is_successor, self.history.processes.values())))
+        # Its first result may be from before the pause. A zombie that was not yet initialized goes on.
+        enough = self.history.ends[name] + 2
         zombie.send_signal(signal.SIGCONT)
-        self.sleep(2)
+        self.until(f"{name} fails or ends a transaction", lambda: zombie.poll() is not None or self.history.ends[name] >= enough)
         zombie.kill()
 
     def faults(self) -> list[typing.Callable[[], None]]:
@@ -145,8 +147,10 @@ def new_cluster(program: pathlib.Path | None, count: int) -> tuple[clusters.Clus
     return cluster, routes
 
 
-def check_protocols(history: History) -> None:
-    """Fails if the clients have fallen back to older protocols, which they do silently."""
+def check_coverage(history: History) -> None:
+    """Fails if the proxy has caused no faults, or the clients have silently used older protocols."""
+    if not {"delayed", "unanswered"} <= {name for name, _, _ in history.requests}:
+        raise tools.Failed("the proxy has not both delayed a request and lost a response")
     used = {(api, version) for _, api, version in history.requests}
     if not any(api == "EndTxn" and version >= 5 for api, version in used):
         raise tools.Failed("no client has used version 2 of the transaction protocol")
@@ -161,6 +165,10 @@ def summary(history: History, faults: int) -> str:
         f"{results[True]} transactions committed, {results[False]} aborted, {results[None]} interrupted; "
         f"{faults} faults, {requests['delayed']} late requests, {requests['unanswered']} lost responses"
     )
+
+
+def expects_violations(options: argparse.Namespace) -> bool:
+    return options.tear and options.program is None
 
 
 def run(options: argparse.Namespace) -> tuple[list[str], str]:
@@ -181,9 +189,9 @@ def run(options: argparse.Namespace) -> tuple[list[str], str]:
         found = list(violations(workers.history, final))
         print(*(violation[:300] for violation in found[:30]), f"requests: {sorted(workers.history.requests.items())}", summary(workers.history, faults), sep="\n")
         # A failure inside the block keeps the files of the brokers.
-        if found and not options.tear:
+        if found and not expects_violations(options):
             raise tools.Failed(f"{len(found)} violations; the history is in {workers.path}")
-        check_protocols(workers.history)
+        check_coverage(workers.history)
     return found, summary(workers.history, faults)
 
 
@@ -193,13 +201,13 @@ def main() -> None:
     parser.add_argument("--brokers", type=int, required=True)
     parser.add_argument("--seconds", type=float, required=True)
     parser.add_argument("--summary", type=pathlib.Path, required=True, help="the file for the result")
-    parser.add_argument("--tear", action="store_true", help="provoke KAFKA-17754, and expect violations")
+    parser.add_argument("--tear", action="store_true", help="provoke KAFKA-17754; Apache Kafka must then show violations")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     options = parser.parse_args()
     print("seed", options.seed)
     random.seed(options.seed)
     found, text = run(options)
-    if options.tear and not found:
+    if expects_violations(options) and not found:
         raise tools.Failed("no transaction was torn; the run may be too short")
     options.summary.write_text(f"{text}; {len(found) or 'no'} violations")
 

@@ -25,9 +25,8 @@ class Job:
     #: The version of the transaction protocol (KIP-890).
     protocol: int = 1
     group: str = ""
-    #: Whether a producer of version 1 keeps its epoch after a request has timed out. That protocol
-    #: cannot tell a late EndTxn from one of the next transaction (KAFKA-17754), so no broker can
-    #: keep the transactions of such a producer whole.
+    #: Whether a producer of version 1 keeps its epoch after a request has timed out. In that protocol
+    #: a late EndTxn looks like one of the next transaction, which Apache Kafka tears (KAFKA-17754).
     keeps_epoch: bool = False
     partitions: int = PARTITIONS
     abort_rate: float = 0.2
@@ -65,6 +64,8 @@ class Workers:
         self.history = History()
         self.path = tools.LOGS / f"{name}.history"
         self.current: dict[Job, subprocess.Popen[bytes]] = {}
+        #: The names of the current processes.
+        self.names: dict[Job, str] = {}
         self._errors = tools.LOGS / f"{name}.workers.log"
         self._children: list[subprocess.Popen[bytes]] = []
         self.path.write_text("")
@@ -74,7 +75,8 @@ class Workers:
 
     def start(self, job: Job) -> None:
         """Starts a process for the job. An earlier process becomes a zombie, and is not restarted."""
-        own = {"name": job.name, "process": f"{job.name}#{len(self._children)}", "bootstrap": self.bootstrap}
+        self.names[job] = f"{job.name}#{len(self._children)}"
+        own = {"name": job.name, "process": self.names[job], "bootstrap": self.bootstrap}
         self.current[job] = self._spawn([*PROGRAMS[job.client], json.dumps(dataclasses.asdict(job) | own)])
 
     def tend(self) -> None:

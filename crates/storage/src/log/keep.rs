@@ -199,6 +199,10 @@ impl Log {
     /// Removes the entries up to the end of `checkpoint` from the tail, and writes the checkpoint
     /// to the journal. The segments are flushed up to there.
     pub(crate) fn finish_drain(self: &Rc<Self>, checkpoint: SegmentCheckpoint) {
+        // A log that was removed while a copy extended it has segments beyond its own end.
+        if self.is_gone() {
+            return;
+        }
         {
             let mut state = self.state.borrow_mut();
             if state.on_drained(checkpoint.end) {

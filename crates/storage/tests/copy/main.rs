@@ -328,6 +328,22 @@ fn a_log_can_be_removed_or_shut_down_during_a_copy() {
 }
 
 #[test]
+fn a_checkpoint_may_wait_for_a_copy_whose_log_is_removed() {
+    with_log(60, false, async |storage, log, history| {
+        history.commit(&storage, &log, 0..10).await;
+        let (copy, extended) = (extension(&log, &history, 20).await, log.clone());
+        let extending = rt::spawn(rt::TaskClass::Raft, async move { extended.extend(copy, history.state(20)).await });
+        rt::sleep(Duration::from_micros(rt::random_below(1500))).await;
+        let keeping = rt::spawn(rt::TaskClass::Raft, async move { log.keep_state().await });
+        rt::sleep(Duration::from_micros(1)).await;
+        storage.remove_log(ReplicaId(1)).await.expect("it is removed");
+        keeping.await;
+        drop(extending.await);
+        assert!(files("log").is_empty());
+    });
+}
+
+#[test]
 fn a_replacement_can_be_cancelled_at_any_time() {
     with_log(1, false, async |storage, log, history| {
         history.commit(&storage, &log, 0..20).await;

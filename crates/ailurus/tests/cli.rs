@@ -10,11 +10,16 @@ use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
+use ailurus_record::BatchBuilder;
 use ailurus_wire::ErrorCode;
+use ailurus_wire::end_txn::EndTxnRequest;
+use ailurus_wire::find_coordinator::FindCoordinatorRequest;
+use ailurus_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use ailurus_wire::leave_group::{LeaveGroupRequest, MemberIdentity};
+use ailurus_wire::produce::ProduceRequest;
 use ailurus_wire::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use serde_json::Value;
-use support::client::{Client, batch};
+use support::client::{Client, batch, produce, produce_error};
 use support::{BINARY, Broker, failed_start, fresh, until};
 
 fn lines(text: &str) -> Vec<&str> {
@@ -142,6 +147,53 @@ fn an_active_group_keeps_its_offsets() {
         assert!(code == 1 && fault.contains("group is active (1 member); stop them before"), "{fault}");
     }
     assert!(member.interrupt().success());
+}
+
+/// Opens a transaction of the id `id` with one record in partition 0 of the topic `t`. Returns the
+/// request that aborts it.
+fn open_transaction(client: &mut Client, id: &str) -> EndTxnRequest {
+    client.call(3, &FindCoordinatorRequest { key: id.into(), key_type: 1, ..Default::default() });
+    let request = InitProducerIdRequest {
+        transactional_id: Some(id.into()),
+        transaction_timeout_ms: 600_000,
+        ..Default::default()
+    };
+    let mut granted = InitProducerIdResponse::default();
+    until("the coordinator grants a producer id", || {
+        granted = client.call(4, &request);
+        granted.error_code.is_none()
+    });
+    let InitProducerIdResponse { producer_id, producer_epoch, .. } = granted;
+    let mut batch = BatchBuilder::new().producer(producer_id, producer_epoch, 0).transactional();
+    batch.push(1, None, Some(id.as_bytes()), &[]);
+    let request = ProduceRequest { transactional_id: Some(id.into()), ..produce("t", 0, -1, batch.build()) };
+    assert_eq!(produce_error(&client.call(12, &request)), ErrorCode::None);
+    EndTxnRequest { transactional_id: id.into(), producer_id, producer_epoch, committed: false }
+}
+
+#[test]
+fn transactions_are_listed_and_described_and_hidden_from_committed_reads() {
+    let broker = Broker::start(&fresh("transactions"), &[]);
+    let mut client = Client::connect(broker.address());
+    client.create("t", 1);
+    assert_eq!(broker.out(&["transaction", "list"]), "no transactions\n");
+    let [kept, undone, _open] = ["kept", "undone", "open"].map(|id| open_transaction(&mut client, id));
+    for end in [EndTxnRequest { committed: true, ..kept }, undone] {
+        assert_eq!(client.call(5, &end).error_code, ErrorCode::None);
+    }
+    let list = |words: &[&str]| broker.json(&[&["transaction", "list"], words].concat()).as_array().unwrap().clone();
+    until("the markers are written", || list(&["--state", "complete-commit,complete-abort"]).len() == 2);
+    assert_eq!((list(&[]).len(), list(&["--older-than", "1h"]).len()), (3, 0));
+    assert_eq!(list(&["--state", "ongoing"])[0]["transactional_id"], "open");
+
+    let described = &broker.json(&["transaction", "describe", "open"])[0];
+    assert_eq!((&described["state"], &described["timeout_ms"]), (&"Ongoing".into(), &600_000.into()));
+    assert_eq!(described["partitions"], serde_json::json!([{ "topic": "t", "partition": 0 }]));
+    let (code, fault) = broker.fault(&["transaction", "describe", "other"]);
+    assert!(code == 1 && fault.contains("`ailurus transaction list` shows"), "{fault}");
+
+    assert_eq!(broker.out(&["consume", "t", "-e"]), "kept\nundone\nopen\n");
+    assert_eq!(broker.out(&["consume", "t", "-e", "--isolation", "read_committed"]), "kept\n");
 }
 
 #[test]

@@ -148,7 +148,8 @@ async fn read_log(log: &Rc<Log>) -> Content {
     while next < end {
         let from = next;
         for batch in log.read(from, end, 1 << 20, true).await.into_iter().flat_map(|read| read.batches) {
-            for record in records(&batch, &Limits::STORED).expect("a stored batch is valid") {
+            let is_marker = Batches::new(&batch).flatten().any(|(header, _)| header.is_control());
+            for record in records(&batch, &Limits::STORED).expect("a stored batch is valid").filter(|_| !is_marker) {
                 let record = record.expect("a stored record is valid");
                 found.push((record.offset.0, record.value.as_deref().and_then(RecordId::from_value)));
             }
@@ -165,7 +166,11 @@ async fn read_log(log: &Rc<Log>) -> Content {
 /// Returns settings for a small broker whose groups rebalance quickly.
 fn settings() -> Arc<BrokerSettings> {
     let mut settings = BrokerSettings::default();
-    for (name, value) in [("group.initial.rebalance.delay.ms", "100"), ("offsets.topic.num.partitions", "3")] {
+    for (name, value) in [
+        ("group.initial.rebalance.delay.ms", "100"),
+        ("offsets.topic.num.partitions", "3"),
+        ("transaction.state.log.num.partitions", "2"),
+    ] {
         settings.set(Layer::Flags, name, value).expect("a valid setting");
     }
     Arc::new(settings)

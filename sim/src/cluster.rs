@@ -6,13 +6,13 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_client::ClientError;
+use ailurus_client::{ClientError, Isolation};
 use ailurus_cluster::node::StartError;
 use ailurus_model::Acks;
 use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, Run, World};
 use ailurus_rt::{Fatal, Instant, Sharded};
 
-use crate::actor::{Context, admin, member, operator, producer, reader};
+use crate::actor::{Context, admin, member, operator, processor, producer, reader};
 use crate::broker::{self, Arguments, Control};
 use crate::history::History;
 use crate::monitor::Monitor;
@@ -308,6 +308,7 @@ impl Cluster {
             bootstrap,
             history: self.history.clone(),
             topics: self.plan.topics.clone().into(),
+            has_transactions: self.plan.processors.is_some(),
             stop: self.stop.clone(),
             progress: Rc::default(),
             errors: self.errors.clone(),
@@ -323,7 +324,13 @@ impl Cluster {
             self.start_actor(world, "plain-producer", |context| producer::run(context, Acks::Leader));
         }
         for _ in 0..self.plan.readers {
-            self.start_actor(world, "reader", reader::run);
+            self.start_actor(world, "reader", |context| reader::run(context, Isolation::ReadUncommitted));
+        }
+        if let Some(plan) = self.plan.processors {
+            for number in 0..plan.count {
+                self.start_actor(world, "processor", move |context| processor::run(context, plan, number));
+            }
+            self.start_actor(world, "committed-reader", |context| reader::run(context, Isolation::ReadCommitted));
         }
         for _ in 0..self.plan.members {
             self.start_actor(world, "member", member::run);

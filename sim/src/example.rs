@@ -33,6 +33,7 @@ pub fn run(seed: u64) -> Report {
         readers: 1,
         members: 0,
         admins: 0,
+        processors: None,
         is_operated: false,
         loses_disks: false,
     };

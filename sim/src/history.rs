@@ -5,13 +5,16 @@
 //! real client could know, except for the content of the replicas after the run.
 
 use std::cell::{Ref, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
 /// A topic name with a partition number.
 pub type TopicPartition = (String, i32);
+
+/// A partition with an offset.
+pub type Place = (TopicPartition, i64);
 
 /// The identity of a record that an actor sent. The record's value contains it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -98,6 +101,35 @@ pub enum Commit {
     Found(Option<i64>, usize),
 }
 
+/// The way in which a transaction ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum End {
+    /// Its records and offsets count.
+    Committed,
+    /// Its records and offsets do not count.
+    Aborted,
+}
+
+/// A processor's knowledge about one of its transactions.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Transaction {
+    /// The number of reads that were recorded when the processor asked for the commit, if it did.
+    pub commit_asked_at: Option<usize>,
+    /// Whether a successor had taken over the transactional id by then.
+    pub is_fenced: bool,
+    /// The end that the coordinator has confirmed.
+    pub confirmed: Option<End>,
+}
+
+/// The origin of a record that a processor sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Output {
+    /// The number of its transaction.
+    pub transaction: usize,
+    /// The input of which the record is a copy, if it is one.
+    pub input: Option<Place>,
+}
+
 /// The latest step of a topic that an actor manages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TopicStep {
@@ -136,6 +168,11 @@ impl Content {
         let place = self.records.binary_search_by_key(&offset, |(offset, _)| *offset).ok()?;
         self.records[place].1
     }
+
+    /// Returns the offset of the first record after `offset`.
+    pub fn offset_after(&self, offset: i64) -> Option<i64> {
+        self.records.get(self.records.partition_point(|(at, _)| *at <= offset)).map(|(at, _)| *at)
+    }
 }
 
 /// The facts of a history.
@@ -155,8 +192,41 @@ pub struct Facts {
     pub contents: BTreeMap<TopicPartition, Content>,
     /// The content of each replica after the run, by partition and broker id.
     pub replicas: BTreeMap<(TopicPartition, i32), Content>,
+    /// All transactions, by their numbers.
+    pub transactions: Vec<Transaction>,
+    /// The records that were sent in transactions.
+    pub outputs: BTreeMap<RecordId, Output>,
+    /// The consumers whose isolation level is `read_committed`.
+    pub committed_readers: BTreeSet<u32>,
+    /// Like `contents`, for `read_committed` consumers. Empty in a run without transactions.
+    pub committed: BTreeMap<TopicPartition, Content>,
+    /// The committed offsets of the processors after the run.
+    pub processed: BTreeMap<TopicPartition, i64>,
+    /// A sentence for each transaction and each partition that has not come to rest after the run.
+    pub unsettled: Vec<String>,
+    /// Number of commits that processors have asked for.
+    pub commits_asked: u64,
     producers: u32,
     readers: u32,
+}
+
+impl Facts {
+    /// Returns the content of each partition after the run without aborted records.
+    pub fn committed_contents(&self) -> &BTreeMap<TopicPartition, Content> {
+        if self.committed.is_empty() { &self.contents } else { &self.committed }
+    }
+
+    /// Iterates over the records that `read_committed` consumers received during and after the
+    /// run. Each comes with the number of reads that were recorded before it, and with its place.
+    pub fn committed_reads(&self) -> impl Iterator<Item = (usize, (&TopicPartition, i64), RecordId)> {
+        let during = self.reads.iter().enumerate().filter(|(_, read)| self.committed_readers.contains(&read.reader));
+        let during = during.filter_map(|(before, read)| Some((before, (&read.partition, read.offset), read.record?)));
+        let after = self.committed.iter().flat_map(|(partition, content)| {
+            let records = content.records.iter();
+            records.filter_map(move |(offset, record)| Some((usize::MAX, (partition, *offset), (*record)?)))
+        });
+        during.chain(after)
+    }
 }
 
 /// The history of one cluster, shared by its actors.
@@ -181,6 +251,55 @@ impl History {
         let mut facts = self.0.borrow_mut();
         facts.readers += 1;
         facts.readers
+    }
+
+    /// Returns the number of a new consumer whose isolation level is `read_committed`.
+    pub fn new_committed_reader(&self) -> u32 {
+        let reader = self.new_reader();
+        self.0.borrow_mut().committed_readers.insert(reader);
+        reader
+    }
+
+    /// Returns the number of a new transaction.
+    pub fn new_transaction(&self) -> usize {
+        let mut facts = self.0.borrow_mut();
+        facts.transactions.push(Transaction::default());
+        facts.transactions.len() - 1
+    }
+
+    /// Records that a record belongs to a transaction.
+    pub fn output(&self, record: RecordId, output: Output) {
+        self.0.borrow_mut().outputs.insert(record, output);
+    }
+
+    /// Records that a processor is about to ask for the commit of a transaction.
+    pub fn commit_asked(&self, transaction: usize, is_fenced: bool) {
+        tracing::debug!(transaction, is_fenced, "a commit is asked for");
+        let facts = &mut *self.0.borrow_mut();
+        facts.commits_asked += 1;
+        facts.transactions[transaction] =
+            Transaction { commit_asked_at: Some(facts.reads.len()), is_fenced, confirmed: None };
+    }
+
+    /// Records that the coordinator has confirmed the end of a transaction.
+    pub fn ended(&self, transaction: usize, end: End) {
+        tracing::debug!(transaction, ?end, "a transaction has ended");
+        self.0.borrow_mut().transactions[transaction].confirmed = Some(end);
+    }
+
+    /// Records what transactions have left behind after the run.
+    pub fn unsettled(&self, sentences: Vec<String>) {
+        self.0.borrow_mut().unsettled = sentences;
+    }
+
+    /// Records a committed offset of the processors after the run.
+    pub fn processed(&self, partition: TopicPartition, offset: i64) {
+        self.0.borrow_mut().processed.insert(partition, offset);
+    }
+
+    /// Records the content of a partition for `read_committed` consumers after the run.
+    pub fn committed_content(&self, partition: TopicPartition, content: Content) {
+        self.0.borrow_mut().committed.insert(partition, content);
     }
 
     /// Records that a record is about to be sent.

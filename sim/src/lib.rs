@@ -7,6 +7,9 @@
 //! partition and [checks](check) the properties that must always hold. The [monitor] checks the
 //! rules of consensus during the whole run.
 //!
+//! In half of the runs, [processors](actor::processor) consume, transform and produce in
+//! transactions. Their requests arrive late, twice or never, and faults are aimed at their commits.
+//!
 //! Invariants:
 //! - Two runs with the same seed perform the same steps.
 //! - A violation is a bug of a broker, or of the simulation. It is never expected.

@@ -71,8 +71,11 @@ fn replay(seed: u64, bug: Option<&'static str>) -> ExitCode {
 }
 
 fn summary(report: &Report) -> String {
-    let Report { fingerprint, steps, stored, faults, .. } = report;
-    format!("{:.1} s, {steps} steps, {faults} faults, {stored} records stored", fingerprint.time.as_secs_f64())
+    let Report { fingerprint, steps, stored, committed, faults, .. } = report;
+    let seconds = fingerprint.time.as_secs_f64();
+    format!(
+        "{seconds:.1} s, {steps} steps, {faults} faults, {stored} records stored, {committed} transactions committed"
+    )
 }
 
 /// Returns a description of the problems of a run, if there are any.
@@ -86,6 +89,7 @@ struct Totals {
     runs: AtomicUsize,
     steps: AtomicU64,
     stored: AtomicUsize,
+    committed: AtomicUsize,
     disks_lost: AtomicUsize,
     decommissions: AtomicUsize,
     failed: Mutex<Vec<u64>>,
@@ -152,6 +156,7 @@ fn try_seed(seed: u64, bug: Option<&'static str>, twice: bool, totals: &Totals) 
         totals.steps.fetch_add(report.steps, Ordering::Relaxed);
         totals.disks_lost.fetch_add(report.disks_lost, Ordering::Relaxed);
         totals.decommissions.fetch_add(report.decommissions, Ordering::Relaxed);
+        totals.committed.fetch_add(report.committed, Ordering::Relaxed);
         totals.stored.fetch_add(report.stored, Ordering::Relaxed);
     }
     totals.runs.fetch_add(1, Ordering::Relaxed);
@@ -165,8 +170,10 @@ fn conclude(first: u64, took: Duration, totals: Totals) -> ExitCode {
     let runs = totals.runs.into_inner();
     let per = |count: f64, unit: f64| count / took.as_secs_f64() * unit;
     println!(
-        "{runs} seeds from {first} on, {} records stored, {} disks lost, {} decommissions, {:.0} steps a second, {:.0} seeds an hour",
+        "{runs} seeds from {first} on, {} records stored, {} transactions committed, {} disks lost, \
+         {} decommissions, {:.0} steps a second, {:.0} seeds an hour",
         totals.stored.into_inner(),
+        totals.committed.into_inner(),
         totals.disks_lost.into_inner(),
         totals.decommissions.into_inner(),
         per(totals.steps.into_inner() as f64, 1.0),

@@ -16,3 +16,13 @@ pub const CLUSTER_BUGS: [(&str, u64); 3] = [
     ("keep the producers of truncated batches", 100),
     ("end a move before its members are committed", 40),
 ];
+
+/// Like [`BUGS`], for a single broker with processors.
+pub const TRANSACTION_BUGS: [(&str, u64); 6] = [
+    ("leave aborted transactions out of a fetch", 5),
+    ("apply pending offsets at once", 5),
+    ("accept a transactional batch without verification", 10),
+    ("verify a write of a transaction that has ended", 100),
+    ("end a transaction on an old connection", 100),
+    ("send markers before the decision is committed", 200),
+];

@@ -10,7 +10,7 @@ use crate::check::{self, Subject};
 use crate::cluster::Cluster;
 use crate::draw::Draw;
 use crate::faults::{Break, Fault, Faults, Kind, Others};
-use crate::history::Answer;
+use crate::history::{Answer, End};
 use crate::scenario::Scenario;
 use crate::{convergence, timeline};
 
@@ -30,6 +30,11 @@ const STILL: Duration = Duration::from_secs(6);
 const STILL_AFTER_REST: Duration = Duration::from_secs(9);
 /// Number of successes that each actor must have after the faults have ended.
 const PROGRESS_MIN: u64 = 3;
+/// The longest time for which a fault waits for a commit.
+const AIM_MAX: Duration = Duration::from_millis(300);
+/// The time from the request of a commit to its last marker, in microseconds, with networks and
+/// disks of different speeds.
+const COMMIT_MICROS: [u64; 3] = [2000, 6000, 20_000];
 
 /// The state of a world after a run. Two runs with the same seed have the same fingerprint.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,6 +60,8 @@ pub struct Report {
     pub steps: u64,
     /// Number of records that the brokers acknowledged.
     pub stored: usize,
+    /// Number of transactions whose commit the brokers confirmed.
+    pub committed: usize,
     /// Number of faults.
     pub faults: usize,
     /// Number of disks that were lost.
@@ -111,6 +118,7 @@ pub(crate) fn run_script(
         fingerprint,
         steps: stage.world.steps(),
         stored,
+        committed: stage.clusters.iter().map(committed).sum(),
         faults: stage.faults,
         scenario,
     }
@@ -119,6 +127,11 @@ pub(crate) fn run_script(
 /// Returns the number of acknowledged records.
 fn stored(cluster: &Cluster) -> usize {
     cluster.history.facts().sent.values().filter(|sent| sent.answer != Answer::Unknown).count()
+}
+
+/// Returns the number of confirmed commits.
+fn committed(cluster: &Cluster) -> usize {
+    cluster.history.facts().transactions.iter().filter(|it| it.confirmed == Some(End::Committed)).count()
 }
 
 /// The world of a run with its clusters.
@@ -153,6 +166,7 @@ impl Stage {
         let ended = |clusters: &[Cluster]| clusters.iter().all(|cluster| cluster.running_actor().is_none());
         self.until(STEP_MAX, "the actors have ended", ended)?;
         self.until_converged()?;
+        self.audit("wait for the transactions", auditor::await_transactions)?;
         self.audit("read everything", auditor::read_everything)?;
         self.clusters.iter().for_each(Cluster::audit_replicas);
         self.until(STEP_MAX, "the replicas are read", |clusters| !clusters.iter().any(Cluster::is_auditing))?;
@@ -241,16 +255,30 @@ impl Stage {
         duration: Duration,
         pace: u32,
     ) -> Result<(), String> {
-        let start = self.world.now();
+        let (start, aim) = (self.world.now(), Draw::new(scenario.seed, "aim"));
         self.begin_faults(scenario);
         while let Some(at) = faults.next().map(|at| at / pace).filter(|at| *at < duration) {
             self.run_until(start + at)?;
+            if self.world.now() <= start + at && aim.chance(2) {
+                self.run_into_commit(&aim);
+            }
             let (kind, draw) = faults.take().expect("there is a next fault");
             self.inject(kind, draw, pace);
         }
         self.run_until(start + duration)?;
         self.heal();
         Ok(())
+    }
+
+    /// Runs the world into the next commit of a transaction, if processors run. The states of a
+    /// commit last for milliseconds, so faults at arbitrary times would seldom meet them.
+    fn run_into_commit(&mut self, draw: &Draw) {
+        let history = &self.clusters[0].history;
+        let (asked, deadline) = (history.facts().commits_asked, self.world.now() + AIM_MAX);
+        if asked > 0 && self.world.run_until(deadline, || history.facts().commits_asked > asked) {
+            let most = COMMIT_MICROS[draw.below(COMMIT_MICROS.len() as u64) as usize];
+            self.world.run_for(Duration::from_micros(draw.below(most)));
+        }
     }
 
     pub(crate) fn run_until(&mut self, time: ailurus_rt::Instant) -> Result<(), String> {

@@ -7,9 +7,15 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use ailurus_client::TransactionVersion;
 use ailurus_rt::sim::{DiskFaults, NetworkFaults};
 
 use crate::draw::Draw;
+
+/// The topic that processors read.
+pub const INPUT: &str = "input";
+/// The topic to which processors copy their input.
+pub const OUTPUT: &str = "output";
 
 /// The way in which a topic's records are kept.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -71,6 +77,19 @@ impl BrokerPlan {
     }
 }
 
+/// The actors that use transactions.
+#[derive(Clone, Copy, Debug)]
+pub struct ProcessorPlan {
+    /// Number of processors.
+    pub count: i32,
+    /// Whether they are members of a group. Otherwise each one has a partition of [`INPUT`].
+    pub is_group: bool,
+    /// The versions of the protocol, from which each instance draws one.
+    pub versions: &'static [TransactionVersion],
+    /// Number of their requests in a million that arrive late, twice or never.
+    pub late_ppm: u32,
+}
+
 /// A cluster with the clients that use it.
 #[derive(Clone, Debug)]
 pub struct ClusterPlan {
@@ -90,6 +109,8 @@ pub struct ClusterPlan {
     pub members: usize,
     /// Number of clients that create, change and delete topics.
     pub admins: usize,
+    /// The actors that use transactions, if there are any.
+    pub processors: Option<ProcessorPlan>,
     /// Whether an operator moves partitions, and changes brokers and shards.
     pub is_operated: bool,
     /// Whether disks may be lost. The operator then keeps all brokers.
@@ -153,10 +174,37 @@ impl Scenario {
     /// Draws the scenario of a seed.
     pub fn draw(seed: u64) -> Scenario {
         let sizes = [1, 1, 3, 3, 3, 3, 3, 3, 5, 5];
-        Scenario::with_brokers(seed, sizes[Draw::new(seed, "size").below(sizes.len() as u64) as usize])
+        let scenario = Scenario::with_brokers(seed, sizes[Draw::new(seed, "size").below(sizes.len() as u64) as usize]);
+        if Draw::new(seed, "transactions").chance(2) { scenario.with_transactions() } else { scenario }
     }
 
-    /// Draws a scenario whose clusters have 1, 3 or 5 brokers.
+    /// Adds processors to the first cluster. They take the place of some other actors and topics,
+    /// so that the run costs about the same.
+    pub fn with_transactions(mut self) -> Scenario {
+        use TransactionVersion::{V1, V2};
+        let (draw, cluster) = (Draw::new(self.seed, "processors"), &mut self.clusters[0]);
+        let (inputs, is_group) = (1 + draw.below(2) as i32, draw.chance(2));
+        cluster.processors = Some(ProcessorPlan {
+            count: if is_group { 2 } else { inputs },
+            is_group,
+            versions: [&[V1][..], &[V2], &[V1, V2]][draw.below(3) as usize],
+            late_ppm: if draw.chance(4) { 0 } else { draw.below(100_000) as u32 },
+        });
+        let kinds = [TopicKind::Plain, TopicKind::Compacted, TopicKind::Retained, TopicKind::Cached];
+        let (first, kind) = (cluster.topics[0].clone(), kinds[draw.below(kinds.len() as u64) as usize]);
+        let plain =
+            |name: &str, partitions| TopicPlan { name: name.into(), kind: TopicKind::Plain, partitions, ..first };
+        cluster.topics = vec![
+            plain(INPUT, inputs),
+            plain(OUTPUT, 1 + draw.below(2) as i32),
+            TopicPlan { kind, partitions: first.partitions.min(2), ..first },
+        ];
+        (cluster.producers, cluster.readers, cluster.members) = (1, 1, cluster.members.min(1));
+        self.network.stuck_call_ppm = draw.rate(100_000);
+        self
+    }
+
+    /// Draws a scenario without transactions whose clusters have 1, 3 or 5 brokers.
     pub fn with_brokers(seed: u64, brokers: usize) -> Scenario {
         let topology = Draw::new(seed, "topology");
         let disks = Draw::new(seed, "disks");
@@ -248,6 +296,7 @@ fn cluster(topology: &Draw, disks: &Draw, workload: &Draw) -> ClusterPlan {
         readers: 1 + workload.below(2) as usize,
         members: workload.below(4) as usize,
         admins: workload.below(2) as usize,
+        processors: None,
         is_operated: false,
         loses_disks: false,
     }
@@ -265,6 +314,7 @@ fn network_faults(draw: &Draw) -> NetworkFaults {
         reset_ppm: draw.rate(5_000),
         slow_reader_ppm: draw.rate(200_000),
         stopped_reader_ppm: draw.rate(50_000),
+        stuck_call_ppm: 0,
     }
 }
 
@@ -315,6 +365,7 @@ impl fmt::Display for Scenario {
                 "  {producers} idempotent and {plain_producers} plain producers, {readers} readers, {members} group \
                  members, {admins} admins, an operator: {is_operated}"
             )?;
+            cluster.processors.iter().try_for_each(|processors| writeln!(f, "  {processors:?}"))?;
         }
         let FaultPlan { power, kill, pause, cut, reset, clock, skew, restart, full, split, blackout, disk_loss } =
             &self.faults;

@@ -1,23 +1,46 @@
 //! The simulator must find planted bugs. Otherwise a run without violations proves nothing.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
 
-use ailurus_sim::planted::{BUGS, CLUSTER_BUGS};
+use ailurus_rt::sim::{DiskFaults, NetworkFaults};
+use ailurus_sim::planted::{BUGS, CLUSTER_BUGS, TRANSACTION_BUGS};
 use ailurus_sim::run_scenario;
-use ailurus_sim::scenario::Scenario;
+use ailurus_sim::scenario::{FaultPlan, Scenario};
 
 #[test]
 fn every_planted_bug_of_a_broker_is_found() {
-    find(&BUGS, 1);
+    find(&BUGS, |seed| Scenario::with_brokers(seed, 1));
 }
 
 #[test]
 fn every_planted_bug_of_a_cluster_is_found() {
-    find(&CLUSTER_BUGS, 3);
+    find(&CLUSTER_BUGS, |seed| Scenario::with_brokers(seed, 3));
 }
 
-fn find(bugs: &[(&'static str, u64)], brokers: usize) {
-    let run_with = |seed, bug| run_scenario(Scenario::with_brokers(seed, brokers), bug);
+#[test]
+fn every_planted_bug_of_transactions_is_found() {
+    find(&TRANSACTION_BUGS, transactions);
+}
+
+/// Returns a cheap scenario with processors. The broker has several shards, so that a power failure
+/// can keep a marker and lose the decision.
+fn transactions(seed: u64) -> Scenario {
+    let mut scenario = Scenario::with_brokers(seed, 1).with_transactions();
+    scenario.clusters.truncate(1);
+    let cluster = &mut scenario.clusters[0];
+    (cluster.plain_producers, cluster.readers, cluster.members, cluster.admins) = (0, 0, 0, 0);
+    cluster.is_operated = false;
+    cluster.brokers[0].shards = 4;
+    cluster.brokers[0].disk = DiskFaults { latency: Duration::from_millis(3), ..DiskFaults::default() };
+    scenario.network = NetworkFaults::default();
+    scenario.duration = Duration::from_secs(20);
+    scenario.faults = FaultPlan { power: Some(Duration::from_secs(3)), ..FaultPlan::default() };
+    scenario
+}
+
+fn find(bugs: &[(&'static str, u64)], scenario: fn(u64) -> Scenario) {
+    let run_with = |seed, bug| run_scenario(scenario(seed), bug);
     for &(bug, seeds_max) in bugs {
         // A broken invariant in the broker counts as well.
         let is_clean = |seed: &u64| {

@@ -100,13 +100,34 @@ pub(crate) async fn ask_leaders<S: Service>(parts: Sharded<S>, requests: Request
             true => Box::pin(ask_here(parts, requests)),
             false => Box::pin(ask_broker::<S>(cluster.clone(), node, shard, requests)),
         };
-        (places, call)
+        match rt::stuck_call() {
+            None => (places, call),
+            Some(delay) => (places, make_later(parts, delay, call)),
+        }
     };
     let (places, calls): (Vec<Vec<usize>>, Vec<_>) = by_leader.into_iter().map(call).unzip();
     for (places, answered) in places.into_iter().zip(join_all(calls).await) {
         places.into_iter().zip(answered).for_each(|(place, response)| responses[place] = response);
     }
     responses
+}
+
+/// Makes a call after `delay`, and returns a call without responses in its place. Only the
+/// simulator causes this.
+fn make_later<S: Service>(
+    parts: Sharded<S>,
+    delay: Duration,
+    call: LocalBoxFuture<Responses<S>>,
+) -> LocalBoxFuture<Responses<S>> {
+    if let Ok(pass) = parts.local().gate().enter() {
+        let late = async move {
+            rt::sleep(delay).await;
+            call.await;
+            drop(pass);
+        };
+        rt::spawn(rt::TaskClass::Kafka, late).detach();
+    }
+    Box::pin(std::future::ready(Vec::new()))
 }
 
 /// Sends each request to the shard of this broker that has a replica of its partition.

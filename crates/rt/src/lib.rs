@@ -42,7 +42,7 @@
 //! - [`stats`], `log_limit`, [`fatal`]: metrics, a limit for repeated log lines, and errors that
 //!   end the process.
 //! - `sim`: simulated machines; [`rare`]: marks for paths that simulated runs must reach;
-//!   [`planted`]: bugs that simulated runs must find.
+//!   [`planted`]: bugs that simulated runs must find; [`stuck_call`]: calls that arrive late.
 
 pub mod backend;
 mod blocking;
@@ -78,6 +78,7 @@ pub mod sim;
 mod space;
 mod stall;
 pub mod stats;
+mod stuck;
 mod supervisor;
 mod task;
 mod task_class;
@@ -106,6 +107,7 @@ pub use shard::{shard_count, this_shard};
 pub use sharded::{Call, Lane, Overloaded, Sharded};
 pub use signal::{Signal, catch_shutdown_signals, shutdown_signal};
 pub use stats::{Histogram, ShardStats, stats};
+pub use stuck::stuck_call;
 pub use supervisor::{Service, notify_supervisor};
 pub use task::{Task, need_preempt, spawn, yield_if_needed, yield_now};
 pub use task_class::TaskClass;

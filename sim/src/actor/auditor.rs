@@ -4,10 +4,17 @@ use std::time::Duration;
 
 use ailurus_client::admin::NewTopic;
 use ailurus_client::{Client, ClientError, Fetcher, FetcherConfig, Isolation, When};
+use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 
-use super::Context;
+use super::{COORDINATOR_TOPICS, Context, processor};
 use crate::history::{Content, RecordId, TopicPartition};
+
+/// Time within which all transactions must end once their producers have ended. It is much longer
+/// than their timeouts, because wall clocks may have jumped.
+const SETTLING_MAX: Duration = Duration::from_secs(90);
+/// Interval at which the auditor looks for unfinished transactions.
+const SETTLING_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Creates the topics of the plan.
 ///
@@ -31,8 +38,43 @@ pub async fn create_topics(context: Context) -> Result<(), ClientError> {
     Ok(())
 }
 
+/// Waits until all transactions have ended, and records those that do not end in time.
+///
+/// # Errors
+/// Returns the error of the broker. All faults have ended at this time.
+pub async fn await_transactions(context: Context) -> Result<(), ClientError> {
+    let (client, deadline) = (context.client(), rt::now() + SETTLING_MAX);
+    let mut partitions: Vec<TopicPartition> = context.partitions().collect();
+    for name in COORDINATOR_TOPICS.into_iter().filter(|_| context.has_transactions) {
+        let topic = client.topic(name, false).await?;
+        partitions.extend(topic.partitions.iter().map(|found| (name.to_owned(), found.partition)));
+    }
+    while context.has_transactions && rt::now() < deadline {
+        context.history.unsettled(unsettled(&client, &partitions).await?);
+        if context.history.facts().unsettled.is_empty() {
+            break;
+        }
+        rt::sleep(SETTLING_INTERVAL).await;
+    }
+    Ok(())
+}
+
+/// Returns a sentence for each unfinished transaction, and for each partition that waits for one.
+async fn unsettled(client: &Client, partitions: &[TopicPartition]) -> Result<Vec<String>, ClientError> {
+    let transactions = client.list_transactions(None).await?.into_iter();
+    let unfinished =
+        transactions.filter(|found| !["Empty", "CompleteCommit", "CompleteAbort"].contains(&&*found.state));
+    let ends = client.list_offsets(partitions, When::Latest, Isolation::ReadUncommitted).await?;
+    let stable = client.list_offsets(partitions, When::Latest, Isolation::ReadCommitted).await?;
+    let waiting = partitions.iter().filter_map(|partition| {
+        let (stable, end) = (stable[partition].offset, ends[partition].offset);
+        (stable < end).then(|| format!("{partition:?} is stable up to offset {stable} and ends at {end}"))
+    });
+    Ok(unfinished.map(|found| format!("{} is in the state {}", found.id, found.state)).chain(waiting).collect())
+}
+
 /// Lists all topics, reads every partition of the plan from its start to its end, and records the
-/// content.
+/// content. In a run with transactions it does so at both isolation levels.
 ///
 /// # Errors
 /// Returns the error of the broker. All faults have ended at this time.
@@ -42,19 +84,27 @@ pub async fn read_everything(context: Context) -> Result<(), ClientError> {
         context.history.topic_found(&topic.name, topic.partitions.len() as i32);
     }
     let partitions: Vec<TopicPartition> = context.partitions().collect();
-    let starts = client.list_offsets(&partitions, When::Earliest, Isolation::default()).await?;
-    let ends = client.list_offsets(&partitions, When::Latest, Isolation::default()).await?;
-    for partition in partitions {
-        let (start, end) = (starts[&partition].offset, ends[&partition].offset);
-        let content = read(&client, &partition, start, end).await?;
-        context.history.content(partition, content);
+    for partition in &partitions {
+        context.history.content(partition.clone(), read(&client, partition, Isolation::ReadUncommitted).await?);
+    }
+    if context.has_transactions {
+        for partition in &partitions {
+            let content = read(&client, partition, Isolation::ReadCommitted).await?;
+            context.history.committed_content(partition.clone(), content);
+        }
+        for (partition, committed) in client.committed(processor::GROUP).await? {
+            context.history.processed(partition, committed.offset);
+        }
     }
     Ok(())
 }
 
-async fn read(client: &Client, partition: &TopicPartition, start: i64, end: i64) -> Result<Content, ClientError> {
-    let config =
-        FetcherConfig { max_wait: Duration::from_millis(100), reset: Some(When::Earliest), ..FetcherConfig::default() };
+async fn read(client: &Client, partition: &TopicPartition, isolation: Isolation) -> Result<Content, ClientError> {
+    let partitions = std::slice::from_ref(partition);
+    let start = client.list_offsets(partitions, When::Earliest, isolation).await?[partition].offset;
+    let end = client.list_offsets(partitions, When::Latest, isolation).await?[partition].offset;
+    let (max_wait, reset) = (Duration::from_millis(100), Some(When::Earliest));
+    let config = FetcherConfig { max_wait, reset, isolation, ..FetcherConfig::default() };
     let mut fetcher = Fetcher::new(client.clone(), config);
     fetcher.seek(&partition.0, partition.1, start);
     let mut content = Content { start, end, records: Vec::new() };

@@ -7,6 +7,7 @@ pub mod admin;
 pub mod auditor;
 pub mod member;
 pub mod operator;
+pub mod processor;
 pub mod producer;
 pub mod reader;
 
@@ -24,6 +25,10 @@ use crate::scenario::TopicPlan;
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Time limit of one connection attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Number of different keys. It is small, so that compaction removes records.
+const KEYS: u64 = 8;
+/// The topics of the coordinators of groups and of transactions.
+const COORDINATOR_TOPICS: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
 
 /// The environment of an actor.
 #[derive(Clone, Debug)]
@@ -36,6 +41,8 @@ pub struct Context {
     pub history: History,
     /// The topics to use.
     pub topics: Rc<[TopicPlan]>,
+    /// Whether actors of the cluster use transactions.
+    pub has_transactions: bool,
     /// Set by the run: the actor is to end.
     pub stop: Rc<Cell<bool>>,
     /// Number of successes of the actor, such as acknowledged batches.
@@ -87,6 +94,11 @@ impl Context {
     fn partitions(&self) -> impl Iterator<Item = (String, i32)> + '_ {
         self.topics.iter().flat_map(|topic| (0..topic.partitions).map(|partition| (topic.name.clone(), partition)))
     }
+}
+
+/// Returns a random item.
+fn any<T>(items: &[T]) -> &T {
+    &items[rt::random_below(items.len() as u64) as usize]
 }
 
 /// Waits for a random time of up to `most_ms` milliseconds.

@@ -1,18 +1,21 @@
 //! An operator who keeps changing their mind: moves partitions and cancels moves, changes
-//! replication factors and numbers of shards, and drains and decommissions brokers.
+//! replication factors and numbers of shards, and drains and decommissions brokers. In a run with
+//! transactions, the operator also moves coordinators.
 
 use ailurus_client::admin::{ConfigChange, Resource};
 use ailurus_client::{Client, ClientError};
 use ailurus_rt as rt;
 use ailurus_wire::alter_balance::AlterBalanceRequest;
 
-use super::{Context, pause};
+use super::{COORDINATOR_TOPICS, Context, any, pause};
 
 /// With these settings, the pauses of brokers count as deaths, and the actors make partitions hot.
 const NERVOUS: [(&str, &str); 3] =
     [("balance.rest.ms", "2000"), ("balance.dead.broker.ms", "1500"), ("balance.shard.bytes.per.second", "10000")];
 /// With this setting, the load that is left after the end of the actors causes no moves.
 const CALM: [(&str, &str); 1] = [("balance.shard.bytes.per.second", "1000000000")];
+/// The replication factor of the coordinators' topics. A moving partition has more replicas.
+const COORDINATOR_REPLICAS_MAX: usize = 3;
 
 /// Operates the cluster until the run stops the actor, and then lets its commands come to an end.
 pub async fn run(context: Context, may_decommission: bool) {
@@ -45,11 +48,10 @@ pub(crate) async fn command(client: &Client, action: &str, broker_id: i32, shard
     client.alter_balance(&AlterBalanceRequest { action: action.into(), broker_id, shards, ..Default::default() }).await
 }
 
-fn any<T>(items: &[T]) -> &T {
-    &items[rt::random_below(items.len() as u64) as usize]
-}
-
 async fn act(context: &Context, client: &Client, may_decommission: bool) -> Result<(), ClientError> {
+    if context.has_transactions && rt::random_below(3) == 0 {
+        return move_coordinator(client).await;
+    }
     let balance = client.describe_balance(None, false).await?;
     let (broker, topic) = (any(&balance.brokers), any(&context.topics));
     // A topic never gets fewer replicas than at first, which the monitor relies on.
@@ -85,6 +87,14 @@ async fn act(context: &Context, client: &Client, may_decommission: bool) -> Resu
         7..10 if may_decommission => command(client, "decommission", broker.broker_id, 0).await,
         _ => command(client, "shards", broker.broker_id, rt::random_below(broker.shards.len() as u64 + 1) as i32).await,
     }
+}
+
+/// Moves a partition of a coordinator to random nodes.
+async fn move_coordinator(client: &Client) -> Result<(), ClientError> {
+    let name = *any(&COORDINATOR_TOPICS);
+    let topic = client.topic(name, false).await?;
+    let partition = any(&topic.partitions);
+    place(client, &topic.name, partition.partition, partition.replicas.len().min(COORDINATOR_REPLICAS_MAX)).await
 }
 
 /// Moves a partition to random nodes, if there are enough.

@@ -9,11 +9,9 @@ use ailurus_model::Acks;
 use ailurus_rt as rt;
 use bytes::Bytes;
 
-use super::{Context, pause};
+use super::{Context, KEYS, pause};
 use crate::history::{Answer, RecordId, Sent, TopicPartition};
 
-/// Number of different keys. It is small, so that compaction removes records.
-const KEYS: u64 = 8;
 /// Half of all records go to one hot partition, which changes after this time.
 const HOT_NANOS: u64 = 10_000_000_000;
 

@@ -1,34 +1,42 @@
 //! No acknowledged record is lost.
 //!
 //! A record that the broker stored at an offset is at this offset after the run, unless retention
-//! removed it, or compaction removed it in favour of a later record with the same key.
+//! removed it, or compaction removed it in favour of a later committed record with the same key.
+//! Compaction also removes the records of aborted transactions.
+
+use std::collections::BTreeMap;
 
 use super::Subject;
-use crate::history::{Answer, Content, RecordId, Sent};
+use crate::history::{Answer, Content, RecordId, Sent, TopicPartition};
 use crate::scenario::TopicKind;
 
 pub(super) fn check(subject: Subject<'_>) -> Result<(), String> {
-    for (id, sent) in &subject.facts.sent {
+    let facts = subject.facts;
+    for (id, sent) in &facts.sent {
         let Answer::Stored(offset) = sent.answer else { continue };
         let (topic, _) = &sent.partition;
-        if !sent.durable || !subject.is_durable(topic) {
-            continue;
-        }
-        let content = subject.facts.contents.get(&sent.partition);
-        let content = content.ok_or_else(|| format!("{:?} has no content", sent.partition))?;
-        let is_kept = match (subject.topics[topic], offset) {
-            (_, Some(offset)) if content.at(offset) == Some(*id) => true,
-            (TopicKind::Compacted, _) => is_overwritten(subject, content, sent, offset),
-            (TopicKind::Retained, Some(offset)) => offset < content.start,
-            (TopicKind::Retained, None) => true,
-            (_, Some(_)) => false,
-            (_, None) => content.records.iter().any(|(_, record)| *record == Some(*id)),
-        };
-        if !is_kept {
+        let is_transactional = facts.outputs.contains_key(id);
+        let may_be_removed = is_transactional && subject.topics[topic] == TopicKind::Compacted;
+        let contents = if is_transactional { &facts.contents } else { facts.committed_contents() };
+        if sent.durable && subject.is_durable(topic) && !may_be_removed && !is_kept(subject, contents, *id) {
             return Err(format!("{id:?} was stored in {:?} at offset {offset:?} and is gone", sent.partition));
         }
     }
     Ok(())
+}
+
+/// Returns whether `contents` has an acknowledged record, or may have removed it.
+pub(super) fn is_kept(subject: Subject<'_>, contents: &BTreeMap<TopicPartition, Content>, id: RecordId) -> bool {
+    let sent = &subject.facts.sent[&id];
+    let (Answer::Stored(offset), Some(content)) = (sent.answer, contents.get(&sent.partition)) else { return false };
+    match (subject.topics[&sent.partition.0], offset) {
+        (_, Some(offset)) if content.at(offset) == Some(id) => true,
+        (TopicKind::Compacted, _) => is_overwritten(subject, content, sent, offset),
+        (TopicKind::Retained, Some(offset)) => offset < content.start,
+        (TopicKind::Retained, None) => true,
+        (_, Some(_)) => false,
+        (_, None) => content.records.iter().any(|(_, record)| *record == Some(id)),
+    }
 }
 
 /// Returns whether the log still has a record with the same key, at `offset` or later.

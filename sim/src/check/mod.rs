@@ -4,10 +4,14 @@
 //! the run, except on whether a machine lost power.
 
 mod acknowledged;
+mod atomic;
 mod commits;
+mod isolated;
 mod once;
 mod order;
+mod processed;
 mod replicas;
+mod settled;
 mod stable;
 mod topics;
 
@@ -37,7 +41,7 @@ impl Subject<'_> {
 type Check = fn(Subject<'_>) -> Result<(), String>;
 
 /// All checks with the names of their properties.
-const CHECKS: [(&str, Check); 7] = [
+const CHECKS: [(&str, Check); 11] = [
     ("no acknowledged record is lost", acknowledged::check),
     ("records of idempotent producers are stored once and in order", once::check),
     ("offsets ascend without gaps", order::check),
@@ -45,6 +49,10 @@ const CHECKS: [(&str, Check); 7] = [
     ("all replicas have the same records", replicas::check),
     ("groups continue where they committed", commits::check),
     ("topics exist until they are deleted", topics::check),
+    ("a transaction is all or nothing", atomic::check),
+    ("no record of an open or aborted transaction is read", isolated::check),
+    ("each input is processed exactly once", processed::check),
+    ("no last stable offset stands still", settled::check),
 ];
 
 /// Returns a sentence for each property that does not hold.
@@ -61,7 +69,10 @@ mod tests {
     //! Small histories in which exactly one thing is wrong.
 
     use super::*;
-    use crate::history::{Answer, Commit, Content, Read, RecordId, Sent, TopicPartition, TopicStep};
+    use crate::history::{
+        Answer, Commit, Content, End, Output, Read, RecordId, Sent, TopicPartition, TopicStep, Transaction,
+    };
+    use crate::scenario::{INPUT, OUTPUT};
 
     fn id(number: u32) -> RecordId {
         RecordId { producer: 1, number }
@@ -225,5 +236,79 @@ mod tests {
         violates("topics exist", topic(TopicStep::Deleted, Some(3)));
         assert_eq!(found(false, topic(created, Some(3))), [""; 0]);
         assert_eq!(found(false, topic(TopicStep::Deleting, Some(3))), [""; 0]);
+    }
+
+    /// Returns the violated properties after `break_it` changed a correct history. In it, records 0
+    /// and 1 are inputs. An aborted transaction copies them to records 2 and 3, and a committed one
+    /// to records 4 and 5. Each record has its number as its offset.
+    fn found_in_transactions(break_it: impl FnOnce(&mut Facts)) -> Vec<String> {
+        let mut facts = Facts::default();
+        for number in 0..6 {
+            let (place, offset) = (partition(if number < 2 { INPUT } else { OUTPUT }), i64::from(number));
+            let answer = Answer::Stored(Some(offset));
+            facts.sent.insert(id(number), Sent { partition: place.clone(), key: None, durable: true, answer });
+            facts.contents.entry(place).or_default().records.push((offset, Some(id(number))));
+            if number >= 2 {
+                let input = Some((partition(INPUT), offset % 2));
+                facts.outputs.insert(id(number), Output { transaction: usize::from(number >= 4), input });
+            }
+        }
+        facts.committed = facts.contents.clone();
+        output(&mut facts).drain(..2);
+        facts.transactions = vec![
+            Transaction { commit_asked_at: None, is_fenced: false, confirmed: Some(End::Aborted) },
+            Transaction { commit_asked_at: Some(0), is_fenced: false, confirmed: Some(End::Committed) },
+        ];
+        facts.processed.insert(partition(INPUT), 2);
+        facts.committed_readers.insert(1);
+        break_it(&mut facts);
+        let topics = [INPUT, OUTPUT].map(|name| (name.to_owned(), TopicKind::Plain)).into();
+        let subject = Subject { facts: &facts, topics: &topics, crashed: false };
+        CHECKS.iter().filter(|(_, check)| check(subject).is_err()).map(|(name, _)| (*name).to_owned()).collect()
+    }
+
+    fn output(facts: &mut Facts) -> &mut Vec<(i64, Option<RecordId>)> {
+        &mut facts.committed.get_mut(&partition(OUTPUT)).unwrap().records
+    }
+
+    fn read(facts: &mut Facts, reader: u32, number: u32) {
+        let (offset, record) = (i64::from(number), Some(id(number)));
+        facts.reads.push(Read { reader, partition: partition(OUTPUT), offset, record });
+    }
+
+    #[test]
+    fn each_fault_of_a_transaction_violates_its_properties() {
+        let [atomic, isolated, once, settled] = [7, 8, 9, 10].map(|place| CHECKS[place].0);
+        type Case<'a> = (&'a str, &'a [&'a str], fn(&mut Facts));
+        let cases: [Case<'_>; 13] = [
+            ("correct", &[], |facts| read(facts, 1, 4)),
+            ("read_uncommitted", &[], |facts| read(facts, 2, 2)),
+            ("a commit without an answer", &[], |facts| facts.transactions[1].confirmed = None),
+            ("a confirmed commit is lost", &[atomic], |facts| {
+                output(facts).clear();
+                facts.processed.clear();
+            }),
+            ("a torn commit without an answer", &[atomic, once], |facts| {
+                facts.transactions[1].confirmed = None;
+                output(facts).pop();
+            }),
+            ("an aborted record is read", &[atomic, isolated], |facts| read(facts, 1, 2)),
+            ("an open transaction is read", &[isolated], |facts| {
+                read(facts, 1, 4);
+                facts.transactions[1].commit_asked_at = Some(1);
+            }),
+            ("a zombie commits", &[isolated], |facts| facts.transactions[1].is_fenced = true),
+            ("two transactions copy an input", &[once], |facts| {
+                facts.transactions[0] = facts.transactions[1].clone();
+                facts.committed = facts.contents.clone();
+            }),
+            ("offsets are lost", &[once], |facts| facts.processed.clear()),
+            ("an input is skipped", &[once], |facts| facts.outputs.get_mut(&id(5)).unwrap().input = None),
+            ("a consumer skips a record", &[CHECKS[2].0], |facts| [2, 4].into_iter().for_each(|at| read(facts, 2, at))),
+            ("a transaction hangs", &[settled], |facts| facts.unsettled.push("it hangs".to_owned())),
+        ];
+        for (name, expected, break_it) in cases {
+            assert_eq!(found_in_transactions(break_it), expected, "{name}");
+        }
     }
 }

@@ -13,7 +13,9 @@ pub(super) fn check(subject: Subject<'_>) -> Result<(), String> {
         let kind = subject.topics[&partition.0];
         let start = if kind == TopicKind::Retained { own.start.max(read.start) } else { 0 };
         let [found, expected] = [own, read].map(|content| match kind {
-            TopicKind::Compacted => latest_of_each_key(subject, content),
+            TopicKind::Compacted => {
+                latest_of_each_key(subject, content, &subject.facts.committed_contents()[partition])
+            }
             _ => content.records.iter().copied().filter(|(offset, _)| *offset >= start).collect(),
         });
         if found != expected || own.end != read.end {
@@ -28,7 +30,13 @@ pub(super) fn check(subject: Subject<'_>) -> Result<(), String> {
     Ok(())
 }
 
-fn latest_of_each_key(subject: Subject<'_>, content: &Content) -> Vec<(i64, Option<RecordId>)> {
-    let keyed = content.records.iter().map(|record| (record.1.map(|id| &subject.facts.sent[&id].key), *record));
+/// Returns the latest record of each key. A record of a transaction counts only if it is
+/// `committed`.
+fn latest_of_each_key(subject: Subject<'_>, content: &Content, committed: &Content) -> Vec<(i64, Option<RecordId>)> {
+    let counts = |(offset, record): &&(i64, Option<RecordId>)| {
+        record.is_none_or(|id| !subject.facts.outputs.contains_key(&id) || committed.at(*offset) == Some(id))
+    };
+    let keyed =
+        content.records.iter().filter(counts).map(|record| (record.1.map(|id| &subject.facts.sent[&id].key), *record));
     keyed.collect::<BTreeMap<_, _>>().into_values().collect()
 }

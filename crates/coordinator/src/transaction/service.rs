@@ -16,7 +16,7 @@ use super::markers;
 use super::messages::{MarkerError, MarkerRequest, Request, Response};
 use super::request::{Enlistment, TransactionError};
 use super::shard::TransactionShard;
-use super::state::Transaction;
+use super::state::{Transaction, TransactionState};
 use super::stm::{Effects, TransactionStm};
 use crate::clock::Tick;
 use crate::coordinator::Coordinator;
@@ -148,6 +148,7 @@ impl TransactionService {
         let Some(stm) = slice.read_log(|| self.shard.empty_slice(old_before)).await else { return };
         let ending = stm.after("").filter(|(_, transaction)| transaction.state.is_ending());
         let mut ending: Vec<Rc<str>> = ending.map(|(id, _)| id.clone()).collect();
+        stm.after("").for_each(|(_, transaction)| mark_loaded(transaction.state));
         slice.serve(stm);
         let interval = self.cluster().settings().transaction_remove_expired_transaction_cleanup_interval_ms;
         slice.spawn(rt::TaskClass::Compaction, slice.clone().sweep(Duration::from_millis(interval as u64)));
@@ -241,5 +242,15 @@ impl TransactionService {
             |response: &_| matches!(response, Some(Response::Mark(Ok(()) | Err(MarkerError::ProducerFenced))));
         let unmarked = partitions.into_iter().zip(responses).filter(|(_, response)| !is_marked(response));
         unmarked.map(|(partition, _)| partition).collect()
+    }
+}
+
+/// Marks the unfinished states in which the simulator must move a coordinator.
+fn mark_loaded(state: TransactionState) {
+    match state {
+        TransactionState::Ongoing => rt::rare!("transactions: an open transaction is loaded"),
+        TransactionState::Prepare(Outcome::Commit) => rt::rare!("transactions: an unfinished commit is loaded"),
+        TransactionState::Prepare(Outcome::Abort) => rt::rare!("transactions: an unfinished abort is loaded"),
+        TransactionState::Empty | TransactionState::Complete(_) => {}
     }
 }

@@ -88,6 +88,8 @@ pub struct NetworkFaults {
     /// Rate of connections on which the client stops reading: the server can send `buffer_bytes`
     /// and no more.
     pub stopped_reader_ppm: u32,
+    /// Rate of calls that are stuck for up to `latency_slow`; see [`crate::stuck_call`].
+    pub stuck_call_ppm: u32,
 }
 
 impl Default for NetworkFaults {
@@ -103,6 +105,7 @@ impl Default for NetworkFaults {
             reset_ppm: 0,
             slow_reader_ppm: 0,
             stopped_reader_ppm: 0,
+            stuck_call_ppm: 0,
         }
     }
 }
@@ -165,6 +168,12 @@ impl SimNetwork {
             trace: seed,
             woken: Vec::new(),
         }
+    }
+
+    /// Returns the time for which a call is stuck, if it is.
+    pub(crate) fn draw_stuck_call(&mut self) -> Option<Duration> {
+        let most_ns = self.faults.latency_slow.as_nanos() as u64;
+        self.dice.chance(self.faults.stuck_call_ppm).then(|| Duration::from_nanos(self.dice.below(most_ns + 1)))
     }
 
     /// Replaces the faults. Open connections keep their buffers.

@@ -29,7 +29,7 @@ public class KafkaClusterTestKit implements AutoCloseable {
     private static final Set<Integer> PROMISED = new HashSet<>();
 
     private final Builder wish;
-    private final Map<Integer, BrokerServer> brokers = new TreeMap<>();
+    private final TreeMap<Integer, BrokerServer> brokers = new TreeMap<>();
     private final Map<Integer, String> addresses = new TreeMap<>();
     private final Map<Integer, String> seeds = new TreeMap<>();
     private final Path folder;
@@ -113,8 +113,9 @@ public class KafkaClusterTestKit implements AutoCloseable {
         return String.join(",", addresses.values());
     }
 
+    /** Returns only the brokers that the test asked for, because the tests of Connect count them. */
     public Map<Integer, BrokerServer> brokers() {
-        return brokers;
+        return brokers.headMap(wish.nodes.brokerNodes().size());
     }
 
     /** Returns a handler that nothing reports to. The callers only switch it off. */

@@ -166,6 +166,7 @@ def run(address: str, brokers: int, scripts: pathlib.Path, only: list[str], full
     # repeated once on their own.
     again = {unit_of(result) for result in results if result.state == "failed" and result.name not in known}
     if again:
+        print(*(f"first try of {result.name}: {result.reason}" for result in results if result.state == "failed"), sep="\n", file=out)
         results = [result for result in results if unit_of(result) not in again]
         alone = run_all(address, scripts, sorted(again), 1)
         results += [dataclasses.replace(result, reason=f"second try, alone. {result.reason}") for result in alone]

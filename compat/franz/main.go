@@ -232,6 +232,8 @@ func (s *suite) rebalance(name string, firstHow, secondHow kgo.Opt, groupType st
 	until("all records are consumed", func() bool { return places() == count })
 	second.leave()
 	first.has(4)
+	// The members do not commit when they lose a partition, so the last owner may have to read it again.
+	until("all records are committed", func() bool { return s.committed(group) == count })
 	first.leave()
 	committed, err := s.admin.FetchOffsets(s.ctx, group)
 	must(err)
@@ -333,11 +335,7 @@ func (s *suite) transactions() {
 		values[found.Partition] += string(found.Value) + " "
 	}
 	require(slices.Equal(values[:], slices.Repeat([]string{"committed last "}, partitions)), "visible: %q", values)
-	offsets, err := s.admin.FetchOffsets(s.ctx, name)
-	must(err)
-	var consumed int64
-	offsets.Each(func(at kadm.OffsetResponse) { consumed += at.At })
-	require(consumed == 10, "committed offsets: %v", offsets)
+	require(s.committed(name) == 10, "the offsets of %d records are committed", s.committed(name))
 }
 
 // shareGroup accepts every 100th record only at its second delivery.
@@ -540,6 +538,14 @@ func (s *suite) total(topic string) (sum int64) {
 	listed, err := s.admin.ListEndOffsets(s.ctx, topic)
 	must(errors.Join(err, listed.Error()))
 	listed.Each(func(end kadm.ListedOffset) { sum += end.Offset })
+	return sum
+}
+
+// committed returns the sum of the committed offsets of a group.
+func (s *suite) committed(group string) (sum int64) {
+	offsets, err := s.admin.FetchOffsets(s.ctx, group)
+	must(err)
+	offsets.Each(func(at kadm.OffsetResponse) { sum += at.At })
 	return sum
 }
 

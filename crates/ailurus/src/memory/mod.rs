@@ -28,6 +28,12 @@ const SPARE_SHARD_BYTES: u64 = 256 << 20;
 /// By default, the journals share `storage.max.bytes` divided by this number. Each journal gets at
 /// least 4 MiB.
 const JOURNALS_PART: u64 = 8;
+/// By default, `telemetry.memory.bytes` is at most the limit divided by this number. It is at least
+/// 1 MiB.
+const TELEMETRY_PART: u64 = 64;
+/// The memory of telemetry as a multiple of `telemetry.memory.bytes`. A scrape copies the series
+/// and writes them as text, which takes up to three times their size.
+const TELEMETRY_COPIES: u64 = 4;
 /// The limit in bytes if the available memory cannot be determined.
 const UNKNOWN_LIMIT: u64 = 1 << 30;
 
@@ -63,7 +69,7 @@ pub(crate) fn divide(
 ) -> Result<MemoryPlan, Box<TooLittle>> {
     let config = settings.config();
     let limit = config.memory_bytes.map_or_else(|| default_limit(available), |bytes| bytes as u64);
-    let fitting = |most| MemoryPlan::shards_that_fit(limit, most, |shards| chosen(settings, shards));
+    let fitting = |most| MemoryPlan::shards_that_fit(limit, most, |shards| chosen(settings, limit, shards));
     let shards = match (config.shards, config.shards_max) {
         // Spare shards take memory from the active ones, so there are some only if memory is ample.
         (0, None) => {
@@ -71,7 +77,7 @@ pub(crate) fn divide(
         }
         (shards, most) => shards.max(most.unwrap_or(0)) as u64,
     };
-    let plan = MemoryPlan::new(limit, shards, &chosen(settings, shards))?;
+    let plan = MemoryPlan::new(limit, shards, &chosen(settings, limit, shards))?;
     let mut derive = |name: &str, value: u64| {
         if settings.chosen(name).is_none() {
             settings
@@ -88,6 +94,9 @@ pub(crate) fn divide(
     derive("storage.write.caching.max.bytes", plan.commit_bytes_max());
     derive("log.cleaner.dedupe.buffer.size", plan.size(Part::Compaction));
     derive("max.partitions", plan.partitions_max(config.offsets_topic_num_partitions as u64));
+    if config.telemetry_enable {
+        derive("telemetry.memory.bytes", plan.size(Part::Telemetry) / TELEMETRY_COPIES);
+    }
     if let Some(disk) = config.storage_max_bytes {
         let journal = (disk as u64 / JOURNALS_PART / shards).clamp(4 << 20, config.journal_max_bytes as u64);
         derive("journal.max.bytes", journal);
@@ -97,13 +106,14 @@ pub(crate) fn divide(
 }
 
 /// Returns the parts whose sizes are configured.
-fn chosen(settings: &BrokerSettings, shards: u64) -> Chosen {
+fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
     let value = |name: &str| settings.chosen(name)?.parse::<u64>().ok();
     let each = |name: &str| Some(value(name)?.saturating_mul(shards));
     let reserve = settings.config().offsets_topic_num_partitions as u64;
     let parts = [
         (Part::Requests, value("queued.max.request.bytes").map(requests_part)),
         (Part::Replication, replication_part(settings, shards)),
+        (Part::Telemetry, telemetry_part(settings, limit)),
         (Part::Tails, each("storage.tail.max.bytes")),
         (Part::Cache, each("storage.cache.bytes")),
         (Part::Journal, each("storage.write.caching.max.bytes").map(|bytes| bytes.saturating_mul(JOURNAL_COMMITS))),
@@ -123,6 +133,16 @@ fn replication_part(settings: &BrokerSettings, shards: u64) -> Option<u64> {
     let peers = config.cluster_seeds.len().max(3) as u64 - 1;
     let is_member = config.cluster_listener.is_some() || !config.cluster_seeds.is_empty();
     is_member.then(|| shards * ailurus_cluster::replication_bytes(peers))
+}
+
+/// Returns the memory for the metrics of clients if telemetry is enabled.
+fn telemetry_part(settings: &BrokerSettings, limit: u64) -> Option<u64> {
+    let config = settings.config();
+    let kept = match settings.chosen("telemetry.memory.bytes") {
+        Some(_) => config.telemetry_memory_bytes as u64,
+        None => (limit / TELEMETRY_PART).clamp(1 << 20, config.telemetry_memory_bytes as u64),
+    };
+    config.telemetry_enable.then(|| kept.saturating_mul(TELEMETRY_COPIES))
 }
 
 /// Returns the paths of the files with the memory limits of the groups in `/proc/self/cgroup` and
@@ -200,6 +220,24 @@ mod tests {
             }
         }
         assert!(divided > 100, "only {divided} limits were enough");
+    }
+
+    #[test]
+    fn telemetry_takes_its_memory_from_the_limit() {
+        // The settings, then the part and the resulting `telemetry.memory.bytes` in MiB.
+        for (pairs, part, kept) in [
+            ("memory.bytes=128MiB", 0, 16),
+            ("memory.bytes=60MiB telemetry.enable=true", 4, 1),
+            ("memory.bytes=128MiB telemetry.enable=true", 8, 2),
+            ("memory.bytes=8GiB telemetry.enable=true", 64, 16),
+            ("memory.bytes=1GiB telemetry.enable=true telemetry.memory.bytes=100MiB", 400, 100),
+        ] {
+            let mut settings = BrokerSettings::default();
+            pairs.split(' ').for_each(|pair| settings.set_pair(pair).unwrap());
+            let plan = divide(&mut settings, None, 1, 1).unwrap();
+            assert_eq!(plan.size(Part::Telemetry), part << 20, "{pairs}");
+            assert_eq!(settings.config().telemetry_memory_bytes, kept << 20, "{pairs}");
+        }
     }
 
     #[test]

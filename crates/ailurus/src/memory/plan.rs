@@ -80,11 +80,14 @@ pub(crate) enum Part {
     Partitions,
     /// Entries on their way to and from other brokers. Only a broker with cluster settings has it.
     Replication,
+    /// The metrics that clients have sent, and their copies in a scrape: `telemetry.memory.bytes`.
+    /// Only a broker with `telemetry.enable` has it.
+    Telemetry,
 }
 
 impl Part {
     /// All parts, in display order.
-    pub(crate) const ALL: [Part; 14] = [
+    pub(crate) const ALL: [Part; 15] = [
         Part::Program,
         Part::Partitions,
         Part::Connections,
@@ -99,6 +102,7 @@ impl Part {
         Part::Producers,
         Part::Transactions,
         Part::Replication,
+        Part::Telemetry,
     ];
 
     /// Returns the name of the part in reports and in JSON output.
@@ -117,6 +121,7 @@ impl Part {
             Part::Producers => "producers",
             Part::Transactions => "transactions",
             Part::Replication => "replication",
+            Part::Telemetry => "telemetry",
             Part::Partitions => "partitions",
         }
     }
@@ -143,7 +148,7 @@ impl Part {
             Part::Sessions => each([1, 1, 8, 48]),
             Part::Producers => each([1, 2, 16, 64]),
             Part::Transactions => whole(1, 2, 32, 128),
-            Part::Replication => [0; 4],
+            Part::Replication | Part::Telemetry => [0; 4],
             // This part also receives memory that no other part can use.
             Part::Partitions => [3, 32, 256, 512].map(|mib| mib * MIB),
         }

@@ -227,6 +227,6 @@ settings! {
     telemetry_enable: bool = "telemetry.enable" { default: Some("false"), example: "true" }
     "Maximum size of the metrics that a client sends at a time, before and after decompression."
     telemetry_max_bytes: i32 = "telemetry.max.bytes" { unit: Bytes, default: Some("1048576"), valid: Between(1, 16 << 20), example: "262144" }
-    "Memory for the latest metrics of all clients, in addition to `memory.bytes`. When it is used up, the metrics of further clients are refused. A scrape briefly needs about three times as much."
+    "Memory for the latest metrics of all clients. When it is used up, the metrics of further clients are refused. Scrapes copy the metrics, so `telemetry.enable` takes four times this size from `memory.bytes`. By default a part of `memory.bytes`, at most the value shown here."
     telemetry_memory_bytes: i64 = "telemetry.memory.bytes" { unit: Bytes, default: Some("16777216"), valid: AtLeast(1 << 20), example: "134217728" }
 }

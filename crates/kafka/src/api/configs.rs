@@ -35,6 +35,28 @@ const GROUP: i8 = 32;
 /// versions of the messages can carry.
 const NAME_BYTES_MAX: usize = i16::MAX as usize;
 
+/// Maximum number of groups and subscriptions in one request. Any name is such a resource, so the
+/// cluster does not bound their number. A name of a few bytes takes kilobytes in a response.
+const NAMED_RESOURCES_MAX: usize = 1000;
+
+/// Counts the groups and subscriptions of one request.
+#[derive(Default)]
+struct NamedCount(usize);
+
+impl NamedCount {
+    /// Refuses `resource` if it is a group or a subscription beyond [`NAMED_RESOURCES_MAX`].
+    fn admit(&mut self, resource: ConfigResource) -> Result<ConfigResource, Explained> {
+        if let ConfigResource::Named(..) = resource {
+            self.0 += 1;
+            if self.0 > NAMED_RESOURCES_MAX {
+                let reason = format!("a request may name at most {NAMED_RESOURCES_MAX} groups and subscriptions");
+                return Err((ErrorCode::InvalidRequest, reason));
+            }
+        }
+        Ok(resource)
+    }
+}
+
 /// Returns the resource to which a request refers.
 fn resource(shard: &KafkaShard, kind: i8, name: &str) -> Result<ConfigResource, Explained> {
     let cluster = shard.cluster();
@@ -82,12 +104,13 @@ fn node_id(name: &str) -> Option<i32> {
 }
 
 pub(crate) async fn describe_configs(request: &mut Request, body: DescribeConfigsRequest) -> DescribeConfigsResponse {
-    let shard = request.shard().clone();
-    let describe = |wanted: DescribeConfigsResource| {
+    let (shard, mut named) = (request.shard().clone(), NamedCount::default());
+    let mut describe = |wanted: DescribeConfigsResource| {
         let described = match wanted.resource_type {
             // As in Kafka, a logger is described whether it exists or not.
             BROKER_LOGGER if !wanted.resource_name.is_empty() => Ok(Vec::new()),
             kind => describable(&shard, kind, &wanted.resource_name)
+                .and_then(|resource| named.admit(resource))
                 .map(|resource| entries(&shard, &resource, &wanted.resource_name, &wanted.configuration_keys)),
         };
         let mut result = DescribeConfigsResult {
@@ -107,8 +130,12 @@ pub(crate) async fn describe_configs(request: &mut Request, body: DescribeConfig
         }
         result
     };
-    let wanted = once(body.resources, |wanted| (wanted.resource_type, wanted.resource_name.clone()));
-    DescribeConfigsResponse { results: wanted.into_iter().map(describe).collect(), ..Default::default() }
+    let mut results = Vec::new();
+    for wanted in once(body.resources, |wanted| (wanted.resource_type, wanted.resource_name.clone())) {
+        results.push(describe(wanted));
+        rt::yield_if_needed().await;
+    }
+    DescribeConfigsResponse { results, ..Default::default() }
 }
 
 pub(crate) async fn list_config_resources(
@@ -209,8 +236,14 @@ struct Wanted {
 }
 
 impl Wanted {
-    fn new(shard: &KafkaShard, kind: i8, name: Str, how: Result<HowToAlter, Explained>) -> Self {
-        let resource = resource(shard, kind, &name);
+    fn new(
+        shard: &KafkaShard,
+        named: &mut NamedCount,
+        kind: i8,
+        name: Str,
+        how: Result<HowToAlter, Explained>,
+    ) -> Self {
+        let resource = resource(shard, kind, &name).and_then(|resource| named.admit(resource));
         let change = resource.and_then(|resource| Ok(ConfigChange { resource, how: how? }));
         Wanted { kind, name, change }
     }
@@ -260,13 +293,13 @@ fn told(result: Result<(), Explained>) -> (ErrorCode, Option<Str>) {
 }
 
 pub(crate) async fn alter_configs(request: &mut Request, body: AlterConfigsRequest) -> AlterConfigsResponse {
-    let shard = request.shard().clone();
+    let (shard, mut named) = (request.shard().clone(), NamedCount::default());
     let wanted = |resource: alter_configs::AlterConfigsResource| {
         let pair = |config: alter_configs::AlterableConfig| {
             (config.name.to_string(), config.value.map(|value| value.to_string()))
         };
         let how = HowToAlter::Replace(resource.configs.into_iter().map(pair).collect());
-        Wanted::new(&shard, resource.resource_type, resource.resource_name, Ok(how))
+        Wanted::new(&shard, &mut named, resource.resource_type, resource.resource_name, Ok(how))
     };
     let wanted: Vec<Wanted> = body.resources.into_iter().map(wanted).collect();
     let results = alter(request, &wanted, body.validate_only).await;
@@ -286,11 +319,11 @@ pub(crate) async fn incremental_alter_configs(
     request: &mut Request,
     body: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
-    let shard = request.shard().clone();
+    let (shard, mut named) = (request.shard().clone(), NamedCount::default());
     let wanted = |resource: incremental_alter_configs::AlterConfigsResource| {
         let alterations = resource.configs.into_iter().map(alteration).collect::<Result<_, _>>();
         let how = alterations.map(HowToAlter::Incremental);
-        Wanted::new(&shard, resource.resource_type, resource.resource_name, how)
+        Wanted::new(&shard, &mut named, resource.resource_type, resource.resource_name, how)
     };
     let wanted: Vec<Wanted> = body.resources.into_iter().map(wanted).collect();
     let results = alter(request, &wanted, body.validate_only).await;

@@ -4,6 +4,7 @@ use ailurus_record::Codec;
 use ailurus_settings::SubscriptionConfig;
 use ailurus_wire::ApiKey;
 use ailurus_wire::api_versions::ApiVersionsRequest;
+use ailurus_wire::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ailurus_wire::get_telemetry_subscriptions::{GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse};
 use ailurus_wire::list_config_resources::ListConfigResourcesRequest;
 use ailurus_wire::push_telemetry::PushTelemetryRequest;
@@ -113,6 +114,28 @@ fn the_settings_of_a_group_reach_every_shard() {
             assert_eq!(timeouts().await, [[timeout, 45_000]; 2]);
             assert_eq!(listed().await == ["g"], !value.is_empty());
         }
+    });
+}
+
+#[test]
+fn a_request_names_a_limited_number_of_groups() {
+    on_shards(1, |broker| async move {
+        let names = || (0..1001).map(|number: i32| number.to_string().into());
+        let expected = [vec![ErrorCode::None; 1000], vec![ErrorCode::InvalidRequest]].concat();
+
+        let resource = |resource_name| DescribeConfigsResource {
+            resource_type: GROUP,
+            resource_name,
+            configuration_keys: Some(vec!["share.isolation.level".into()]),
+        };
+        let describe = DescribeConfigsRequest { resources: names().map(resource).collect(), ..Default::default() };
+        let results = broker.call(4, &describe).await.results;
+        assert_eq!(results.iter().map(|result| result.error_code).collect::<Vec<_>>(), expected);
+
+        let resource = |resource_name| AlterConfigsResource { resource_type: GROUP, resource_name, configs: vec![] };
+        let alter = IncrementalAlterConfigsRequest { resources: names().map(resource).collect(), ..Default::default() };
+        let results = broker.call(1, &alter).await.responses;
+        assert_eq!(results.iter().map(|result| result.error_code).collect::<Vec<_>>(), expected);
     });
 }
 

@@ -19,6 +19,8 @@ pub use types::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, St
 
 /// Version of the encoding.
 const FORMAT_VERSION: u8 = 4;
+/// The version of deltas without settings of groups or subscriptions.
+const VERSION_WITHOUT_NAMED_CONFIGS: u8 = 3;
 /// The encoding of an empty plan. Version 2 lacks the plan, which is the end of a snapshot.
 const EMPTY_PLAN: [u8; 7] = [0; 7];
 /// The encoding of an empty list. Version 3 lacks the named settings, which follow the plan.
@@ -37,8 +39,10 @@ impl Delta {
         });
         match (has_named_configs, self.snapshot()) {
             (true, _) => [&[FORMAT_VERSION], &body[..]].concat(),
-            (false, Some(_)) => [&[3], &body[..body.len() - NO_NAMED_CONFIGS.len()]].concat(),
-            (false, None) => [&[3], &body[..]].concat(),
+            (false, Some(_)) => {
+                [&[VERSION_WITHOUT_NAMED_CONFIGS], &body[..body.len() - NO_NAMED_CONFIGS.len()]].concat()
+            }
+            (false, None) => [&[VERSION_WITHOUT_NAMED_CONFIGS], &body[..]].concat(),
         }
     }
 

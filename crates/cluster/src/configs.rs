@@ -28,9 +28,9 @@ pub(crate) struct Configs {
     plain: Option<Rc<TopicConfig>>,
     /// The settings of topics that have some of their own. Computed when first requested.
     own: HashMap<TopicId, Rc<TopicConfig>>,
-    /// Like `plain`, for groups.
+    /// The settings of groups that have none of their own. Computed when first requested.
     plain_group: Option<Rc<GroupConfig>>,
-    /// Like `own`, for groups.
+    /// The settings of groups that have some of their own. Computed when first requested.
     groups: HashMap<String, Rc<GroupConfig>>,
     /// All telemetry subscriptions. Computed when first requested.
     subscriptions: Option<Rc<[Subscription]>>,

@@ -30,6 +30,7 @@ const EXPIRY_INTERVAL: Duration = Duration::from_secs(1);
 struct Instance {
     /// The id of the terms that applied at its last request.
     subscription_id: i32,
+    /// The time at which it last asked for its terms.
     asked_at: Option<Instant>,
     /// The time of the last push, if there was one since `asked_at`.
     pushed_at: Option<Instant>,
@@ -50,8 +51,9 @@ pub struct Instances {
     bytes: usize,
     bytes_max: usize,
     next_expiry: Instant,
-    /// The counters. Its other fields are filled in for a scrape.
-    counts: Scrape,
+    /// The number of pushes so far, by the code of their error.
+    pushes: BTreeMap<i16, u64>,
+    dropped_series: u64,
 }
 
 /// The state of telemetry at one time.
@@ -71,11 +73,18 @@ pub struct Scrape {
 
 impl Instances {
     pub(crate) fn new(bytes_max: usize) -> Self {
-        Instances { by_id: BTreeMap::new(), bytes: 0, bytes_max, next_expiry: Instant::ZERO, counts: Scrape::default() }
+        Instances {
+            by_id: BTreeMap::new(),
+            bytes: 0,
+            bytes_max,
+            next_expiry: Instant::ZERO,
+            pushes: BTreeMap::new(),
+            dropped_series: 0,
+        }
     }
 
     /// Decides whether a client may ask for its terms, which have `subscription_id` and `interval`.
-    /// It may do so once per interval. Without memory for a new instance, it always may.
+    /// It may do so once per interval. A client for which there is no memory is never throttled.
     pub(crate) fn ask(
         &mut self,
         now: Instant,
@@ -91,15 +100,15 @@ impl Instances {
         Ok(())
     }
 
-    /// Lets a client ask for its terms at once, because it was told to do so.
+    /// Lets a client ask for its terms at once, after an error that makes it ask again.
     pub(crate) fn let_ask(&mut self, id: u128) {
         if let Some(instance) = self.by_id.get_mut(&id) {
             (instance.asked_at, instance.pushed_at) = (None, None);
         }
     }
 
-    /// Decides whether a client may push. It may do so once per interval. The first push after it
-    /// has asked may be earlier, because clients delay it by a random time. So may the last one.
+    /// Decides whether a client may push. It may do so once per interval. Two pushes are exempt:
+    /// the first one after asking, which clients send after a random time, and the terminating one.
     pub(crate) fn begin_push(
         &mut self,
         now: Instant,
@@ -130,21 +139,27 @@ impl Instances {
             return Err(ErrorCode::ThrottlingQuotaExceeded);
         }
         self.bytes += report.bytes();
-        self.counts.dropped_series += report.dropped();
+        self.dropped_series += report.dropped();
         instance.report = Some(Arc::new(report));
         Ok(())
     }
 
     /// Counts a push that has ended with `code`.
     pub(crate) fn count_push(&mut self, code: ErrorCode) {
-        *self.counts.pushes.entry(code.code()).or_default() += 1;
+        *self.pushes.entry(code.code()).or_default() += 1;
     }
 
     /// Returns the reports and the counters. The reports are shared, not copied.
     pub fn scrape(&mut self, now: Instant) -> Scrape {
         self.expire(now);
         let reports = self.by_id.values().filter_map(|instance| instance.report.clone()).collect();
-        Scrape { reports, instances: self.by_id.len(), bytes: self.bytes, ..self.counts.clone() }
+        Scrape {
+            reports,
+            instances: self.by_id.len(),
+            bytes: self.bytes,
+            pushes: self.pushes.clone(),
+            dropped_series: self.dropped_series,
+        }
     }
 
     /// Returns the instance of a client that has just sent a request. Returns `None` if it is new

@@ -1,8 +1,8 @@
 //! Client telemetry (KIP-714): the broker asks clients for their metrics, and keeps the latest ones
 //! for the next scrape.
 //!
-//! The shard that receives a request does the work whose cost the client decides: it matches the
-//! subscriptions, decompresses and decodes. One shard, the [`OWNER`], knows all client instances
+//! The shard that receives a request does the expensive work: it matches the subscriptions,
+//! decompresses and decodes. One shard, the [`OWNER`], knows all client instances
 //! and keeps their reports. Nothing is stored on disk.
 //!
 //! Reading order:
@@ -22,5 +22,5 @@ use ailurus_model::ShardId;
 pub use instances::{Instances, Scrape};
 pub use report::{Labels, Report};
 
-/// The shard that knows the client instances. It is active with any number of shards.
+/// The shard that knows the client instances. The first shard is always active.
 pub const OWNER: ShardId = ShardId(0);

@@ -74,8 +74,8 @@ impl Report {
     }
 
     /// Adds a series, unless it exceeds a limit. Of attributes with the same name, the last one
-    /// applies. A series that replaces an earlier one counts towards the size again, so the size
-    /// also bounds the work.
+    /// applies. A series that replaces an earlier one counts towards the size again, so that
+    /// repeated series cannot cause unlimited work.
     pub(crate) fn add(&mut self, name: &str, attributes: [&[Attribute<'_>]; 2], value: f64) {
         let bytes = self.size_of(name, attributes).filter(|bytes| self.bytes + bytes <= REPORT_BYTES_MAX);
         let Some(bytes) = bytes else { return self.drop_series() };

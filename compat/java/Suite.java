@@ -251,6 +251,9 @@ public class Suite {
         second.leave();
         first.until(4);
         requireType(group, firstHow == CONSUMER);
+        // Records that were not committed before their partition moved are consumed again.
+        until("all records are committed", () -> get(admin.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata())
+            .values().stream().mapToLong(OffsetAndMetadata::offset).sum() == COUNT);
         first.leave();
         Map<TopicPartition, OffsetAndMetadata> committed = committed(group);
         require(committed.values().stream().allMatch(at -> at.offset() == COUNT / PARTITIONS), "committed " + committed);

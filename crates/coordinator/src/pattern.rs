@@ -9,7 +9,7 @@ use regex_lite::{Regex, RegexBuilder};
 /// characters, and limits the time for matching the longest topic name to some milliseconds.
 const COMPILED_BYTES_MAX: usize = 256 << 10;
 
-/// Limits for the compiled size that are tried in turn, because `regex_lite` does not tell the size.
+/// Limits for the compiled size that are tried in turn, because `regex_lite` does not report the size.
 const COMPILED_BYTES: [usize; 3] = [4 << 10, 32 << 10, COMPILED_BYTES_MAX];
 
 /// Size of one state of a compiled expression, in bytes.
@@ -37,6 +37,12 @@ impl Pattern {
         let build = |bytes| RegexBuilder::new(&whole).size_limit(bytes).build().map(|regex| Pattern { regex, bytes });
         let [small, medium, large] = COMPILED_BYTES;
         build(small).or_else(|_| build(medium)).or_else(|_| build(large)).map_err(invalid)
+    }
+
+    /// Returns an upper bound for the work of compiling the expression, in the unit of
+    /// [`Pattern::work`].
+    pub fn compile_work(&self) -> usize {
+        self.bytes
     }
 
     /// Returns an upper bound for the work of matching the name: states times characters.

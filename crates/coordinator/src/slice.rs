@@ -59,6 +59,9 @@ const PROTOCOLS_MAX: usize = 100;
 /// Maximum size of the records that one request may cause, in bytes. Each record repeats the names
 /// of its group and topic, no matter how few bytes the request needs for the entry.
 const STORED_BYTES_MAX: usize = 32 << 20;
+/// Maximum number of groups whose deadlines are processed in one step. A consumer group may need
+/// milliseconds to assign partitions or to match topics, and other work must get its turn.
+const DUE_GROUPS_MAX: usize = 4;
 /// Size of a record without its names, in bytes.
 const RECORD_BYTES: usize = 64;
 
@@ -178,6 +181,7 @@ impl Slice {
         }
         let fits_id = |name: &str| name.len() + UUID_SUFFIX_LEN <= i16::MAX as usize;
         let fits = string_fits(&request.group_id)
+            && string_fits(&request.member_id)
             && fits_id(&request.client_id)
             && request.instance_id.as_deref().is_none_or(fits_id)
             && string_fits(&request.client_host)
@@ -440,12 +444,12 @@ impl Slice {
                 .is_some_and(|group| group.offsets().has_offsets_of(gone) || group.has_unknown_topics(&*self.catalog))
     }
 
-    /// Processes the deadlines that have passed, once for each group. Deadlines that this call sets
-    /// to the current time are processed by the next call.
+    /// Processes deadlines that have passed, at most once for each group. The remaining ones, and
+    /// those that this call sets to the current time, are processed by the next call.
     pub fn on_time(&mut self, now: Now, effects: &mut Effects) {
         effects.records.extend(self.shares.on_time(now.tick));
         let due = self.timers.iter().take_while(|(due, _)| *due <= now.tick);
-        let due: Vec<Rc<str>> = due.map(|(_, group_id)| group_id.clone()).collect();
+        let due: Vec<Rc<str>> = due.take(DUE_GROUPS_MAX).map(|(_, group_id)| group_id.clone()).collect();
         for group_id in due {
             let slot = self.groups.get_mut(&group_id).expect("the timer of a removed group is removed, too");
             let armed = slot.armed.take().expect("a group in the timers is armed");

@@ -1,6 +1,6 @@
 //! The input of an assignor.
 
-/// A partition. The order lets neighbours belong to different topics.
+/// A partition. Partitions sort by number first, so that neighbours belong to different topics.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Place {
     pub(crate) partition: usize,

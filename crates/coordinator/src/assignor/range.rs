@@ -1,7 +1,7 @@
 //! The `range` assignor: divides each topic into consecutive ranges, one for each subscriber.
 //!
 //! The result depends only on the order of the members. Topics with the same subscribers and
-//! equally many partitions are therefore divided alike, which joins of their records need.
+//! equally many partitions are therefore divided alike, as joins of these topics require.
 
 use crate::assignor::problem::{Place, Problem};
 

@@ -38,7 +38,7 @@ fn keep_valid(problem: &Problem, held: &mut [Vec<Place>]) -> Vec<Vec<bool>> {
             let subscribed = problem.classes[*class].binary_search(&place.topic).is_ok();
             subscribed && owned[place.topic].get_mut(place.partition).is_some_and(|has| !std::mem::replace(has, true))
         });
-        // Members give up their last partitions first. In this order, these belong to many topics.
+        // Members give up their last partitions first. This order spreads those over many topics.
         places.sort_unstable();
     }
     owned
@@ -94,7 +94,7 @@ impl<'a> Board<'a> {
     }
 
     /// Assigns the partitions that have no owner. Topics with few subscribers come first, because
-    /// the other topics can still make up for them.
+    /// the remaining topics can then even out the loads.
     fn hand_out(&mut self, owned: &[Vec<bool>]) {
         let mut topics: Vec<usize> = (0..owned.len()).filter(|topic| owned[*topic].contains(&false)).collect();
         let subscribers = |topic: &usize| self.classes_by_topic[*topic].iter().map(|class| self.loads[*class].len());

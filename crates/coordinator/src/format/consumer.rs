@@ -66,7 +66,7 @@ pub struct TargetEpoch {
     pub timestamp: i64,
 }
 
-/// The facts that a member has told about itself.
+/// The properties that a member has reported.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Profile {
     /// The member's `group.instance.id`.
@@ -120,10 +120,10 @@ pub struct Current {
     pub revoking: Held,
 }
 
-/// The progress of a member towards the target assignment of its epoch.
+/// The progress of a member towards its target assignment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Progress {
-    /// The member has all partitions of that assignment.
+    /// The member has all partitions of the target assignment of its epoch.
     #[default]
     Stable = 0,
     /// The member must give up partitions before it receives the next epoch.
@@ -293,7 +293,7 @@ fn read_profile(from: &mut Reader<'_>) -> Result<Profile, FormatError> {
 }
 
 fn classic_field(classic: &ClassicProfile) -> Vec<u8> {
-    // The first byte tells that the structure is not null.
+    // The first byte marks the structure as not null.
     let mut out = vec![1];
     out.put_i32(classic.session_timeout_ms);
     put_compact_list(&mut out, classic.protocols.iter(), |out, protocol| {

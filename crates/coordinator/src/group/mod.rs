@@ -151,7 +151,7 @@ impl Group {
             Some(consumer) => consumer.heartbeat(cx, request),
             // This instance only decides. The replay of its records creates the one that stays.
             None if request.member_epoch == JOIN_EPOCH => {
-                ConsumerGroup::new(self.id.clone()).succeed(cx, &self.classic, request)
+                ConsumerGroup::new(self.id.clone()).upgrade_and_join(cx, &self.classic, request)
             }
             // The member was removed, and the group has become a classic one since.
             None => Err(GroupError::UnknownMemberId.into()),

@@ -173,3 +173,14 @@ fn strings_that_are_too_long_for_a_record_are_refused() {
     assert!(effects.records.is_empty());
     assert_eq!(slice.state("h"), GroupState::Dead);
 }
+
+#[test]
+fn a_member_id_that_is_too_long_for_a_record_is_refused() {
+    let request = JoinRequest {
+        group_id: "g".to_owned(),
+        member_id: "x".repeat(i16::MAX as usize + 1),
+        session_timeout_ms: 10_000,
+        ..JoinRequest::default()
+    };
+    assert_eq!(Slice::new(Rc::default()).check_join(&request), Err(GroupError::InvalidRequest));
+}

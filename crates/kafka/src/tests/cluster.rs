@@ -8,6 +8,7 @@ use ailurus_rt as rt;
 use ailurus_wire::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
+use ailurus_wire::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use ailurus_wire::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
 use ailurus_wire::describe_cluster::DescribeClusterRequest;
 use ailurus_wire::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
@@ -294,6 +295,34 @@ fn a_coordinator_keeps_the_offsets_of_a_topic_that_it_does_not_know_yet() {
         trio.heal();
         rt::sleep(FAILOVER).await;
         assert_eq!(committed(lagging).await, (ErrorCode::None, Some(5)));
+    });
+}
+
+#[test]
+fn a_coordinator_keeps_the_assignment_of_a_topic_that_it_does_not_know_yet() {
+    on_three(&[], async |trio| {
+        let (controller, _) = quorum(1).await;
+        let (first, lagging) = (controller % 3 + 1, (controller + 1) % 3 + 1);
+        create(OFFSETS_TOPIC, &[first, lagging, controller]).await;
+        trio.cut(lagging, &[controller]);
+        create("t", &[first]).await;
+        let mut beat = ConsumerGroupHeartbeatRequest {
+            group_id: "g".into(),
+            member_id: "m".into(),
+            rebalance_timeout_ms: 1_000,
+            subscribed_topic_names: Some(vec!["t".into()]),
+            topic_partitions: Some(Vec::new()),
+            ..Default::default()
+        };
+        let joined = call(first, 1, &beat).await;
+        assert_eq!(joined.assignment.as_ref().map(|assignment| assignment.topic_partitions.len()), Some(1));
+        beat.member_epoch = joined.member_epoch;
+        trio.hand_over(first);
+        rt::sleep(NEWS).await;
+        assert_eq!(call(lagging, 1, &beat).await.error_code, ErrorCode::CoordinatorLoadInProgress);
+        trio.heal();
+        rt::sleep(FAILOVER).await;
+        assert_eq!(call(lagging, 1, &beat).await, joined);
     });
 }
 

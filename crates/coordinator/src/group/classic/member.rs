@@ -126,6 +126,11 @@ impl Member {
         }
     }
 
+    /// Returns true for the member without a session that a downgrade stores to cause a rebalance.
+    pub(crate) fn has_departed(&self) -> bool {
+        self.session_timeout_ms == 0
+    }
+
     pub(crate) fn is_static(&self) -> bool {
         self.instance_id.is_some()
     }

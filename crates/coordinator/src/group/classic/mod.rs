@@ -133,7 +133,10 @@ impl ClassicGroup {
     /// Iterates over the members, each as the request with which it would join again, and with its
     /// assignment.
     pub(crate) fn joins(&self) -> impl Iterator<Item = (JoinRequest, &[u8])> {
-        self.members.iter().map(|member| (member.as_join(), &*member.assignment))
+        self.members
+            .iter()
+            .filter(|member| !member.has_departed())
+            .map(|member| (member.as_join(), &*member.assignment))
     }
 
     pub(crate) fn members_count(&self) -> usize {

@@ -107,8 +107,7 @@ impl ClassicGroup {
         self.pending.retain(|_, ends| *ends > now);
         let silent = self.members.ids(|member| member.session_ends.is_some_and(|ends| ends <= now));
         let gone = self.remove_members(cx, silent);
-        // Only a downgrade stores a member without a session.
-        let is_downgraded = gone.iter().all(|member| member.session_timeout_ms == 0);
+        let is_downgraded = gone.iter().all(Member::has_departed);
         self.after_removal(cx, Cause::of(if is_downgraded { Why::Downgraded } else { Why::SessionTimedOut }, &gone));
         match self.phase {
             Phase::Preparing { deadline, initial } if deadline <= now => self.close_at_deadline(cx, initial),

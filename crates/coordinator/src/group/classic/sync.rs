@@ -44,7 +44,10 @@ impl ClassicGroup {
         self.check_member(&request.member_id, request.instance_id.as_deref())?;
         self.check_generation(request.generation)?;
         let differs = |asked: &Option<String>, has: &Option<String>| asked.is_some() && asked != has;
-        if differs(&request.protocol_type, &self.protocol_type) || differs(&request.protocol_name, &self.protocol) {
+        // After a downgrade, members may have been told different protocols. They must join again.
+        let is_other =
+            differs(&request.protocol_name, &self.protocol) && !matches!(self.phase, Phase::Preparing { .. });
+        if differs(&request.protocol_type, &self.protocol_type) || is_other {
             return Err(GroupError::InconsistentGroupProtocol);
         }
         match self.phase {

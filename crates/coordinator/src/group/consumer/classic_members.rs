@@ -1,6 +1,6 @@
 //! Members of a consumer group that use the classic protocol, as during a rolling upgrade.
 //!
-//! Such a member takes its member epoch for the generation, and is never the leader. A heartbeat
+//! Such a member uses its member epoch as the generation, and is never the leader. A heartbeat
 //! tells it to join again when its assignment should change. JoinGroup reconciles the assignment,
 //! and SyncGroup delivers it. No request is parked.
 
@@ -17,7 +17,7 @@ use crate::group::consumer::queries::named;
 use crate::group::consumer::stored::Member;
 use crate::group::effects::Cx;
 use crate::group::event::Why;
-use crate::request::{GroupState, HeartbeatRequest, JoinReply, JoinRequest, LeavingMember, SyncReply, SyncRequest};
+use crate::request::{HeartbeatRequest, JoinReply, JoinRequest, LeavingMember, SyncReply, SyncRequest};
 use crate::subscription::{self, ByTopic, ClassicSubscription};
 
 impl ConsumerGroup {
@@ -46,10 +46,10 @@ impl ConsumerGroup {
         self.reconcile(cx, id, Some(&owned));
         self.start_session(cx, id);
         self.deadlines.clear(id, Why::NotRejoined);
-        self.expect(cx, id, Why::NotSynced);
+        self.start_rebalance_timeout(cx, id, Why::NotSynced);
         let generation = self.member(id).current().epoch;
-        if replaces_consumer {
-            self.downgrade(cx, before.as_ref().filter(|_| self.state() != GroupState::Stable));
+        if let Some(before) = before.filter(|_| replaces_consumer) {
+            self.downgrade(cx, &before);
         }
         Ok(JoinReply {
             error: None,
@@ -141,7 +141,7 @@ impl ConsumerGroup {
             return Ok(());
         }
         if !self.deadlines.has(&id, Why::NotRejoined) {
-            self.expect(cx, &id, Why::NotRejoined);
+            self.start_rebalance_timeout(cx, &id, Why::NotRejoined);
         }
         Err(GroupError::RebalanceInProgress)
     }
@@ -201,7 +201,7 @@ pub(super) fn classic_assignment(member: &Member, metadata: &[u8], catalog: &dyn
     subscription::encode_assignment(metadata, &topics.map(|topic| (topic.name, topic.partitions)).collect())
 }
 
-/// Returns those of the partitions that exist.
+/// Returns the partitions in `topics` that exist in the catalog.
 pub(super) fn existing(topics: &ByTopic, catalog: &dyn Catalog) -> Partitions {
     let known = topics.iter().filter_map(|(name, partitions)| Some((catalog.topic(name)?, partitions)));
     known.flat_map(|(topic, partitions)| partitions.iter().filter_map(move |it| topic.partition(*it))).collect()

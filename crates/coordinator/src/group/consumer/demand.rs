@@ -1,5 +1,5 @@
-//! The demand of a consumer group: its members, and the topics that exist of those that they
-//! subscribe to. The target assignment is a function of the demand and the previous assignment.
+//! The demand of a consumer group: its members, and their subscribed topics that exist.
+//! The target assignment is a function of the demand and the previous assignment.
 
 use std::hash::Hasher;
 use std::rc::Rc;

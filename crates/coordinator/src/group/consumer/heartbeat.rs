@@ -34,7 +34,6 @@ impl ConsumerHeartbeat {
             (self.member_id.trim().is_empty(), "the member id is empty"),
             (self.instance_id.as_ref().is_some_and(|id| id.trim().is_empty()), "the instance id is empty"),
             (self.member_epoch < AWAY_EPOCH, "the member epoch is below -2"),
-            (self.member_epoch == AWAY_EPOCH && self.instance_id.is_none(), "member epoch -2 needs an instance id"),
             (joins && self.rebalance_timeout_ms.is_none(), "a member that joins needs a rebalance timeout"),
             (joins && self.topics.is_none() && self.regex.is_none(), "a member that joins needs a subscription"),
             (
@@ -66,21 +65,26 @@ impl ConsumerGroup {
     pub(crate) fn heartbeat(&mut self, cx: &mut Cx<'_>, request: ConsumerHeartbeat) -> Reply {
         self.try_decide(cx, |group, cx| match request.member_epoch {
             LEAVE_EPOCH | AWAY_EPOCH => group.leave(cx, &request),
-            _ => group.stay(cx, request),
+            _ => group.join_or_continue(cx, request),
         })
     }
 
     /// Handles the join of the first member with the consumer protocol. The group takes the place of
     /// `classic`, including its members.
-    pub(crate) fn succeed(&mut self, cx: &mut Cx<'_>, classic: &ClassicGroup, request: ConsumerHeartbeat) -> Reply {
+    pub(crate) fn upgrade_and_join(
+        &mut self,
+        cx: &mut Cx<'_>,
+        classic: &ClassicGroup,
+        request: ConsumerHeartbeat,
+    ) -> Reply {
         self.try_decide(cx, |group, cx| {
             group.upgrade(cx, classic)?;
-            group.stay(cx, request)
+            group.join_or_continue(cx, request)
         })
     }
 
     /// Handles the heartbeat of a member that joins or remains.
-    fn stay(&mut self, cx: &mut Cx<'_>, mut request: ConsumerHeartbeat) -> Reply {
+    fn join_or_continue(&mut self, cx: &mut Cx<'_>, mut request: ConsumerHeartbeat) -> Reply {
         let id: Rc<str> = Rc::from(request.member_id.as_str());
         if request.member_epoch == JOIN_EPOCH {
             self.admit(cx, &id, request.instance_id.as_deref())?;
@@ -107,15 +111,16 @@ impl ConsumerGroup {
         let Some(before) = instance_id.and_then(|instance_id| self.stored.instance(instance_id)).cloned() else {
             return self.check_size(cx, id);
         };
-        // A classic member cannot announce that it leaves in order to return.
+        if before == *id {
+            return Ok(());
+        }
+        // A classic static member sends no leave request, so it can be replaced at any time.
         let member = self.member(&before);
-        if before != *id && member.current().epoch != AWAY_EPOCH && !member.is_classic() {
+        if member.current().epoch != AWAY_EPOCH && !member.is_classic() {
             let message = "the member with the same group.instance.id has not left the group";
             return Err(GroupRefusal::new(GroupError::UnreleasedInstanceId, message));
         }
-        if before != *id {
-            self.replace(&before, id);
-        }
+        self.replace(&before, id);
         Ok(())
     }
 
@@ -133,7 +138,7 @@ impl ConsumerGroup {
     pub(super) fn replace(&mut self, before: &Rc<str>, id: &Rc<str>) {
         let member = self.member(before);
         let (profile, target) = (member.profile().clone(), member.has_target().then(|| member.target().clone()));
-        let current = Current { epoch: JOIN_EPOCH, previous_epoch: JOIN_EPOCH, ..at_rest(member.current()) };
+        let current = Current { epoch: JOIN_EPOCH, previous_epoch: JOIN_EPOCH, ..for_successor(member.current()) };
         self.remove_member(before);
         self.write(ConsumerRecord::Profile(id.clone(), Some(profile)));
         self.write(ConsumerRecord::Target(id.clone(), target));
@@ -200,7 +205,7 @@ impl ConsumerGroup {
     }
 
     /// Stores the profile of a member if it has changed, and updates the target assignment. Only a
-    /// member that joins or changes its subscription is refused for lack of memory.
+    /// member whose profile grows, or who changes the demand, is refused for lack of memory.
     pub(super) fn update_member(
         &mut self,
         cx: &mut Cx<'_>,
@@ -228,8 +233,9 @@ impl ConsumerGroup {
     fn leave(&mut self, cx: &mut Cx<'_>, request: &ConsumerHeartbeat) -> Reply {
         self.check_member(&request.member_id, request.instance_id.as_deref())?;
         let id: Rc<str> = Rc::from(request.member_id.as_str());
-        if request.member_epoch == AWAY_EPOCH {
-            let away = Current { epoch: AWAY_EPOCH, ..at_rest(self.member(&id).current()) };
+        // franz-go does not repeat its instance id in this request.
+        if request.member_epoch == AWAY_EPOCH && self.member(&id).profile().instance_id.is_some() {
+            let away = Current { epoch: AWAY_EPOCH, ..for_successor(self.member(&id).current()) };
             self.write(ConsumerRecord::Current(id.clone(), Some(away)));
             self.start_session(cx, &id);
         } else {
@@ -239,9 +245,9 @@ impl ConsumerGroup {
     }
 }
 
-/// Returns the assignment of a static member whose process has ended. It revokes nothing any more,
-/// and the next process has its partitions from the start.
-fn at_rest(current: &Current) -> Current {
+/// Returns the assignment that a static member leaves to its successor: nothing is being revoked,
+/// and all partitions count as assigned at epoch 0.
+fn for_successor(current: &Current) -> Current {
     let assigned = current.assigned.keys().map(|partition| (*partition, JOIN_EPOCH)).collect();
     Current { progress: Progress::Stable, assigned, revoking: Held::new(), ..*current }
 }

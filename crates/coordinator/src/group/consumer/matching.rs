@@ -1,8 +1,8 @@
 //! Finds the topics that match the regular expressions of a consumer group.
 //!
 //! A cluster may have very many topics, and an expression may be slow. So a search proceeds in
-//! steps of limited work, and later searches match only the topics that are new. Most searches end
-//! in their first step.
+//! steps of limited work, and later searches match only the topics that are new. With up to a few
+//! hundred topics, a search ends in its first step.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -118,7 +118,7 @@ impl Search {
                 let (is_match, spent) = if Some(topic.revision) <= self.known {
                     (before.is_some_and(|names| names.contains(&*topic.name)), 0)
                 } else {
-                    let pattern = compiled.get_or_insert_with(|| Pattern::compile(&self.regex).ok()).as_ref();
+                    let pattern = compiled.get_or_insert_with(|| compile(&self.regex, work)).as_ref();
                     pattern.map_or((false, 0), |pattern| (pattern.matches(&topic.name), pattern.work(&topic.name)))
                 };
                 *work = work.saturating_sub(VISIT_WORK + spent);
@@ -127,4 +127,10 @@ impl Search {
             }
         }
     }
+}
+
+fn compile(regex: &str, work: &mut usize) -> Option<Pattern> {
+    let pattern = Pattern::compile(regex).ok()?;
+    *work = work.saturating_sub(pattern.compile_work());
+    Some(pattern)
 }

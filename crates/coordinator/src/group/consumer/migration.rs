@@ -1,7 +1,7 @@
 //! Converts a classic group into a consumer group and back, while its members go on consuming.
 //!
 //! The first member with the consumer protocol causes the upgrade. The departure of the last one
-//! causes the downgrade. The generation becomes the group epoch, and the other way round.
+//! causes the downgrade. The generation becomes the epoch, and the other way round.
 
 use std::rc::Rc;
 
@@ -50,7 +50,7 @@ impl ConsumerGroup {
             }
         }
         classic.joins().for_each(|(join, _)| self.adopt_revocations(cx, &join));
-        // An assignment that is complete and in force stays, unless the new member changes it.
+        // With a matching fingerprint, the upgrade of a stable group alone starts no new epoch.
         let demand = Demand::new(&self.stored, cx.catalog, cx.config);
         if classic.state() == GroupState::Stable && demand.partitions_count() == demand.targets_count() {
             self.write(ConsumerRecord::Epoch(Some(GroupEpoch { epoch, fingerprint: demand.fingerprint() })));
@@ -74,8 +74,8 @@ impl ConsumerGroup {
         Some(())
     }
 
-    /// A member with a cooperative assignor may still own partitions that are not assigned to it. No
-    /// other member gets them until it has joined again.
+    /// Marks the partitions that a cooperative member still owns, but that are no longer assigned
+    /// to it, as being revoked. No other member gets them until it has joined again.
     fn adopt_revocations(&mut self, cx: &Cx<'_>, join: &JoinRequest) {
         let subscription = join.protocols.first().and_then(|protocol| ClassicSubscription::parse(&protocol.metadata));
         let owned = existing(&subscription.map(|it| it.owned).unwrap_or_default(), cx.catalog).into_iter();
@@ -90,16 +90,17 @@ impl ConsumerGroup {
     /// Replaces the group by a classic group if all members are classic and the settings allow it.
     /// Returns whether it did.
     ///
-    /// If the classic group must rebalance, `departed` is the id of a member that has just been
-    /// removed. It is stored as a member whose session is already over. So the rebalance starts at
-    /// once, and starts again if another broker loads the group before it is complete.
-    pub(super) fn downgrade(&mut self, cx: &Cx<'_>, departed: Option<&Rc<str>>) -> bool {
+    /// The classic group must rebalance, also because none of its members knows that it leads.
+    /// `departed` is the id of a member that has just been removed. It is stored as a member whose
+    /// session is already over. So the rebalance starts at once, and starts again if another broker
+    /// loads the group before it is complete.
+    pub(super) fn downgrade(&mut self, cx: &Cx<'_>, departed: &str) -> bool {
         let policy = cx.config.migration_policy;
         let is_allowed = matches!(policy, MigrationPolicy::Bidirectional | MigrationPolicy::Downgrade)
             && self.members_count() <= cx.config.max_size
             && self.stored.members().all(|(_, member)| member.is_classic());
         let Some(mut classic) = is_allowed.then(|| self.as_classic(cx)).flatten() else { return false };
-        classic.members.extend(departed.map(|id| MemberMetadata { member_id: id.to_string(), ..Default::default() }));
+        classic.members.push(MemberMetadata { member_id: departed.to_owned(), ..Default::default() });
         self.remove_everything();
         self.draft.records.push(Record::Group { group: self.id.to_string(), value: Some(classic) });
         true
@@ -113,7 +114,8 @@ impl ConsumerGroup {
         let members = self.stored.members().map(|(id, member)| self.as_classic_member(cx, id, member, protocol));
         let classic = GroupMetadata {
             protocol_type: subscription::CONSUMER.to_owned(),
-            generation: self.stored.target_epoch().epoch,
+            // The members may not have reached the latest group epoch, and must not be fenced.
+            generation: self.stored.members().map(|(_, member)| member.current().epoch.max(0)).max()?,
             protocol: Some(protocol.clone()),
             leader: Some(leader.to_string()),
             current_state_timestamp: Some(cx.now.unix_ms),

@@ -7,15 +7,15 @@
 //! ```
 //!
 //! Everything except deadlines and the progress of searches is stored. A decision has several steps,
-//! each of which needs the results of the previous ones. So it applies its records as it writes
-//! them, and takes them back when it ends: only replay changes the stored state for good.
+//! each of which needs the results of the previous ones. So it applies each record as it writes
+//! it, and undoes all of them when it ends. Only replay changes the stored state permanently.
 //!
 //! Invariants:
 //!
 //! - A partition is given to a member only while it is in no other member's current assignment.
 //! - Every member has a session deadline.
-//! - The group recovers from any prefix of a decision's records. Its epoch follows from comparing
-//!   the state with a stored fingerprint, not from the event that changed the state.
+//! - The group recovers from any prefix of a decision's records, because a new epoch starts
+//!   whenever the fingerprint of the state differs from the stored one.
 //!
 //! Reading order: `stored`; `heartbeat`; `target` with `demand` and `matching`; `reconcile`;
 //! `presence` with `deadlines`; `replay`; `queries`; `classic_members` and `migration`.
@@ -57,8 +57,8 @@ pub(crate) struct ConsumerGroup {
     stored: Stored,
     deadlines: Deadlines,
     matcher: Matcher,
-    /// The revision of the catalog for which the target assignment is known to be up to date. It
-    /// spares most heartbeats a look at the other members.
+    /// The revision of the catalog for which the target assignment is known to be up to date.
+    /// While it is current, a heartbeat need not examine the other members.
     up_to_date: Option<Revision>,
     /// Empty between two decisions.
     draft: Draft,

@@ -22,8 +22,8 @@ impl ConsumerGroup {
         self.deadlines.set(id, Why::SessionTimedOut, cx.now.tick, timeout_ms);
     }
 
-    /// Gives a member its rebalance timeout for the next step that is expected of it.
-    pub(super) fn expect(&mut self, cx: &Cx<'_>, id: &Rc<str>, kind: Why) {
+    /// Sets a deadline of this kind that ends after the member's rebalance timeout.
+    pub(super) fn start_rebalance_timeout(&mut self, cx: &Cx<'_>, id: &Rc<str>, kind: Why) {
         let timeout_ms = self.member(id).profile().rebalance_timeout_ms;
         self.deadlines.set(id, kind, cx.now.tick, timeout_ms);
     }
@@ -55,7 +55,7 @@ impl ConsumerGroup {
         let cause = self.cause(why, first, ids.len());
         ids.iter().for_each(|id| self.remove_member(id));
         self.event(cx, EventKind::Rebalance(cause));
-        if !self.downgrade(cx, Some(first)) {
+        if !self.downgrade(cx, first) {
             self.update_target(cx);
         }
     }

@@ -1,5 +1,5 @@
-//! Questions to a consumer group that change nothing: who may commit and fetch offsets, which
-//! offsets are in use, and the description of the group.
+//! Read-only queries of a consumer group: checks of commits and fetches, the offsets in use, and
+//! the description.
 
 use ailurus_model::{PartitionId, TopicIdPartition};
 
@@ -51,11 +51,10 @@ impl ConsumerGroup {
     /// Returns the offsets that neither expire nor can be deleted.
     pub(crate) fn in_use(&self) -> InUse {
         let stored = &self.stored;
-        let mut regexes = stored.subscriptions().filter_map(|subscription| subscription.regex.as_ref());
         if self.members_count() == 0 {
             // The last assignment was computed when the last member left.
             InUse::Nothing { since: Some(stored.target_epoch().timestamp) }
-        } else if regexes.all(|regex| stored.matches().contains_key(regex)) {
+        } else if stored.has_all_matches() {
             InUse::Topics(stored.subscriptions().flat_map(|it| stored.topics_of(it)).cloned().collect())
         } else {
             InUse::Everything
@@ -80,11 +79,12 @@ impl ConsumerGroup {
     }
 }
 
-/// Returns whether the member received all partitions of the commit no later than in its epoch.
+/// Returns whether the member has owned all partitions of the commit since the commit's epoch.
 fn has_owned_all(current: &Current, request: &CommitRequest) -> bool {
     request.topics.iter().all(|(name, commits)| {
-        // The offsets of a topic that no longer exists are not stored anyway.
-        let Some(Some(topic)) = request.topic_ids.get(name).copied() else { return commits.is_empty() };
+        let Some(known) = request.topic_ids.get(name) else { return commits.is_empty() };
+        // The offsets of a topic that has just been deleted are not stored anyway.
+        let Some(topic) = *known else { return true };
         commits.iter().all(|commit| {
             let partition = TopicIdPartition { topic, partition: PartitionId(commit.partition) };
             let since = current.assigned.get(&partition).or_else(|| current.revoking.get(&partition));

@@ -23,7 +23,7 @@ pub(super) fn next(stored: &Stored, member: &Member, owned: Option<&Partitions>)
     if may_own(&revoking) {
         return Some(Current { progress: Progress::Revoking, assigned, revoking, ..*current });
     }
-    // The partitions that the member has just revoked are free, although they are still counted.
+    // The partitions that the member has just revoked are free, although it is still their owner.
     let is_free = |partition| !stored.is_owned(partition) || current.revoking.contains_key(partition);
     assigned.extend(target.iter().filter(|partition| is_free(partition)).map(|partition| (*partition, epoch)));
     let next = Current {

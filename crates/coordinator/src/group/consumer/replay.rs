@@ -1,4 +1,4 @@
-//! Replay: changes the stored state of a consumer group for good, and keeps the deadlines in step.
+//! Replay: changes the stored state of a consumer group permanently, and updates the deadlines.
 
 use std::rc::Rc;
 
@@ -61,7 +61,7 @@ impl ConsumerGroup {
 
     fn watch_revocation(&mut self, cx: &Cx<'_>, id: &Rc<str>) {
         if self.stored.member(id).is_some_and(|member| member.current().progress == Progress::Revoking) {
-            self.expect(cx, id, Why::NotRevoked);
+            self.start_rebalance_timeout(cx, id, Why::NotRevoked);
         } else {
             self.deadlines.clear(id, Why::NotRevoked);
         }

@@ -25,6 +25,8 @@ pub(super) const PARTITION_BYTES: u64 = 224;
 const NAMES_BYTES: u64 = 512;
 /// Memory used for a name in a set, without its text, in bytes.
 const NAME_BYTES: u64 = 64;
+/// Memory counted for each name of each member, without its text, in bytes.
+const LISTED_NAME_BYTES: usize = 8;
 
 /// The value of a record. Without a record, it is the default value.
 #[derive(Default, Debug)]
@@ -99,12 +101,18 @@ fn subscription_bytes(subscription: &Subscription) -> u64 {
     names_bytes(&subscription.names, subscription.regex.as_deref().unwrap_or_default())
 }
 
+/// Returns the memory that is counted for each member with this subscription, in bytes. The members
+/// share it, but a description of the group repeats it for each of them, and must be bounded too.
+fn listed_bytes(subscription: &Subscription) -> u64 {
+    subscription.names.iter().chain(&subscription.regex).map(|name| (LISTED_NAME_BYTES + name.len()) as u64).sum()
+}
+
 /// The stored state, as described in the [module documentation](self).
 #[derive(Default, Debug)]
 pub(super) struct Stored {
     epoch: Part<GroupEpoch>,
     target_epoch: Part<TargetEpoch>,
-    /// The members are boxed, because a node of the map has space for eleven.
+    /// Members are boxed, because each node of the map allocates space for eleven values.
     members: BTreeMap<Rc<str>, Box<Member>>,
     matches: BTreeMap<String, Matches>,
     /// The instance id and the member id of each static member.
@@ -149,6 +157,17 @@ impl Stored {
 
     pub(super) fn matches(&self) -> &BTreeMap<String, Matches> {
         &self.matches
+    }
+
+    /// Returns true if the matches of each subscribed regular expression are known.
+    pub(super) fn has_all_matches(&self) -> bool {
+        self.subscriptions().filter_map(|it| it.regex.as_ref()).all(|regex| self.matches.contains_key(regex))
+    }
+
+    /// Returns the number of names and matches, summed over the different subscriptions.
+    pub(super) fn names_count(&self) -> usize {
+        let matches = |it: &Subscription| Some(self.matches.get(it.regex.as_ref()?)?.topics.len());
+        self.subscriptions().map(|it| it.names.len() + matches(it).unwrap_or(0)).sum()
     }
 
     /// Iterates over the names of the topics of a subscription. A name may occur twice.
@@ -231,7 +250,7 @@ impl Stored {
         before
     }
 
-    /// Counts a member of this subscription, and replaces it by an equal one that exists already.
+    /// Counts one more member with this subscription, and points it to an equal stored one if any.
     fn share(&mut self, subscription: &mut Rc<Subscription>) {
         let entry = self.subscriptions.entry(subscription.clone());
         *subscription = entry.key().clone();
@@ -240,11 +259,13 @@ impl Stored {
             self.bytes += subscription_bytes(subscription);
         }
         *members += 1;
+        self.bytes += listed_bytes(subscription);
     }
 
     fn unshare(&mut self, subscription: &Subscription) {
         let members = self.subscriptions.get_mut(subscription).expect("the subscription of a member is counted");
         *members -= 1;
+        self.bytes -= listed_bytes(subscription);
         if *members == 0 {
             self.subscriptions.remove(subscription);
             self.bytes -= subscription_bytes(subscription);

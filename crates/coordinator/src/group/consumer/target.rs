@@ -7,6 +7,10 @@ use crate::group::consumer::stored::{PARTITION_BYTES, names_bytes};
 use crate::group::effects::Cx;
 use crate::group::event::EventKind;
 
+/// Maximum number of subscribed topics, summed over the different subscriptions of a group. The time
+/// and the temporary memory for an assignment are proportional to it.
+const SUBSCRIBED_NAMES_MAX: usize = 2_000_000;
+
 impl ConsumerGroup {
     /// Starts a new epoch with a new target assignment if the demand has changed. Returns false if
     /// memory is too short for that. The previous assignment then stays until a later call.
@@ -47,9 +51,17 @@ impl ConsumerGroup {
         all_fit
     }
 
-    /// Writes the next epoch and its target assignment as far as they are due. Returns false if the
-    /// assignment does not fit into memory.
+    /// Starts a new epoch if the demand has changed, and computes the target assignment if the
+    /// epoch has none. Returns false if the assignment does not fit into memory.
     fn assign(&mut self, cx: &Cx<'_>) -> bool {
+        if self.stored.names_count() > SUBSCRIBED_NAMES_MAX {
+            return false;
+        }
+        // A member that changes its expression keeps its partitions until the search has ended.
+        let is_searching = self.matcher.due().is_some() && !self.stored.has_all_matches();
+        if is_searching && self.stored.members().all(|(_, member)| member.has_target()) {
+            return true;
+        }
         let demand = Demand::new(&self.stored, cx.catalog, cx.config);
         let (stored, fingerprint) = (self.stored.epoch(), demand.fingerprint());
         let is_assigned = stored.epoch == self.stored.target_epoch().epoch;

@@ -40,6 +40,8 @@ pub struct Appended {
     /// The timestamp that the broker set, in milliseconds since 1970, if the topic uses
     /// LogAppendTime.
     pub log_append_time: Option<i64>,
+    /// Whether the batch belongs to a transaction.
+    pub is_transactional: bool,
 }
 
 /// The reason why a batch was refused.
@@ -204,6 +206,7 @@ impl Partition {
                 return Some(AppendOutcome::Duplicate(Appended {
                     receipt: self.replica().receipt_of(base, last),
                     log_append_time: stamp_time(&self.config(), timestamp),
+                    is_transactional,
                 }));
             }
             SequenceCheck::MayOvertake => {
@@ -279,7 +282,7 @@ impl Partition {
             self.producers_changed();
         }
         self.count_append(&header);
-        Ok(Appended { receipt, log_append_time })
+        Ok(Appended { receipt, log_append_time, is_transactional: batch.header.is_transactional() })
     }
 
     /// Waits until the batch is acknowledged at the level that `acks` requests.

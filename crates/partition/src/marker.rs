@@ -28,7 +28,7 @@ impl Partition {
             ailurus_rt::rare!("partition: a marker of an earlier transaction arrives late");
             let last = self.replica().next_offset().plus(-1);
             let receipt = self.replica().receipt_of(last, last);
-            return AppendOutcome::Duplicate(Appended { receipt, log_append_time: None });
+            return AppendOutcome::Duplicate(Appended { receipt, log_append_time: None, is_transactional: true });
         }
         if open.is_none() && self.replica().log().is_stalled() {
             // Otherwise the retries of a coordinator would let the log grow without a limit.
@@ -77,6 +77,6 @@ impl Partition {
         self.producers_mut().replay_marker(&header, record, replica.committed_end(), now_ms);
         self.producers_changed();
         self.count_append(&header);
-        Ok(Appended { receipt, log_append_time })
+        Ok(Appended { receipt, log_append_time, is_transactional: true })
     }
 }

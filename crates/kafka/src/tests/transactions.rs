@@ -274,6 +274,15 @@ fn a_timeout_and_a_new_instance_abort_and_fence() {
 }
 
 #[test]
+fn write_caching_does_not_apply_to_transactions() {
+    on_one(async |broker, to, producer| {
+        broker.alter("t", "write.caching", "true").await;
+        assert_eq!(to.produce(12, producer, 0).await, OK);
+        assert_eq!(broker.at_owner("t", 0, |partition| partition.replica().committed_end().0).await, 1);
+    });
+}
+
+#[test]
 fn a_deleted_topic_needs_no_marker() {
     on_one(async |broker, to, producer| {
         assert_eq!(to.produce(12, producer, 0).await, OK);

@@ -162,7 +162,12 @@ async fn until_enough_copies(partition: &Partition, appended: Appended) -> Resul
 }
 
 async fn until_acked(partition: &Partition, appended: Appended, acks: Acks) -> ItemResult {
-    errors::of_ack(partition.until_acked(appended.receipt, acks).await).map_err(Failure::of)?;
+    let outcome = match appended.is_transactional {
+        // If `write.caching` could lose the batch, its transaction would be committed without it.
+        true => Box::pin(partition.until_committed(appended.receipt)).await,
+        false => partition.until_acked(appended.receipt, acks).await,
+    };
+    errors::of_ack(outcome).map_err(Failure::of)?;
     let majority = partition.replica().voters_count() / 2 + 1;
     if acks == Acks::All && partition.config().min_insync_replicas as usize > majority {
         Box::pin(until_enough_copies(partition, appended)).await.map_err(Failure::of)?;

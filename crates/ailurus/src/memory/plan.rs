@@ -147,7 +147,7 @@ impl Part {
             Part::Groups => whole(2, 4, 64, 256),
             Part::Sessions => each([1, 1, 8, 48]),
             Part::Producers => each([1, 2, 16, 64]),
-            Part::Transactions => whole(1, 2, 32, 128),
+            Part::Transactions => whole(1, 1, 32, 128),
             Part::Replication | Part::Telemetry => [0; 4],
             // This part also receives memory that no other part can use.
             Part::Partitions => [3, 32, 256, 512].map(|mib| mib * MIB),

@@ -168,6 +168,10 @@ fn settings() -> Arc<BrokerSettings> {
     let mut settings = BrokerSettings::default();
     for (name, value) in [
         ("group.initial.rebalance.delay.ms", "100"),
+        ("group.consumer.min.session.timeout.ms", "6000"),
+        ("group.consumer.session.timeout.ms", "6000"),
+        ("group.consumer.min.heartbeat.interval.ms", "1000"),
+        ("group.consumer.heartbeat.interval.ms", "1000"),
         ("offsets.topic.num.partitions", "3"),
         ("transaction.state.log.num.partitions", "2"),
     ] {

@@ -308,6 +308,7 @@ impl Cluster {
             bootstrap,
             history: self.history.clone(),
             topics: self.plan.topics.clone().into(),
+            group_protocols: self.plan.group_protocols,
             has_transactions: self.plan.processors.is_some(),
             stop: self.stop.clone(),
             progress: Rc::default(),

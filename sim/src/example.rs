@@ -11,7 +11,7 @@ use ailurus_rt::sim::DiskFaults;
 use crate::actor::operator::{command, configure};
 use crate::actor::{Context, auditor};
 use crate::run::{Report, Stage, run_script};
-use crate::scenario::{BrokerPlan, ClusterPlan, Scenario, TopicKind, TopicPlan};
+use crate::scenario::{BrokerPlan, ClusterPlan, GroupProtocol, Scenario, TopicKind, TopicPlan};
 
 const TOPIC: &str = "example";
 /// Time within which each step must be complete.
@@ -32,6 +32,7 @@ pub fn run(seed: u64) -> Report {
         plain_producers: 0,
         readers: 1,
         members: 0,
+        group_protocols: &[GroupProtocol::Classic],
         admins: 0,
         processors: None,
         is_operated: false,

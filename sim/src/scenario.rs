@@ -77,6 +77,15 @@ impl BrokerPlan {
     }
 }
 
+/// The protocol between a member of a group and its coordinator.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum GroupProtocol {
+    /// A member computes the assignment.
+    Classic,
+    /// The coordinator computes the assignment (KIP-848).
+    Consumer,
+}
+
 /// The actors that use transactions.
 #[derive(Clone, Copy, Debug)]
 pub struct ProcessorPlan {
@@ -107,6 +116,8 @@ pub struct ClusterPlan {
     pub readers: usize,
     /// Number of members of the consumer group.
     pub members: usize,
+    /// The protocols from which each member of a group draws one.
+    pub group_protocols: &'static [GroupProtocol],
     /// Number of clients that create, change and delete topics.
     pub admins: usize,
     /// The actors that use transactions, if there are any.
@@ -173,8 +184,13 @@ pub struct Scenario {
 impl Scenario {
     /// Draws the scenario of a seed.
     pub fn draw(seed: u64) -> Scenario {
+        use GroupProtocol::{Classic, Consumer};
         let sizes = [1, 1, 3, 3, 3, 3, 3, 3, 5, 5];
-        let scenario = Scenario::with_brokers(seed, sizes[Draw::new(seed, "size").below(sizes.len() as u64) as usize]);
+        let mut scenario =
+            Scenario::with_brokers(seed, sizes[Draw::new(seed, "size").below(sizes.len() as u64) as usize]);
+        let protocols = [&[Classic][..], &[Classic], &[Consumer], &[Classic, Consumer]];
+        let choice = Draw::new(seed, "group protocols").below(protocols.len() as u64);
+        scenario.clusters[0].group_protocols = protocols[choice as usize];
         if Draw::new(seed, "transactions").chance(2) { scenario.with_transactions() } else { scenario }
     }
 
@@ -295,6 +311,7 @@ fn cluster(topology: &Draw, disks: &Draw, workload: &Draw) -> ClusterPlan {
         plain_producers: workload.below(2) as usize,
         readers: 1 + workload.below(2) as usize,
         members: workload.below(4) as usize,
+        group_protocols: &[GroupProtocol::Classic],
         admins: workload.below(2) as usize,
         processors: None,
         is_operated: false,
@@ -360,10 +377,11 @@ impl fmt::Display for Scenario {
                 )?;
             }
             let ClusterPlan { producers, plain_producers, readers, members, admins, is_operated, .. } = cluster;
+            let protocols = cluster.group_protocols;
             writeln!(
                 f,
                 "  {producers} idempotent and {plain_producers} plain producers, {readers} readers, {members} group \
-                 members, {admins} admins, an operator: {is_operated}"
+                 members {protocols:?}, {admins} admins, an operator: {is_operated}"
             )?;
             cluster.processors.iter().try_for_each(|processors| writeln!(f, "  {processors:?}"))?;
         }

@@ -510,6 +510,7 @@ fn is_answered_promptly(api: ApiKey) -> bool {
     use ApiKey::{FindCoordinator, Heartbeat, ListOffsets, Metadata, OffsetCommit, OffsetFetch, Produce};
     matches!(api, Metadata | FindCoordinator | Produce | ListOffsets | Heartbeat | OffsetCommit | OffsetFetch)
         || matches!(api, AddPartitionsToTxn | AddOffsetsToTxn | TxnOffsetCommit | EndTxn)
+        || api == ApiKey::ConsumerGroupHeartbeat
 }
 
 pub(crate) fn incomplete(api: ApiKey, what: &str) -> ClientError {

@@ -240,7 +240,8 @@ impl Client {
         self.commit_as(group, &OUTSIDER, offsets).await
     }
 
-    pub(crate) async fn commit_as(
+    /// Commits offsets of a group. The coordinator refuses them if `committer` is out of date.
+    pub async fn commit_as(
         &self,
         group: &str,
         committer: &Committer<'_>,

@@ -20,15 +20,16 @@
 //! Start with [`error`], [`address`], `connection` (one socket with many concurrent requests),
 //! `client` (routing and retries) and `metadata`. The operations follow: `offsets`,
 //! `producer` with `partitioner`, `fetcher`, [`admin`], [`damage`], [`groups`] (managing
-//! groups without being a member), [`member`] with [`assignor`] (group membership),
-//! `transactional` (the transactional producer) and [`transactions`] (their administration).
-//! With [`interceptor`], the simulator delays chosen requests.
+//! groups without being a member), [`member`] with [`assignor`] and `consumer_member` (membership
+//! with the two group protocols), `transactional` (the transactional producer) and [`transactions`]
+//! (their administration). With [`interceptor`], the simulator delays chosen requests.
 
 pub mod address;
 pub mod admin;
 pub mod assignor;
 mod client;
 mod connection;
+mod consumer_member;
 pub mod damage;
 pub mod error;
 mod fetcher;
@@ -45,6 +46,7 @@ mod transactional;
 pub mod transactions;
 
 pub use client::{Client, ClientConfig, ConnectionChange, Target};
+pub use consumer_member::ConsumerMember;
 pub use error::ClientError;
 pub use fetcher::{Fetched, Fetcher, FetcherConfig};
 pub use member::{Member, MemberConfig, Sign};

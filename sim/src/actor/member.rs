@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ailurus_client::{ClientError, Fetcher, FetcherConfig, Member, MemberConfig, Sign, When};
+use ailurus_client::{Client, ClientError, Fetcher, FetcherConfig, MemberConfig, Sign, When};
 use ailurus_rt as rt;
 
+use super::membership::Membership;
 use super::{Context, pause};
 use crate::history::{Commit, TopicPartition};
 
@@ -31,17 +32,18 @@ async fn membership(context: &Context) -> Result<(), ClientError> {
         rebalance_timeout: Duration::from_secs(8),
         ..MemberConfig::default()
     };
-    let mut member = Member::start(context.client(), config).await?;
-    let outcome = assignments(context, &mut member).await;
+    let client = context.client();
+    let mut member = Membership::start(client.clone(), config, context.group_protocols).await?;
+    let outcome = assignments(context, &client, &mut member).await;
     // The other members would wait for this one until its session times out.
     member.leave().await.and(outcome)
 }
 
 /// Takes assignments of the group for a while.
-async fn assignments(context: &Context, member: &mut Member) -> Result<(), ClientError> {
+async fn assignments(context: &Context, client: &Client, member: &mut Membership) -> Result<(), ClientError> {
     let leave_at = rt::now() + Duration::from_secs(2 + rt::random_below(20));
     while rt::now() < leave_at && !context.is_stopped() {
-        match assignment(context, member, leave_at).await? {
+        match assignment(context, client, member, leave_at).await? {
             Sign::Steady => break,
             Sign::Rebalance | Sign::Lost => member.join().await?,
         }
@@ -50,8 +52,13 @@ async fn assignments(context: &Context, member: &mut Member) -> Result<(), Clien
 }
 
 /// Reads the assigned partitions until the assignment ends, or until `leave_at`.
-async fn assignment(context: &Context, member: &mut Member, leave_at: rt::Instant) -> Result<Sign, ClientError> {
-    let mut fetcher = start_to_read(context, member).await?;
+async fn assignment(
+    context: &Context,
+    client: &Client,
+    member: &mut Membership,
+    leave_at: rt::Instant,
+) -> Result<Sign, ClientError> {
+    let mut fetcher = start_to_read(context, client, member).await?;
     let reader = context.history.new_reader();
     let mut next_heartbeat = rt::now();
     let mut committed = fetcher.positions().clone();
@@ -67,7 +74,7 @@ async fn assignment(context: &Context, member: &mut Member, leave_at: rt::Instan
             context.received(reader, &fetched);
         }
         if rt::random_below(4) == 0 && committed != *fetcher.positions() {
-            commit(context, member, fetcher.positions()).await?;
+            commit(context, client, member, fetcher.positions()).await?;
             committed = fetcher.positions().clone();
         }
         context.progressed();
@@ -77,16 +84,14 @@ async fn assignment(context: &Context, member: &mut Member, leave_at: rt::Instan
 }
 
 /// Returns a fetcher that starts at the committed offsets of the assigned partitions.
-async fn start_to_read(context: &Context, member: &Member) -> Result<Fetcher, ClientError> {
+async fn start_to_read(context: &Context, client: &Client, member: &Membership) -> Result<Fetcher, ClientError> {
     let config =
         FetcherConfig { max_wait: Duration::from_millis(100), reset: Some(When::Earliest), ..FetcherConfig::default() };
     let mut fetcher = Fetcher::new(context.client(), config);
-    let partitions = member.assignment().iter();
-    let partitions: Vec<TopicPartition> =
-        partitions.flat_map(|(topic, numbers)| numbers.iter().map(|number| (topic.clone(), *number))).collect();
+    let partitions = member.partitions();
     let asked_at: Vec<usize> =
         partitions.iter().map(|partition| context.history.commit_steps(GROUP, partition)).collect();
-    let committed = member.committed().await?;
+    let committed = client.committed(GROUP).await?;
     for (partition, asked_at) in partitions.iter().zip(asked_at) {
         let found = committed.get(partition).map(|committed| committed.offset);
         context.history.commit(GROUP, partition, Commit::Found(found, asked_at));
@@ -97,7 +102,8 @@ async fn start_to_read(context: &Context, member: &Member) -> Result<Fetcher, Cl
 
 async fn commit(
     context: &Context,
-    member: &Member,
+    client: &Client,
+    member: &Membership,
     positions: &BTreeMap<TopicPartition, i64>,
 ) -> Result<(), ClientError> {
     let record = |step: fn(i64) -> Commit| {
@@ -106,7 +112,7 @@ async fn commit(
         }
     };
     record(Commit::Asked);
-    member.commit(positions).await?;
+    client.commit_as(GROUP, &member.committer(), positions).await?;
     record(Commit::Confirmed);
     Ok(())
 }

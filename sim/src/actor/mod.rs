@@ -6,6 +6,7 @@
 pub mod admin;
 pub mod auditor;
 pub mod member;
+mod membership;
 pub mod operator;
 pub mod processor;
 pub mod producer;
@@ -19,7 +20,7 @@ use ailurus_client::{Client, ClientConfig, Fetched};
 use ailurus_rt as rt;
 
 use crate::history::{History, Read, RecordId};
-use crate::scenario::TopicPlan;
+use crate::scenario::{GroupProtocol, TopicPlan};
 
 /// Time limit of one operation of an actor, including its retries.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -41,6 +42,8 @@ pub struct Context {
     pub history: History,
     /// The topics to use.
     pub topics: Rc<[TopicPlan]>,
+    /// The protocols from which each member of a group draws one.
+    pub group_protocols: &'static [GroupProtocol],
     /// Whether actors of the cluster use transactions.
     pub has_transactions: bool,
     /// Set by the run: the actor is to end.

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use ailurus_client::groups::OUTSIDER;
 use ailurus_client::{
-    Client, ClientError, Fetcher, FetcherConfig, Isolation, Member, MemberConfig, Sign, TransactionalProducer,
+    Client, ClientError, Fetcher, FetcherConfig, Isolation, MemberConfig, Sign, TransactionalProducer,
 };
 use ailurus_rt as rt;
 
 use crate::actor::Context;
+use crate::actor::membership::Membership;
 use crate::history::{Place, TopicPartition};
 use crate::scenario::INPUT;
 
@@ -26,7 +27,7 @@ pub(super) struct Input {
     client: Client,
     /// The partition to read. `None` if the group assigns partitions.
     own: Option<TopicPartition>,
-    member: Option<Member>,
+    member: Option<Membership>,
     next_heartbeat: rt::Instant,
     /// The fetcher with its number as a reader. `None` if the group must be asked for positions.
     reading: Option<(Fetcher, u32)>,
@@ -61,7 +62,7 @@ impl Input {
         if fetcher.positions().is_empty() {
             return Ok(());
         }
-        let committer = self.member.as_ref().map_or(OUTSIDER, Member::committer);
+        let committer = self.member.as_ref().map_or(OUTSIDER, Membership::committer);
         tracing::debug!(positions = ?fetcher.positions(), ?committer, "offsets for a transaction");
         producer.send_offsets(GROUP, &committer, fetcher.positions()).await
     }
@@ -89,7 +90,7 @@ impl Input {
                 rebalance_timeout: Duration::from_millis(1500),
                 ..MemberConfig::default()
             };
-            self.member = Some(Member::start(self.client.clone(), config).await?);
+            self.member = Some(Membership::start(self.client.clone(), config, self.context.group_protocols).await?);
             return Ok(());
         };
         if rt::now() >= self.next_heartbeat {
@@ -103,8 +104,7 @@ impl Input {
     }
 
     async fn start_to_read(&self) -> Result<(Fetcher, u32), ClientError> {
-        let assigned = self.member.iter().flat_map(Member::assignment);
-        let assigned = assigned.flat_map(|(topic, numbers)| numbers.iter().map(|number| (topic.clone(), *number)));
+        let assigned = self.member.iter().flat_map(Membership::partitions);
         let partitions: Vec<TopicPartition> = assigned.chain(self.own.clone()).collect();
         let config = FetcherConfig {
             max_wait: Duration::from_millis(100),

@@ -19,11 +19,11 @@ use crate::driver::SliceDriver;
 use crate::error::GroupError;
 use crate::group::{Answer, Effects};
 use crate::lag::{GroupLag, Readable};
-use crate::relay;
 use crate::request::{
     CommitRequest, DescribedGroup, FetchRequest, FetchedTopics, HeartbeatRequest, JoinReply, JoinRequest, LeaveReply,
     LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest, PartitionErrors, Refuse, SyncReply, SyncRequest,
 };
+use crate::routing;
 use crate::slice::Slice;
 
 /// A handle to the groups of the whole broker. It can be copied freely and used on any shard.
@@ -47,7 +47,7 @@ impl Groups {
     pub async fn start(cluster: Sharded<Cluster>) -> Self {
         let parts = Sharded::start(move |_| Coordinator::new(cluster.local())).await;
         parts.map(Lane::Cluster, |part: &Rc<Coordinator>| part.start()).await;
-        parts.map(Lane::Cluster, move |_| relay::listen(parts)).await;
+        parts.map(Lane::Cluster, move |_| routing::listen(parts)).await;
         Groups { parts }
     }
 
@@ -55,7 +55,7 @@ impl Groups {
     /// before the cluster is stopped.
     pub async fn stop(self) {
         self.parts.map_async(Lane::Cluster, |part: Rc<Coordinator>| async move { part.close().await }).await;
-        relay::stop(self.parts).await;
+        routing::stop(self.parts).await;
     }
 
     pub(crate) fn parts(&self) -> Sharded<Coordinator> {

@@ -29,7 +29,7 @@
 //!   with which the broker assigns partitions
 //! - `slice`: all groups of a partition, with one timer; `pending`: offsets in open transactions
 //! - `slice_log`: the log of a slice; `runtime`: runs a state machine on such a log; `slices`: the
-//!   runtimes of a shard; `relay`: calls to the leader of a partition on any broker
+//!   runtimes of a shard; `routing`: calls to the leader of a partition on any broker
 //! - `group_log`: log lines about groups; `driver`: the runtime of a slice of groups;
 //!   `coordinator`: all such slices of a shard
 //! - `lag`: consumer lag
@@ -52,8 +52,8 @@ mod groups;
 mod lag;
 mod pattern;
 mod pending;
-mod relay;
 mod request;
+mod routing;
 mod runtime;
 pub mod share;
 mod slice;

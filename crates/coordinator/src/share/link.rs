@@ -11,7 +11,7 @@ use super::request::{Claimed, LeaderRequest, LeaderVerb};
 use crate::coordinator::Coordinator;
 use crate::error::GroupError;
 use crate::format::share::Claim;
-use crate::relay;
+use crate::routing;
 
 /// Time for which a call is repeated. It covers a failover of the coordinator. Two calls in a row,
 /// each with a last attempt of 3 s, take 26 s. Clients give up a request after 30 s.
@@ -86,7 +86,7 @@ impl Link {
     /// Sends a request once. Returns `None` if it should be sent again.
     async fn attempt(&self, request: LeaderRequest) -> Option<Result<Option<Claimed>, ShareError>> {
         let slice = self.coordinators.local().partition_of(&self.group_id)?;
-        let error = match relay::ask_leader(self.coordinators, slice, request).await? {
+        let error = match routing::ask_leader(self.coordinators, slice, request).await? {
             Ok(claimed) => return Some(Ok(claimed)),
             Err(error) => error,
         };

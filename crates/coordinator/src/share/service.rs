@@ -12,7 +12,7 @@ use super::request::{Claimed, LeaderRequest, LeaderVerb};
 use crate::coordinator::Coordinator;
 use crate::error::GroupError;
 use crate::group::Effects;
-use crate::relay::Service;
+use crate::routing::Service;
 use crate::slice::Slice;
 
 /// Maximum size of a response without its progress: three tags and a state epoch.

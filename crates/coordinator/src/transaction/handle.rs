@@ -19,8 +19,8 @@ use super::state::{Producer, Transaction, TransactionState, TransactionVersion};
 use super::stm::{TransactionCounts, TransactionStm};
 use crate::error::GroupError;
 use crate::groups::Groups;
-use crate::relay;
 use crate::request::PartitionErrors;
+use crate::routing;
 use crate::runtime::tick_of;
 
 /// A handle to the transaction coordinator of the whole broker. It can be copied freely and used on
@@ -45,7 +45,7 @@ impl Transactions {
     /// Stops the coordinator. Must be called before `groups` is stopped.
     pub async fn stop(self) {
         self.parts.map_async(Lane::Cluster, async |part: Rc<TransactionService>| part.close().await).await;
-        relay::stop(self.parts).await;
+        routing::stop(self.parts).await;
     }
 
     /// Returns the partition of `__transaction_state` that stores this id, or `None` if the topic
@@ -150,7 +150,7 @@ impl Transactions {
             Some(Response::Mark(result)) => result,
             _ => Err(MarkerError::NotLeader),
         };
-        relay::ask_here(self.parts, requests).await.into_iter().map(result).collect()
+        routing::ask_here(self.parts, requests).await.into_iter().map(result).collect()
     }
 
     /// Handles DescribeTransactions for one id.

@@ -21,7 +21,7 @@ use super::stm::{Effects, TransactionStm};
 use crate::clock::Tick;
 use crate::coordinator::Coordinator;
 use crate::error::GroupError;
-use crate::relay::{self, Service};
+use crate::routing::{self, Service};
 use crate::runtime::{Runtime, tick_of};
 
 /// The first pause before markers are sent again. Each further pause is twice as long.
@@ -75,7 +75,7 @@ impl TransactionService {
     /// Begins to load slices and to serve other brokers. `parts` is the service on all shards.
     pub(super) fn start(self: &Rc<Self>, parts: Sharded<TransactionService>) {
         assert!(self.parts.set(parts).is_ok(), "a service is started once");
-        relay::listen(parts);
+        routing::listen(parts);
         self.reconciler.set(Some(rt::spawn(rt::TaskClass::Cluster, self.clone().run_reconciler())));
     }
 
@@ -98,7 +98,7 @@ impl TransactionService {
         let partition = find().ok_or(TransactionError::UnknownProducer)?;
         let topics =
             request.partitions.keys().filter_map(|name| Some(self.cluster().state().topic(name)?.id)).collect();
-        match relay::ask_leader(self.parts(), partition, Request::Enlist(request, topics)).await {
+        match routing::ask_leader(self.parts(), partition, Request::Enlist(request, topics)).await {
             Some(Response::Enlist(result)) => result,
             _ => Err(unavailable.into()),
         }
@@ -236,7 +236,7 @@ impl TransactionService {
             let term = cluster.leader(*partition).map(|(_, term)| term).unwrap_or_default();
             (*partition, Request::Mark(MarkerRequest { origin: Some((decided_at, term)), ..marker }))
         };
-        let responses = relay::ask_leaders(self.parts(), partitions.iter().map(request).collect()).await;
+        let responses = routing::ask_leaders(self.parts(), partitions.iter().map(request).collect()).await;
         // A partition learns a later epoch only after the transaction has ended there.
         let is_marked =
             |response: &_| matches!(response, Some(Response::Mark(Ok(()) | Err(MarkerError::ProducerFenced))));

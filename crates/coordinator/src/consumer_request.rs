@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use ailurus_model::{TopicId, TopicIdPartition};
 
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::request::{GroupState, Refuse};
 
 /// The member epoch with which a member joins.
@@ -61,25 +61,25 @@ pub struct ConsumerHeartbeatReply {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupRefusal {
     /// The error.
-    pub error: GroupError,
+    pub error: CoordinatorError,
     /// The explanation, if the error alone is not clear.
     pub message: Option<Cow<'static, str>>,
 }
 
 impl GroupRefusal {
-    pub(crate) fn new(error: GroupError, message: impl Into<Cow<'static, str>>) -> Self {
+    pub(crate) fn new(error: CoordinatorError, message: impl Into<Cow<'static, str>>) -> Self {
         GroupRefusal { error, message: Some(message.into()) }
     }
 }
 
-impl From<GroupError> for GroupRefusal {
-    fn from(error: GroupError) -> Self {
+impl From<CoordinatorError> for GroupRefusal {
+    fn from(error: CoordinatorError) -> Self {
         GroupRefusal { error, message: None }
     }
 }
 
 impl<T> Refuse for Result<T, GroupRefusal> {
-    fn refuse(&mut self, error: GroupError) {
+    fn refuse(&mut self, error: CoordinatorError) {
         *self = Err(error.into());
     }
 }

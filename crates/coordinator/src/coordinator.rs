@@ -15,7 +15,7 @@ use ailurus_settings::BrokerConfig;
 use crate::assignor::Assignor;
 use crate::config::GroupConfig;
 use crate::driver::{SliceDriver, is_there};
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::group_log::GroupLog;
 use crate::request::CommitRequest;
 use crate::runtime::until_space;
@@ -113,11 +113,11 @@ impl Coordinator {
     /// earlier deletions.
     ///
     /// # Errors
-    /// [`GroupError::CoordinatorNotAvailable`] if that takes too long.
-    pub(crate) async fn until_known(&self, revision: Revision) -> Result<(), GroupError> {
+    /// [`CoordinatorError::CoordinatorNotAvailable`] if that takes too long.
+    pub(crate) async fn until_known(&self, revision: Revision) -> Result<(), CoordinatorError> {
         let known = || (self.cluster.state().revision() >= revision).then_some(());
         let waited = rt::timeout(REVISION_WAIT_MAX, self.cluster.changed().until(known)).await;
-        waited.map_err(|rt::Elapsed| GroupError::CoordinatorNotAvailable)
+        waited.map_err(|rt::Elapsed| CoordinatorError::CoordinatorNotAvailable)
     }
 
     /// Waits until a commit that was checked against the cluster's state at `revision` can be
@@ -125,8 +125,8 @@ impl Coordinator {
     /// new offsets, and has memory for more appends.
     ///
     /// # Errors
-    /// [`GroupError::CoordinatorNotAvailable`] if that takes too long.
-    pub(crate) async fn until_commit(&self, revision: Revision) -> Result<(), GroupError> {
+    /// [`CoordinatorError::CoordinatorNotAvailable`] if that takes too long.
+    pub(crate) async fn until_commit(&self, revision: Revision) -> Result<(), CoordinatorError> {
         self.until_known(revision).await?;
         until_space(&self.cluster).await?;
         self.forget_deleted_topics();

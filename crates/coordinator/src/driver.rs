@@ -19,7 +19,7 @@ use bytes::Bytes;
 
 use crate::clock::{Now, Tick};
 use crate::config::GroupConfig;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::{FormatError, Record};
 use crate::group::{Answer, Effects};
 use crate::group_log::GroupLog;
@@ -98,7 +98,7 @@ impl Stm for Slice {
         Slice::appended(self, now, records, effects);
     }
 
-    fn append_failed(&mut self, now: Now, records: &[Record], error: GroupError, effects: &mut Effects) {
+    fn append_failed(&mut self, now: Now, records: &[Record], error: CoordinatorError, effects: &mut Effects) {
         effects.answers.iter_mut().for_each(|(_, answer)| answer.refuse(error));
         Slice::append_failed(self, now, records, error, effects);
     }
@@ -111,7 +111,7 @@ impl Stm for Slice {
         Slice::on_time(self, now, effects);
     }
 
-    fn close(self, error: GroupError) -> Effects {
+    fn close(self, error: CoordinatorError) -> Effects {
         Slice::close(self, error)
     }
 
@@ -191,7 +191,7 @@ impl SliceDriver {
     pub(crate) async fn ask_parked(
         &self,
         verb: impl FnOnce(&mut Slice, Now, Token, &mut Effects),
-    ) -> Result<Answer, GroupError> {
+    ) -> Result<Answer, CoordinatorError> {
         let token = Token(self.outlet.next_token.get());
         self.outlet.next_token.set(token.0 + 1);
         let (sender, receiver) = oneshot::channel();
@@ -200,7 +200,7 @@ impl SliceDriver {
             self.outlet.parked.borrow_mut().remove(&token);
             return Err(error);
         }
-        let (mut answer, last) = receiver.await.map_err(|oneshot::Dropped| GroupError::NotCoordinator)?;
+        let (mut answer, last) = receiver.await.map_err(|oneshot::Dropped| CoordinatorError::NotCoordinator)?;
         self.until_acked_at(&mut answer, last).await;
         Ok(answer)
     }

@@ -11,18 +11,18 @@ macro_rules! errors {
         /// The reason why the coordinator refused a request, as an error of the Kafka protocol.
         /// Success is represented by the surrounding `Ok` or `None`.
         #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
-        pub enum GroupError {
+        pub enum CoordinatorError {
             $($(#[$doc])* $name,)*
         }
 
-        impl GroupError {
+        impl CoordinatorError {
             /// All errors.
-            pub const ALL: &'static [GroupError] = &[$(GroupError::$name,)*];
+            pub const ALL: &'static [CoordinatorError] = &[$(CoordinatorError::$name,)*];
         }
 
-        impl From<GroupError> for ErrorCode {
-            fn from(error: GroupError) -> ErrorCode {
-                match error { $(GroupError::$name => ErrorCode::$name,)* }
+        impl From<CoordinatorError> for ErrorCode {
+            fn from(error: CoordinatorError) -> ErrorCode {
+                match error { $(CoordinatorError::$name => ErrorCode::$name,)* }
             }
         }
     };
@@ -91,17 +91,17 @@ errors! {
     FencedStateEpoch,
 }
 
-impl GroupError {
+impl CoordinatorError {
     /// Returns Kafka's name of the error, such as `UNKNOWN_MEMBER_ID`.
     pub fn name(self) -> &'static str {
         ErrorCode::from(self).name()
     }
 }
 
-impl fmt::Display for GroupError {
+impl fmt::Display for CoordinatorError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
 }
 
-impl std::error::Error for GroupError {}
+impl std::error::Error for CoordinatorError {}

@@ -16,7 +16,7 @@ use crate::clock::Now;
 use crate::consumer_request::{ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal};
 use crate::coordinator::Coordinator;
 use crate::driver::SliceDriver;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::group::{Answer, Effects};
 use crate::lag::{GroupLag, Readable};
 use crate::request::{
@@ -36,7 +36,7 @@ pub struct Groups {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListReply {
     /// Set if some groups are missing because their slices are not loaded.
-    pub error: Option<GroupError>,
+    pub error: Option<CoordinatorError>,
     /// The groups, ordered by group id.
     pub groups: Vec<ListedGroup>,
 }
@@ -100,7 +100,7 @@ impl Groups {
     ///
     /// # Errors
     /// The error to return to the member.
-    pub async fn heartbeat(&self, request: HeartbeatRequest) -> Result<(), GroupError> {
+    pub async fn heartbeat(&self, request: HeartbeatRequest) -> Result<(), CoordinatorError> {
         let group_id = request.group_id.clone();
         // Does not wait for a commit, because the reply to a heartbeat promises nothing durable.
         let heartbeat = move |slice: Rc<SliceDriver>| async move {
@@ -123,7 +123,10 @@ impl Groups {
     }
 
     /// Handles ConsumerGroupDescribe. The replies are in the order of the ids.
-    pub async fn describe_consumers(&self, group_ids: Vec<String>) -> Vec<Result<DescribedConsumerGroup, GroupError>> {
+    pub async fn describe_consumers(
+        &self,
+        group_ids: Vec<String>,
+    ) -> Vec<Result<DescribedConsumerGroup, CoordinatorError>> {
         let describe =
             |_: &Coordinator, slice: &mut Slice, id: &String, _: Now, _: &mut Effects| slice.describe_consumers(id);
         self.scatter(group_ids, |group_id| group_id, describe).await
@@ -159,7 +162,7 @@ impl Groups {
     }
 
     /// Handles OffsetFetch for several groups. The replies are in the order of the requests.
-    pub async fn fetch(&self, requests: Vec<FetchRequest>) -> Vec<Result<FetchedTopics, GroupError>> {
+    pub async fn fetch(&self, requests: Vec<FetchRequest>) -> Vec<Result<FetchedTopics, CoordinatorError>> {
         let fetch = |part: &Coordinator, slice: &mut Slice, request: &FetchRequest, _: Now, _: &mut Effects| {
             slice.fetch(request, |name, id| part.is_there(name, id))
         };
@@ -190,7 +193,7 @@ impl Groups {
     ///
     /// # Errors
     /// The error for the whole request.
-    pub async fn delete_offsets(&self, request: OffsetDeleteRequest) -> Result<PartitionErrors, GroupError> {
+    pub async fn delete_offsets(&self, request: OffsetDeleteRequest) -> Result<PartitionErrors, CoordinatorError> {
         let group_id = request.group_id.clone();
         let delete = move |slice: Rc<SliceDriver>| async move {
             slice.ask(|slice, now, effects| slice.delete_offsets(now, request, effects)).await?
@@ -199,7 +202,7 @@ impl Groups {
     }
 
     /// Handles DeleteGroups. The replies are in the order of the ids.
-    pub async fn delete(&self, group_ids: Vec<String>) -> Vec<Result<(), GroupError>> {
+    pub async fn delete(&self, group_ids: Vec<String>) -> Vec<Result<(), CoordinatorError>> {
         let delete = |_: &Coordinator, slice: &mut Slice, id: &String, now: Now, effects: &mut Effects| {
             slice.delete(now, id, effects)
         };
@@ -246,10 +249,10 @@ impl Groups {
     }
 
     /// Returns the shard and the partition of the group's slice.
-    fn place_of(&self, group_id: &str) -> Result<(ShardId, PartitionId), GroupError> {
+    fn place_of(&self, group_id: &str) -> Result<(ShardId, PartitionId), CoordinatorError> {
         let part = self.parts.local();
-        let partition = part.partition_of(group_id).ok_or(GroupError::CoordinatorNotAvailable)?;
-        let shard = part.cluster().shard_of(partition).ok_or(GroupError::NotCoordinator)?;
+        let partition = part.partition_of(group_id).ok_or(CoordinatorError::CoordinatorNotAvailable)?;
+        let shard = part.cluster().shard_of(partition).ok_or(CoordinatorError::NotCoordinator)?;
         Ok((shard, partition.partition))
     }
 
@@ -258,10 +261,10 @@ impl Groups {
         &self,
         group_id: &str,
         ask: impl FnOnce(Rc<SliceDriver>) -> F + Send + 'static,
-    ) -> Result<R, GroupError>
+    ) -> Result<R, CoordinatorError>
     where
         R: Send + 'static,
-        F: Future<Output = Result<R, GroupError>> + 'static,
+        F: Future<Output = Result<R, CoordinatorError>> + 'static,
     {
         self.on_part(group_id, |_, slice| ask(slice)).await
     }
@@ -271,14 +274,14 @@ impl Groups {
         &self,
         group_id: &str,
         ask: impl FnOnce(Rc<Coordinator>, Rc<SliceDriver>) -> F + Send + 'static,
-    ) -> Result<R, GroupError>
+    ) -> Result<R, CoordinatorError>
     where
         R: Send + 'static,
-        F: Future<Output = Result<R, GroupError>> + 'static,
+        F: Future<Output = Result<R, CoordinatorError>> + 'static,
     {
         let (shard, slice) = self.place_of(group_id)?;
         let ask = move |part: Rc<Coordinator>| async move {
-            let slice = part.slice(slice).ok_or(GroupError::NotCoordinator)?;
+            let slice = part.slice(slice).ok_or(CoordinatorError::NotCoordinator)?;
             ask(part, slice).await
         };
         self.parts.on_async(shard, Lane::Kafka, ask).await
@@ -290,13 +293,16 @@ impl Groups {
         &self,
         items: Vec<T>,
         group_of: impl Fn(&T) -> &String,
-        verb: impl Fn(&Coordinator, &mut Slice, &T, Now, &mut Effects) -> Result<R, GroupError> + Copy + Send + 'static,
-    ) -> Vec<Result<R, GroupError>>
+        verb: impl Fn(&Coordinator, &mut Slice, &T, Now, &mut Effects) -> Result<R, CoordinatorError>
+        + Copy
+        + Send
+        + 'static,
+    ) -> Vec<Result<R, CoordinatorError>>
     where
         T: Send + 'static,
         R: Send + 'static,
     {
-        let mut answers: Vec<Option<Result<R, GroupError>>> = items.iter().map(|_| None).collect();
+        let mut answers: Vec<Option<Result<R, CoordinatorError>>> = items.iter().map(|_| None).collect();
         let mut owned = Vec::with_capacity(items.len());
         for (at, item) in items.into_iter().enumerate() {
             match self.place_of(group_of(&item)) {
@@ -316,17 +322,17 @@ impl Groups {
 }
 
 /// Returns the groups that match `filter`, or the error, for each slice of a shard.
-fn listed(part: &Coordinator, filter: &ListFilter) -> Vec<Result<Vec<ListedGroup>, GroupError>> {
+fn listed(part: &Coordinator, filter: &ListFilter) -> Vec<Result<Vec<ListedGroup>, CoordinatorError>> {
     part.slices().iter().map(|slice| slice.look(|slice: &Slice| slice.list(filter))).collect()
 }
 
-fn reply(listed: impl Iterator<Item = Result<Vec<ListedGroup>, GroupError>>) -> ListReply {
+fn reply(listed: impl Iterator<Item = Result<Vec<ListedGroup>, CoordinatorError>>) -> ListReply {
     let mut reply = ListReply { error: None, groups: Vec::new() };
     for listed in listed {
         match listed {
             Ok(groups) => reply.groups.extend(groups),
             // Another broker leads this slice and lists its groups.
-            Err(GroupError::NotCoordinator) => {}
+            Err(CoordinatorError::NotCoordinator) => {}
             Err(error) => reply.error = Some(error),
         }
     }
@@ -341,8 +347,8 @@ async fn ask_all<T, R>(
     part: Rc<Coordinator>,
     known: Revision,
     items: Vec<(PartitionId, T)>,
-    verb: impl Fn(&Coordinator, &mut Slice, &T, Now, &mut Effects) -> Result<R, GroupError>,
-) -> Vec<Result<R, GroupError>> {
+    verb: impl Fn(&Coordinator, &mut Slice, &T, Now, &mut Effects) -> Result<R, CoordinatorError>,
+) -> Vec<Result<R, CoordinatorError>> {
     if let Err(error) = part.until_known(known).await {
         return items.iter().map(|_| Err(error)).collect();
     }
@@ -351,7 +357,7 @@ async fn ask_all<T, R>(
         let slice = part.slice(id);
         let answer = match &slice {
             Some(slice) => slice.carry_out(|slice, now, effects| verb(&part, slice, &item, now, effects)).flatten(),
-            None => Err(GroupError::NotCoordinator),
+            None => Err(CoordinatorError::NotCoordinator),
         };
         asked.push((id, slice, answer));
     }
@@ -364,7 +370,7 @@ async fn ask_all<T, R>(
             if confirmed.contains(&id) || slice.confirm_leadership().await {
                 confirmed.insert(id);
             } else {
-                answer = Err(GroupError::NotCoordinator);
+                answer = Err(CoordinatorError::NotCoordinator);
             }
         }
         answers.push(answer);

@@ -68,7 +68,7 @@ pub use clock::{Now, Tick};
 pub use config::GroupConfig;
 pub use consumer_request::*;
 pub use coordinator::Coordinator;
-pub use error::GroupError;
+pub use error::CoordinatorError;
 pub use group::{Answer, Cause, Effects, EventKind, GroupEvent, Why};
 pub use groups::{Groups, ListReply};
 pub use lag::{GroupLag, Readable, TopicLag};

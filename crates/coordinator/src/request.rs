@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use ailurus_model::TopicId;
 use bytes::Bytes;
 
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 
 /// Identifies a parked request. The driver chooses the token and waits for its answer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -69,7 +69,7 @@ pub struct JoinedMember {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct JoinReply {
     /// The error, or `None` on success.
-    pub error: Option<GroupError>,
+    pub error: Option<CoordinatorError>,
     /// The group's new generation, or -1 with an error.
     pub generation: i32,
     /// The group's protocol type. `None` with an error.
@@ -89,7 +89,7 @@ pub struct JoinReply {
 
 impl JoinReply {
     /// Creates a refusal for `member_id`.
-    pub fn refused(member_id: impl Into<String>, error: GroupError) -> Self {
+    pub fn refused(member_id: impl Into<String>, error: CoordinatorError) -> Self {
         JoinReply {
             error: Some(error),
             generation: -1,
@@ -126,7 +126,7 @@ pub struct SyncRequest {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SyncReply {
     /// The error, or `None` on success.
-    pub error: Option<GroupError>,
+    pub error: Option<CoordinatorError>,
     /// The group's protocol type. `None` with an error.
     pub protocol_type: Option<String>,
     /// The chosen protocol. `None` with an error.
@@ -137,7 +137,7 @@ pub struct SyncReply {
 
 impl SyncReply {
     /// Creates a refusal.
-    pub fn refused(error: GroupError) -> Self {
+    pub fn refused(error: CoordinatorError) -> Self {
         SyncReply { error: Some(error), protocol_type: None, protocol_name: None, assignment: Bytes::new() }
     }
 }
@@ -178,10 +178,10 @@ pub struct LeaveRequest {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LeaveReply {
     /// The error, if the whole request was refused.
-    pub error: Option<GroupError>,
+    pub error: Option<CoordinatorError>,
     /// The result for each member, in the order of the request. Empty if the whole request was
     /// refused.
-    pub members: Vec<(LeavingMember, Option<GroupError>)>,
+    pub members: Vec<(LeavingMember, Option<CoordinatorError>)>,
 }
 
 /// An offset to commit.
@@ -224,35 +224,35 @@ pub struct CommitRequest {
 
 /// The result for each partition of a request, by topic and in the order of the request. `None`
 /// means success.
-pub type PartitionErrors = Vec<(String, Vec<(i32, Option<GroupError>)>)>;
+pub type PartitionErrors = Vec<(String, Vec<(i32, Option<CoordinatorError>)>)>;
 
 /// A reply that can be turned into a refusal, in case the records on which it depends cannot be
 /// made durable.
 pub trait Refuse {
     /// Replaces the content of the reply with `error`.
-    fn refuse(&mut self, error: GroupError);
+    fn refuse(&mut self, error: CoordinatorError);
 }
 
 /// For operations that send all replies under tokens.
 impl Refuse for () {
-    fn refuse(&mut self, _: GroupError) {}
+    fn refuse(&mut self, _: CoordinatorError) {}
 }
 
-impl<T> Refuse for Result<T, GroupError> {
-    fn refuse(&mut self, error: GroupError) {
+impl<T> Refuse for Result<T, CoordinatorError> {
+    fn refuse(&mut self, error: CoordinatorError) {
         *self = Err(error);
     }
 }
 
 impl Refuse for LeaveReply {
-    fn refuse(&mut self, error: GroupError) {
+    fn refuse(&mut self, error: CoordinatorError) {
         *self = LeaveReply { error: Some(error), members: Vec::new() };
     }
 }
 
 /// Partitions that already have an error keep it.
 impl Refuse for PartitionErrors {
-    fn refuse(&mut self, error: GroupError) {
+    fn refuse(&mut self, error: CoordinatorError) {
         for (_, result) in self.iter_mut().flat_map(|(_, partitions)| partitions) {
             result.get_or_insert(error);
         }
@@ -365,7 +365,7 @@ pub struct DescribedMember {
 pub struct DescribedGroup {
     /// The error, if any. GROUP_ID_NOT_FOUND is sent only from v6 on; earlier versions rely on the
     /// state `Dead`.
-    pub error: Option<GroupError>,
+    pub error: Option<CoordinatorError>,
     /// The group's id.
     pub group_id: String,
     /// The group's state.
@@ -380,7 +380,7 @@ pub struct DescribedGroup {
 
 impl DescribedGroup {
     /// Creates the description of a group that cannot be shown.
-    pub fn refused(group_id: impl Into<String>, error: GroupError) -> Self {
+    pub fn refused(group_id: impl Into<String>, error: CoordinatorError) -> Self {
         DescribedGroup {
             error: Some(error),
             group_id: group_id.into(),

@@ -19,7 +19,7 @@ use ailurus_replica::Receipt;
 use ailurus_rt as rt;
 
 use crate::clock::{Now, Tick};
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::request::Refuse;
 use crate::slice_log::{Loaded, LogRecord, SliceLog};
 
@@ -49,7 +49,13 @@ pub(crate) trait Stm: Sized + 'static {
     fn appended(&mut self, now: Now, records: &[Self::Record], effects: &mut Self::Effects);
 
     /// Handles the records of a decision that the log has refused.
-    fn append_failed(&mut self, now: Now, records: &[Self::Record], error: GroupError, effects: &mut Self::Effects);
+    fn append_failed(
+        &mut self,
+        now: Now,
+        records: &[Self::Record],
+        error: CoordinatorError,
+        effects: &mut Self::Effects,
+    );
 
     /// Returns the time at which [`Stm::on_time`] must be called next.
     fn next_deadline(&self) -> Option<Tick>;
@@ -58,7 +64,7 @@ pub(crate) trait Stm: Sized + 'static {
     fn on_time(&mut self, now: Now, effects: &mut Self::Effects);
 
     /// Drops the state. Waiting requests are refused with `error`.
-    fn close(self, error: GroupError) -> Self::Effects;
+    fn close(self, error: CoordinatorError) -> Self::Effects;
 
     /// Carries out the effects other than records. They depend on the records up to `last`.
     fn deliver(outlet: &Self::Outlet, effects: Self::Effects, last: Option<Receipt>);
@@ -173,11 +179,11 @@ impl<S: Stm> Runtime<S> {
 
     /// Closes the slice. Waiting requests are answered with `NOT_COORDINATOR`.
     pub(crate) fn close(&self) {
-        self.drop_state(GroupError::NotCoordinator);
+        self.drop_state(CoordinatorError::NotCoordinator);
         drop(self.tasks.take());
     }
 
-    fn drop_state(&self, error: GroupError) {
+    fn drop_state(&self, error: CoordinatorError) {
         if let State::Ready(stm) = self.state.replace(State::Closed) {
             S::deliver(&self.outlet, stm.close(error), None);
         }
@@ -187,29 +193,29 @@ impl<S: Stm> Runtime<S> {
     pub(crate) async fn ask<R: Refuse>(
         &self,
         verb: impl FnOnce(&mut S, Now, &mut S::Effects) -> R,
-    ) -> Result<R, GroupError> {
+    ) -> Result<R, CoordinatorError> {
         let mut result = self.carry_out(verb)?;
         self.until_acked(&mut result).await;
         Ok(result)
     }
 
     /// Checks that the slice is loaded and that its partition still leads.
-    pub(crate) fn check_serving(&self) -> Result<(), GroupError> {
+    pub(crate) fn check_serving(&self) -> Result<(), CoordinatorError> {
         self.look(|_| ())
     }
 
     /// Reads the state of the slice without waiting for commits.
-    pub(crate) fn look<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, GroupError> {
+    pub(crate) fn look<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, CoordinatorError> {
         match &*self.state.borrow() {
             State::Ready(stm) if self.log.leads() => Ok(look(stm)),
-            State::Loading => Err(GroupError::CoordinatorLoadInProgress),
+            State::Loading => Err(CoordinatorError::CoordinatorLoadInProgress),
             State::Ready(_) => {
                 // The partition lost its leadership, and may have regained it in a later term. Then
                 // the slice must be loaded again.
                 self.attention.notify_all();
-                Err(GroupError::NotCoordinator)
+                Err(CoordinatorError::NotCoordinator)
             }
-            State::Closed => Err(GroupError::NotCoordinator),
+            State::Closed => Err(CoordinatorError::NotCoordinator),
         }
     }
 
@@ -217,7 +223,7 @@ impl<S: Stm> Runtime<S> {
     pub(crate) fn carry_out<R: Refuse>(
         &self,
         verb: impl FnOnce(&mut S, Now, &mut S::Effects) -> R,
-    ) -> Result<R, GroupError> {
+    ) -> Result<R, CoordinatorError> {
         self.step(|stm, now, effects| {
             let mut result = verb(stm, now, effects);
             if let Some(error) = self.store(stm, now, effects) {
@@ -228,7 +234,7 @@ impl<S: Stm> Runtime<S> {
     }
 
     /// Appends and replays the records of a decision. Returns the error if the log refuses some.
-    fn store(&self, stm: &mut S, now: Now, effects: &mut S::Effects) -> Option<GroupError> {
+    fn store(&self, stm: &mut S, now: Now, effects: &mut S::Effects) -> Option<CoordinatorError> {
         let records = S::take_records(effects);
         if records.is_empty() {
             return None;
@@ -244,10 +250,10 @@ impl<S: Stm> Runtime<S> {
 
     /// Runs one atomic step that appends and replays its records itself. Then sets the timer and
     /// delivers the other effects.
-    pub(crate) fn step<R>(&self, step: impl FnOnce(&mut S, Now, &mut S::Effects) -> R) -> Result<R, GroupError> {
+    pub(crate) fn step<R>(&self, step: impl FnOnce(&mut S, Now, &mut S::Effects) -> R) -> Result<R, CoordinatorError> {
         self.check_serving()?;
         let mut state = self.state.borrow_mut();
-        let State::Ready(stm) = &mut *state else { return Err(GroupError::NotCoordinator) };
+        let State::Ready(stm) = &mut *state else { return Err(CoordinatorError::NotCoordinator) };
         let mut effects = S::Effects::default();
         let result = step(stm, now(), &mut effects);
         let deadline = stm.next_deadline();
@@ -303,8 +309,10 @@ impl<S: Stm> Runtime<S> {
 }
 
 /// Waits until this shard has memory for more appends.
-pub(crate) async fn until_space(cluster: &Cluster) -> Result<(), GroupError> {
-    rt::timeout(SPACE_WAIT_MAX, cluster.until_space()).await.map_err(|rt::Elapsed| GroupError::CoordinatorNotAvailable)
+pub(crate) async fn until_space(cluster: &Cluster) -> Result<(), CoordinatorError> {
+    rt::timeout(SPACE_WAIT_MAX, cluster.until_space())
+        .await
+        .map_err(|rt::Elapsed| CoordinatorError::CoordinatorNotAvailable)
 }
 
 const NANOS_PER_MS: u64 = 1_000_000;

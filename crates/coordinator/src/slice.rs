@@ -30,7 +30,7 @@ use crate::config::GroupConfig;
 use crate::consumer_request::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,
 };
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::{Record, string_fits};
 use crate::group::{Cx, Effects, Group, Joining, group_bytes};
 use crate::lag::{GroupLag, Readable};
@@ -141,10 +141,10 @@ impl Slice {
         group_id: &str,
         effects: &mut Effects,
         decide: impl FnOnce(&ShareGroups) -> Decision,
-    ) -> Result<(), GroupError> {
+    ) -> Result<(), CoordinatorError> {
         // Pending offsets create their group when their transaction commits.
         if self.groups.contains_key(group_id) || !self.pending.keys_of(group_id).is_empty() {
-            return Err(GroupError::GroupIdNotFound);
+            return Err(CoordinatorError::GroupIdNotFound);
         }
         effects.records.extend(records(group_id, decide(&self.shares)?));
         Ok(())
@@ -159,7 +159,7 @@ impl Slice {
         }
         let group_id = request.group_id.clone();
         if !self.groups.contains_key(group_id.as_str()) && !request.member_id.is_empty() {
-            effects.join(token, JoinReply::refused(request.member_id, GroupError::UnknownMemberId));
+            effects.join(token, JoinReply::refused(request.member_id, CoordinatorError::UnknownMemberId));
             return;
         }
         let name = request.instance_id.as_deref().unwrap_or(&request.client_id);
@@ -168,16 +168,16 @@ impl Slice {
         self.rearm(&group_id);
     }
 
-    fn check_join(&self, request: &JoinRequest) -> Result<(), GroupError> {
+    fn check_join(&self, request: &JoinRequest) -> Result<(), CoordinatorError> {
         if request.group_id.is_empty() {
-            return Err(GroupError::InvalidGroupId);
+            return Err(CoordinatorError::InvalidGroupId);
         }
         if self.shares.contains(&request.group_id) {
-            return Err(GroupError::InconsistentGroupProtocol);
+            return Err(CoordinatorError::InconsistentGroupProtocol);
         }
         let bounds = self.config.min_session_timeout_ms..=self.config.max_session_timeout_ms;
         if !bounds.contains(&request.session_timeout_ms) {
-            return Err(GroupError::InvalidSessionTimeout);
+            return Err(CoordinatorError::InvalidSessionTimeout);
         }
         let fits_id = |name: &str| name.len() + UUID_SUFFIX_LEN <= i16::MAX as usize;
         let fits = string_fits(&request.group_id)
@@ -190,13 +190,13 @@ impl Slice {
             && request.protocols.iter().all(|protocol| string_fits(&protocol.name))
             && request.protocols.iter().map(|protocol| protocol.metadata.len()).sum::<usize>() <= METADATA_BYTES_MAX;
         if !fits {
-            return Err(GroupError::InvalidRequest);
+            return Err(CoordinatorError::InvalidRequest);
         }
         let more = match self.groups.get(request.group_id.as_str()) {
             Some(slot) => slot.group.bytes_added(request),
             None => group_bytes(&request.group_id) + Group::new(Rc::from("")).bytes_added(request),
         };
-        if self.has_space(more) { Ok(()) } else { Err(GroupError::GroupMaxSizeReached) }
+        if self.has_space(more) { Ok(()) } else { Err(CoordinatorError::GroupMaxSizeReached) }
     }
 
     fn has_space(&self, more: u64) -> bool {
@@ -218,7 +218,7 @@ impl Slice {
         let more = self.group(&group_id).assignment_bytes_added(&request);
         if !self.has_space(more) {
             // Same error as for a group that does not fit into a record.
-            effects.sync(token, SyncReply::refused(GroupError::UnknownServerError));
+            effects.sync(token, SyncReply::refused(CoordinatorError::UnknownServerError));
             return;
         }
         self.with_group(now, &group_id, effects, |group, cx| group.sync(cx, token, request));
@@ -226,7 +226,12 @@ impl Slice {
     }
 
     /// Handles Heartbeat.
-    pub fn heartbeat(&mut self, now: Now, request: &HeartbeatRequest, effects: &mut Effects) -> Result<(), GroupError> {
+    pub fn heartbeat(
+        &mut self,
+        now: Now,
+        request: &HeartbeatRequest,
+        effects: &mut Effects,
+    ) -> Result<(), CoordinatorError> {
         self.check_known(&request.group_id)?;
         let result = self.with_group(now, &request.group_id, effects, |group, cx| group.heartbeat(cx, request));
         // In a classic group, a heartbeat only postpones a deadline, and the timer checks the
@@ -247,7 +252,7 @@ impl Slice {
         request.check(&self.config)?;
         let group_id = request.group_id.clone();
         if self.shares.contains(&group_id) {
-            return Err(GroupRefusal::new(GroupError::GroupIdNotFound, "the group is a share group"));
+            return Err(GroupRefusal::new(CoordinatorError::GroupIdNotFound, "the group is a share group"));
         }
         if request.member_epoch != JOIN_EPOCH {
             self.check_exists(&group_id)?;
@@ -261,8 +266,8 @@ impl Slice {
     pub fn leave(&mut self, now: Now, request: LeaveRequest, effects: &mut Effects) -> LeaveReply {
         let LeaveRequest { group_id, members } = request;
         match self.check_known(&group_id) {
-            Err(GroupError::UnknownMemberId) => {
-                let unknown = members.into_iter().map(|member| (member, Some(GroupError::UnknownMemberId)));
+            Err(CoordinatorError::UnknownMemberId) => {
+                let unknown = members.into_iter().map(|member| (member, Some(CoordinatorError::UnknownMemberId)));
                 return LeaveReply { error: None, members: unknown.collect() };
             }
             Err(error) => return LeaveReply { error: Some(error), members: Vec::new() },
@@ -274,22 +279,22 @@ impl Slice {
     }
 
     /// Checks that the group id is not empty and that the group exists, for requests of members.
-    fn check_known(&self, group_id: &str) -> Result<(), GroupError> {
+    fn check_known(&self, group_id: &str) -> Result<(), CoordinatorError> {
         if group_id.is_empty() {
-            return Err(GroupError::InvalidGroupId);
+            return Err(CoordinatorError::InvalidGroupId);
         }
-        if self.groups.contains_key(group_id) { Ok(()) } else { Err(GroupError::UnknownMemberId) }
+        if self.groups.contains_key(group_id) { Ok(()) } else { Err(CoordinatorError::UnknownMemberId) }
     }
 
     /// Handles OffsetCommit. The group id may be empty, because old consumers commit without one.
     pub fn commit(&mut self, now: Now, request: CommitRequest, effects: &mut Effects) -> PartitionErrors {
         let checked = match self.groups.get(request.group_id.as_str()) {
             Some(slot) => slot.group.check_commit(&request),
-            None if self.shares.contains(&request.group_id) => Err(GroupError::GroupIdNotFound),
-            None if !string_fits(&request.group_id) => Err(GroupError::InvalidGroupId),
+            None if self.shares.contains(&request.group_id) => Err(CoordinatorError::GroupIdNotFound),
+            None if !string_fits(&request.group_id) => Err(CoordinatorError::InvalidGroupId),
             None if request.generation < 0 => Ok(()),
             // The group no longer exists. The error makes the member join again.
-            None => Err(GroupError::IllegalGeneration),
+            None => Err(CoordinatorError::IllegalGeneration),
         };
         let topics = request.topics.iter().map(|(topic, partitions)| (topic.as_str(), partitions.len()));
         let more = match self.groups.get(request.group_id.as_str()) {
@@ -297,7 +302,7 @@ impl Slice {
             None => group_bytes(&request.group_id) + Group::new(Rc::from("")).offsets().commit_bytes_added(&request),
         };
         let storable = is_storable(&request.group_id, topics) && self.has_space(more);
-        let checked = checked.and(if storable { Ok(()) } else { Err(GroupError::InvalidCommitOffsetSize) });
+        let checked = checked.and(if storable { Ok(()) } else { Err(CoordinatorError::InvalidCommitOffsetSize) });
         if let Err(error) = checked {
             let refuse = |partition: crate::request::CommitPartition| (partition.partition, Some(error));
             let topics = request.topics.into_iter();
@@ -321,11 +326,11 @@ impl Slice {
         &self,
         request: &FetchRequest,
         there: impl Fn(&str, TopicId) -> bool,
-    ) -> Result<FetchedTopics, GroupError> {
+    ) -> Result<FetchedTopics, CoordinatorError> {
         let fetched = match self.groups.get(request.group_id.as_str()) {
             Some(slot) => slot.group.check_fetch(request).map(|()| slot.group.offsets().fetch(request, there))?,
             None if request.member_epoch >= 0 || self.shares.contains(&request.group_id) => {
-                return Err(GroupError::GroupIdNotFound);
+                return Err(CoordinatorError::GroupIdNotFound);
             }
             None => Group::new(Rc::from("")).offsets().fetch(request, there),
         };
@@ -338,17 +343,17 @@ impl Slice {
         now: Now,
         request: OffsetDeleteRequest,
         effects: &mut Effects,
-    ) -> Result<PartitionErrors, GroupError> {
+    ) -> Result<PartitionErrors, CoordinatorError> {
         let group_id = request.group_id.clone();
         self.check_exists(&group_id)?;
         if !is_storable(&group_id, request.topics.iter().map(|(topic, all)| (topic.as_str(), all.len()))) {
-            return Err(GroupError::InvalidRequest);
+            return Err(CoordinatorError::InvalidRequest);
         }
         self.with_group(now, &group_id, effects, |group, cx| group.delete_offsets(cx, request))
     }
 
     /// Handles DeleteGroups for one group.
-    pub fn delete(&mut self, now: Now, group_id: &str, effects: &mut Effects) -> Result<(), GroupError> {
+    pub fn delete(&mut self, now: Now, group_id: &str, effects: &mut Effects) -> Result<(), CoordinatorError> {
         if self.shares.contains(group_id) {
             return self.decide_share(group_id, effects, |shares| shares.delete(group_id));
         }
@@ -358,20 +363,20 @@ impl Slice {
         Ok(())
     }
 
-    fn check_exists(&self, group_id: &str) -> Result<(), GroupError> {
-        if self.groups.contains_key(group_id) { Ok(()) } else { Err(GroupError::GroupIdNotFound) }
+    fn check_exists(&self, group_id: &str) -> Result<(), CoordinatorError> {
+        if self.groups.contains_key(group_id) { Ok(()) } else { Err(CoordinatorError::GroupIdNotFound) }
     }
 
     /// Handles DescribeGroups for one group.
     pub fn describe(&self, group_id: &str) -> DescribedGroup {
         let described = self.groups.get(group_id).and_then(|slot| slot.group.describe());
-        described.unwrap_or_else(|| DescribedGroup::refused(group_id, GroupError::GroupIdNotFound))
+        described.unwrap_or_else(|| DescribedGroup::refused(group_id, CoordinatorError::GroupIdNotFound))
     }
 
     /// Handles ConsumerGroupDescribe for one group.
-    pub fn describe_consumers(&self, group_id: &str) -> Result<DescribedConsumerGroup, GroupError> {
-        let slot = self.groups.get(group_id).ok_or(GroupError::GroupIdNotFound)?;
-        slot.group.describe_consumers(&*self.catalog, &self.config).ok_or(GroupError::GroupIdNotFound)
+    pub fn describe_consumers(&self, group_id: &str) -> Result<DescribedConsumerGroup, CoordinatorError> {
+        let slot = self.groups.get(group_id).ok_or(CoordinatorError::GroupIdNotFound)?;
+        slot.group.describe_consumers(&*self.catalog, &self.config).ok_or(CoordinatorError::GroupIdNotFound)
     }
 
     /// Returns the number of members and the lag of a group, or `None` if the group does not exist.
@@ -529,7 +534,7 @@ impl Slice {
     /// Handles a failed append of a decision's records. Refuses the parked requests that wait for
     /// these records. The driver must refuse the answers of the decision itself
     /// ([`crate::Refuse`]).
-    pub fn append_failed(&mut self, now: Now, records: &[Record], error: GroupError, effects: &mut Effects) {
+    pub fn append_failed(&mut self, now: Now, records: &[Record], error: CoordinatorError, effects: &mut Effects) {
         for record in records.iter().filter(|record| matches!(record, Record::Group { .. } | Record::Consumer { .. })) {
             if self.groups.contains_key(record.group()) {
                 self.with_group(now, record.group(), effects, |group, cx| group.append_failed(cx, error));
@@ -540,7 +545,7 @@ impl Slice {
 
     /// Drops all state, because another broker now leads the partition. All parked requests are
     /// answered with `error`.
-    pub fn close(mut self, error: GroupError) -> Effects {
+    pub fn close(mut self, error: CoordinatorError) -> Effects {
         let mut effects = Effects::default();
         for slot in self.groups.values_mut() {
             slot.group.abandon(&mut effects, error);

@@ -10,7 +10,7 @@ use ailurus_record::{BatchBuilder, BatchHeader, Limits, RecordError, read_record
 use ailurus_replica::{AckOutcome, Receipt};
 use bytes::Bytes;
 
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::FormatError;
 
 /// A batch is closed once its records have this many bytes. A decision may have any number of
@@ -69,7 +69,7 @@ pub(crate) struct Appended {
     /// Number of records that were appended. These are always the first ones.
     pub(crate) count: usize,
     /// The reason why the remaining records were refused.
-    pub(crate) refused: Option<GroupError>,
+    pub(crate) refused: Option<CoordinatorError>,
 }
 
 /// The reason why a slice could not be loaded.
@@ -170,11 +170,11 @@ impl SliceLog {
     }
 
     /// Waits until the records up to `receipt` are committed.
-    pub(crate) async fn until_acked(&self, receipt: Receipt) -> Result<(), GroupError> {
+    pub(crate) async fn until_acked(&self, receipt: Receipt) -> Result<(), CoordinatorError> {
         match self.partition.until_acked(receipt, Acks::All).await {
             AckOutcome::Acked => Ok(()),
-            AckOutcome::Truncated => Err(GroupError::NotCoordinator),
-            AckOutcome::Unknown => Err(GroupError::CoordinatorNotAvailable),
+            AckOutcome::Truncated => Err(CoordinatorError::NotCoordinator),
+            AckOutcome::Unknown => Err(CoordinatorError::CoordinatorNotAvailable),
         }
     }
 
@@ -273,22 +273,22 @@ fn batches(writer: Writer, records: &[impl LogRecord], unix_ms: i64) -> impl Ite
     })
 }
 
-fn error(refusal: &Refusal) -> GroupError {
+fn error(refusal: &Refusal) -> CoordinatorError {
     match refusal {
-        Refusal::NotLeader | Refusal::MayOvertake => GroupError::NotCoordinator,
+        Refusal::NotLeader | Refusal::MayOvertake => CoordinatorError::NotCoordinator,
         Refusal::DiskFull
         | Refusal::Offline
         | Refusal::Stalled
         | Refusal::Unverified(_)
-        | Refusal::TooManyTransactions => GroupError::CoordinatorNotAvailable,
-        Refusal::ProducerFenced { .. } => GroupError::InvalidProducerEpoch,
+        | Refusal::TooManyTransactions => CoordinatorError::CoordinatorNotAvailable,
+        Refusal::ProducerFenced { .. } => CoordinatorError::InvalidProducerEpoch,
         Refusal::TooLarge { .. }
         | Refusal::InvalidRecord(_)
         | Refusal::TransactionOpen
         | Refusal::CoordinatorFenced { .. }
         | Refusal::KeyMissing { .. }
         | Refusal::InvalidTimestamp { .. }
-        | Refusal::OutOfOrderSequence { .. } => GroupError::UnknownServerError,
+        | Refusal::OutOfOrderSequence { .. } => CoordinatorError::UnknownServerError,
     }
 }
 
@@ -371,7 +371,7 @@ mod tests {
             let other = append(&log_now, &[tombstone(2), tombstone(3)]);
             log_now.until_acked(other).await.unwrap();
             assert!(partition.high_watermark().unwrap() > lost.last);
-            assert_eq!(log.until_acked(lost).await, Err(GroupError::NotCoordinator));
+            assert_eq!(log.until_acked(lost).await, Err(CoordinatorError::NotCoordinator));
             assert_eq!(log.until_acked(kept).await, Ok(()));
         })
         .finished();

@@ -16,7 +16,7 @@ use ailurus_cluster::plan::NewTopic;
 use ailurus_cluster::{Cluster, ClusterOptions, OFFSETS_TOPIC, node};
 use ailurus_coordinator::format::{CommittedOffset, Record};
 use ailurus_coordinator::{
-    CommitPartition, CommitRequest, FetchRequest, GroupError, GroupState, Groups, HeartbeatRequest, JoinReply,
+    CommitPartition, CommitRequest, CoordinatorError, FetchRequest, GroupState, Groups, HeartbeatRequest, JoinReply,
     JoinRequest, LeaveRequest, LeavingMember, ListFilter, Protocol, SyncReply, SyncRequest,
 };
 use ailurus_model::{PartitionId, TopicId};
@@ -201,7 +201,7 @@ fn two_members_rebalance_on_any_shard() {
             let (other_group, other) = (group.clone(), rt::TaskClass::Kafka);
             let second = rt::spawn(other, async move { groups.join(join(&other_group, "")).await });
             broker.until(async |groups| groups.heartbeat(heartbeat(&group, &first)).await.is_err()).await;
-            assert_eq!(groups.heartbeat(heartbeat(&group, &first)).await, Err(GroupError::RebalanceInProgress));
+            assert_eq!(groups.heartbeat(heartbeat(&group, &first)).await, Err(CoordinatorError::RebalanceInProgress));
             let first = groups.join(join(&group, &first.member_id)).await;
             let second = second.await;
             assert_eq!((first.generation, second.generation), (2, 2));
@@ -224,7 +224,7 @@ fn two_members_rebalance_on_any_shard() {
         for (group, id) in described.iter().zip(&ids).take(SLICES as usize) {
             assert_eq!((&group.group_id, group.state, group.members.len()), (id, GroupState::Stable, 2));
         }
-        assert_eq!(described[SLICES as usize].error, Some(GroupError::GroupIdNotFound));
+        assert_eq!(described[SLICES as usize].error, Some(CoordinatorError::GroupIdNotFound));
         broker.stop().await;
     });
 }
@@ -368,7 +368,7 @@ fn silent_members_and_old_offsets_expire() {
         rt::sleep(Duration::from_secs(9)).await;
         assert_eq!(groups.heartbeat(heartbeat(&group, &member)).await, Ok(()));
         rt::sleep(Duration::from_secs(11)).await;
-        assert_eq!(groups.heartbeat(heartbeat(&group, &member)).await, Err(GroupError::UnknownMemberId));
+        assert_eq!(groups.heartbeat(heartbeat(&group, &member)).await, Err(CoordinatorError::UnknownMemberId));
         assert_eq!(groups.describe(vec![group.clone()]).await[0].state, GroupState::Empty);
         assert_eq!(committed(groups, &group).await, Some(7));
         // Expired offsets are removed every ten minutes.
@@ -710,14 +710,14 @@ fn no_coordinator_exists_without_the_offsets_topic() {
         let broker = Broker::start(&[]).await;
         let groups = broker.groups;
         assert_eq!(groups.partition_of("g"), None);
-        let unavailable = Some(GroupError::CoordinatorNotAvailable);
+        let unavailable = Some(CoordinatorError::CoordinatorNotAvailable);
         let joined = groups.join(join("g", "")).await;
         assert_eq!(joined.error, unavailable);
         assert_eq!(groups.sync(sync("g", &joined, &[])).await.error, unavailable);
         assert_eq!(groups.heartbeat(heartbeat("g", &joined)).await.err(), unavailable);
         assert_eq!(groups.commit(commit("g", 1)).await, vec![("t".to_owned(), vec![(0, unavailable)])]);
-        assert_eq!(groups.fetch(vec![all_of("g")]).await, vec![Err(GroupError::CoordinatorNotAvailable)]);
-        assert_eq!(groups.delete(vec!["g".to_owned()]).await, vec![Err(GroupError::CoordinatorNotAvailable)]);
+        assert_eq!(groups.fetch(vec![all_of("g")]).await, vec![Err(CoordinatorError::CoordinatorNotAvailable)]);
+        assert_eq!(groups.delete(vec!["g".to_owned()]).await, vec![Err(CoordinatorError::CoordinatorNotAvailable)]);
         assert_eq!(groups.list(ListFilter::default()).await.groups, vec![]);
         broker.stop().await;
     });
@@ -738,7 +738,7 @@ fn parked_requests_are_answered_when_the_broker_stops() {
             .until(async |groups| groups.describe(vec![group.clone()]).await[0].state == GroupState::PreparingRebalance)
             .await;
         broker.stop().await;
-        assert_eq!(waiting.await.error, Some(GroupError::NotCoordinator));
+        assert_eq!(waiting.await.error, Some(CoordinatorError::NotCoordinator));
     });
 }
 
@@ -753,14 +753,14 @@ fn one_request_can_delete_many_groups() {
         }
         let member = lone_member(groups, &ids[3]).await;
         let mut results = groups.delete(ids.clone()).await;
-        assert_eq!(results.remove(3), Err(GroupError::NonEmptyGroup));
+        assert_eq!(results.remove(3), Err(CoordinatorError::NonEmptyGroup));
         assert!(results.iter().all(Result::is_ok));
         let leaving = LeavingMember { member_id: member.member_id, instance_id: None };
         let left = groups.leave(LeaveRequest { group_id: ids[3].clone(), members: vec![leaving] }).await;
         assert_eq!((left.error, left.members[0].1), (None, None));
         assert_eq!(
             groups.delete(vec![ids[3].clone(), ids[0].clone()]).await,
-            [Ok(()), Err(GroupError::GroupIdNotFound)]
+            [Ok(()), Err(CoordinatorError::GroupIdNotFound)]
         );
         assert_eq!(groups.list(ListFilter::default()).await.groups, vec![]);
         broker.stop().await;

@@ -4,7 +4,7 @@
 
 use ailurus_cluster::command::ConfigRefusal;
 use ailurus_cluster::plan::TopicRefusal;
-use ailurus_coordinator::GroupError;
+use ailurus_coordinator::CoordinatorError;
 use ailurus_coordinator::share::ShareError;
 use ailurus_coordinator::transaction::{MarkerError, TransactionError};
 use ailurus_partition::{EpochMismatch, ReadError, Refusal, Refused};
@@ -17,7 +17,7 @@ use ailurus_wire::{ErrorCode, Str};
 pub(crate) type Explained = (ErrorCode, String);
 
 /// Returns the code for the result of an operation on a consumer group. `None` stands for success.
-pub(crate) fn of_group(error: Option<GroupError>) -> ErrorCode {
+pub(crate) fn of_group(error: Option<CoordinatorError>) -> ErrorCode {
     error.map_or(ErrorCode::None, ErrorCode::from)
 }
 
@@ -87,12 +87,12 @@ pub(crate) fn fields(error: Option<Explained>) -> (ErrorCode, Option<Str>) {
 }
 
 /// Returns the code and the reason for a request that the coordinator of a share group has refused.
-pub(crate) fn of_share_group(error: GroupError) -> Explained {
+pub(crate) fn of_share_group(error: CoordinatorError) -> Explained {
     let code = ErrorCode::from(error);
     match error {
-        GroupError::GroupIdNotFound => of_share(ShareError::NoGroup),
-        GroupError::InvalidCommitOffsetSize => of_share(ShareError::NoMemory),
-        GroupError::GroupMaxSizeReached => {
+        CoordinatorError::GroupIdNotFound => of_share(ShareError::NoGroup),
+        CoordinatorError::InvalidCommitOffsetSize => of_share(ShareError::NoMemory),
+        CoordinatorError::GroupMaxSizeReached => {
             (code, "the group has group.share.max.size members, or the broker's memory for groups is used up".into())
         }
         _ => (code, code.message().into()),

@@ -3,7 +3,7 @@
 use crate::catalog::Catalog;
 use crate::clock::Now;
 use crate::config::GroupConfig;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::Record;
 use crate::group::event::GroupEvent;
 use crate::request::{JoinReply, Refuse, SyncReply, Token};
@@ -18,7 +18,7 @@ pub enum Answer {
 }
 
 impl Refuse for Answer {
-    fn refuse(&mut self, error: GroupError) {
+    fn refuse(&mut self, error: CoordinatorError) {
         match self {
             Answer::Join(reply) => *reply = JoinReply::refused(std::mem::take(&mut reply.member_id), error),
             Answer::Sync(reply) => *reply = SyncReply::refused(error),

@@ -21,7 +21,7 @@ use crate::config::GroupConfig;
 use crate::consumer_request::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,
 };
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::consumer::ConsumerRecord;
 use crate::format::{CommittedOffset, GroupMetadata};
 use crate::group::classic::ClassicGroup;
@@ -135,7 +135,7 @@ impl Group {
         cx.effects.sync(token, reply);
     }
 
-    pub(crate) fn heartbeat(&mut self, cx: &mut Cx<'_>, request: &HeartbeatRequest) -> Result<(), GroupError> {
+    pub(crate) fn heartbeat(&mut self, cx: &mut Cx<'_>, request: &HeartbeatRequest) -> Result<(), CoordinatorError> {
         match &mut self.consumer {
             Some(consumer) => consumer.classic_heartbeat(cx, request),
             None => self.classic.heartbeat(cx, request),
@@ -154,7 +154,7 @@ impl Group {
                 ConsumerGroup::new(self.id.clone()).upgrade_and_join(cx, &self.classic, request)
             }
             // The member was removed, and the group has become a classic one since.
-            None => Err(GroupError::UnknownMemberId.into()),
+            None => Err(CoordinatorError::UnknownMemberId.into()),
         }
     }
 
@@ -162,7 +162,7 @@ impl Group {
         &mut self,
         cx: &mut Cx<'_>,
         leaving: Vec<LeavingMember>,
-    ) -> Vec<(LeavingMember, Option<GroupError>)> {
+    ) -> Vec<(LeavingMember, Option<CoordinatorError>)> {
         match &mut self.consumer {
             Some(consumer) => consumer.classic_leave(cx, leaving),
             None => self.classic.leave(cx, leaving),
@@ -174,13 +174,13 @@ impl Group {
     /// Members commit with their id and their generation or epoch. Clients without group membership
     /// (tools, consumers that assign partitions to themselves) commit without them, as long as the
     /// group has no members. Old producers cannot name a member, so a transaction never has to.
-    pub(crate) fn check_commit(&self, request: &CommitRequest) -> Result<(), GroupError> {
+    pub(crate) fn check_commit(&self, request: &CommitRequest) -> Result<(), CoordinatorError> {
         let names_member = request.generation >= 0 || !request.member_id.is_empty() || request.instance_id.is_some();
         if request.generation < 0 && self.is_empty() {
             return Ok(());
         }
         if !names_member {
-            return if request.transactional { Ok(()) } else { Err(GroupError::UnknownMemberId) };
+            return if request.transactional { Ok(()) } else { Err(CoordinatorError::UnknownMemberId) };
         }
         match &self.consumer {
             Some(consumer) => consumer.check_commit(request),
@@ -189,7 +189,7 @@ impl Group {
     }
 
     /// Checks whether the client may fetch offsets. A classic group allows it to all clients.
-    pub(crate) fn check_fetch(&self, request: &FetchRequest) -> Result<(), GroupError> {
+    pub(crate) fn check_fetch(&self, request: &FetchRequest) -> Result<(), CoordinatorError> {
         self.consumer.as_ref().map_or(Ok(()), |consumer| consumer.check_fetch(request))
     }
 
@@ -205,15 +205,15 @@ impl Group {
         &self,
         cx: &mut Cx<'_>,
         request: OffsetDeleteRequest,
-    ) -> Result<PartitionErrors, GroupError> {
+    ) -> Result<PartitionErrors, CoordinatorError> {
         let in_use = self.consumer.as_ref().map_or_else(|| self.classic.undeletable(), |it| Ok(it.in_use()))?;
         Ok(self.offsets.delete(cx, request, &in_use))
     }
 
     /// Handles DeleteGroups, by writing tombstones for all records of the group.
-    pub(crate) fn delete(&mut self, cx: &mut Cx<'_>) -> Result<(), GroupError> {
+    pub(crate) fn delete(&mut self, cx: &mut Cx<'_>) -> Result<(), CoordinatorError> {
         if !self.is_empty() {
-            return Err(GroupError::NonEmptyGroup);
+            return Err(CoordinatorError::NonEmptyGroup);
         }
         self.offsets.delete_all(cx);
         self.remove(cx);
@@ -278,7 +278,7 @@ impl Group {
     /// Applies a record of a consumer group.
     pub(crate) fn replay_consumer(&mut self, cx: &mut Cx<'_>, record: &ConsumerRecord) {
         if self.consumer.is_none() && !record.is_tombstone() {
-            self.reset_classic(cx, GroupError::RebalanceInProgress);
+            self.reset_classic(cx, CoordinatorError::RebalanceInProgress);
             self.consumer = Some(Box::new(ConsumerGroup::new(self.id.clone())));
         }
         if let Some(consumer) = &mut self.consumer {
@@ -287,7 +287,7 @@ impl Group {
         self.consumer.take_if(|consumer| consumer.is_blank());
     }
 
-    fn reset_classic(&mut self, cx: &mut Cx<'_>, error: GroupError) {
+    fn reset_classic(&mut self, cx: &mut Cx<'_>, error: CoordinatorError) {
         self.classic.abandon(cx.effects, error);
         self.classic = ClassicGroup::new(self.id.clone());
     }
@@ -306,7 +306,7 @@ impl Group {
     }
 
     /// Handles a failed append of a record that this group requested.
-    pub(crate) fn append_failed(&mut self, cx: &mut Cx<'_>, error: GroupError) {
+    pub(crate) fn append_failed(&mut self, cx: &mut Cx<'_>, error: CoordinatorError) {
         match self.consumer {
             // A classic group was about to replace the consumer group, and may have a member.
             Some(_) => self.reset_classic(cx, error),
@@ -315,7 +315,7 @@ impl Group {
     }
 
     /// Refuses all parked requests, because another broker now coordinates the group.
-    pub(crate) fn abandon(&mut self, effects: &mut Effects, error: GroupError) {
+    pub(crate) fn abandon(&mut self, effects: &mut Effects, error: CoordinatorError) {
         self.classic.abandon(effects, error);
     }
 }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use ailurus_model::TopicId;
 
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::{CommittedOffset, Record, string_fits};
 use crate::group::effects::Cx;
 use crate::lag::{Readable, TopicLag};
@@ -135,21 +135,21 @@ impl Offsets {
         for (topic, partitions) in request.topics {
             let mut results = Vec::with_capacity(partitions.len());
             if !string_fits(&topic) {
-                let refuse = |partition: CommitPartition| (partition.partition, Some(GroupError::InvalidRequest));
+                let refuse = |partition: CommitPartition| (partition.partition, Some(CoordinatorError::InvalidRequest));
                 answer.push((topic, partitions.into_iter().map(refuse).collect()));
                 continue;
             }
             let topic_id = request.topic_ids.get(&topic).copied();
             if topic_id == Some(None) {
                 let refuse =
-                    |partition: CommitPartition| (partition.partition, Some(GroupError::UnknownTopicOrPartition));
+                    |partition: CommitPartition| (partition.partition, Some(CoordinatorError::UnknownTopicOrPartition));
                 answer.push((topic, partitions.into_iter().map(refuse).collect()));
                 continue;
             }
             let topic_id = topic_id.flatten().unwrap_or(TopicId::NONE);
             for CommitPartition { partition, offset, leader_epoch, metadata } in partitions {
                 if metadata.encode_utf16().count() > cx.config.offset_metadata_max || !string_fits(&metadata) {
-                    results.push((partition, Some(GroupError::OffsetMetadataTooLarge)));
+                    results.push((partition, Some(CoordinatorError::OffsetMetadataTooLarge)));
                     continue;
                 }
                 let commit_timestamp = cx.now.unix_ms;
@@ -212,7 +212,7 @@ impl Offsets {
     pub(crate) fn delete(&self, cx: &mut Cx<'_>, request: OffsetDeleteRequest, in_use: &InUse) -> PartitionErrors {
         let mut answer = PartitionErrors::with_capacity(request.topics.len());
         for (topic, partitions) in request.topics {
-            let error = in_use.contains(&topic).then_some(GroupError::GroupSubscribedToTopic);
+            let error = in_use.contains(&topic).then_some(CoordinatorError::GroupSubscribedToTopic);
             for partition in
                 partitions.iter().filter(|partition| error.is_none() && self.offset(&topic, **partition).is_some())
             {

@@ -12,7 +12,7 @@ use super::request::{DescribedShareGroup, MembershipRules, ShareHeartbeat, Share
 use crate::catalog::Catalog;
 use crate::coordinator::Coordinator;
 use crate::driver::SliceDriver;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::group::Effects;
 use crate::groups::Groups;
 use crate::slice::Slice;
@@ -27,7 +27,7 @@ impl Groups {
     ///
     /// # Errors
     /// The error to return to the member.
-    pub async fn share_heartbeat(&self, request: ShareHeartbeat) -> Result<ShareHeartbeatReply, GroupError> {
+    pub async fn share_heartbeat(&self, request: ShareHeartbeat) -> Result<ShareHeartbeatReply, CoordinatorError> {
         let group_id = request.group_id.clone();
         let heartbeat = move |part: Rc<Coordinator>, slice: Rc<SliceDriver>| async move {
             let (cluster, group_id) = (&**part.cluster(), &request.group_id);
@@ -51,7 +51,7 @@ impl Groups {
     ///
     /// # Errors
     /// The error for the group.
-    pub async fn describe_share_group(&self, group_id: &str) -> Result<DescribedShareGroup, GroupError> {
+    pub async fn describe_share_group(&self, group_id: &str) -> Result<DescribedShareGroup, CoordinatorError> {
         self.administer(group_id, |slice, group_id, catalog, _| slice.shares().describe(group_id, catalog)).await
     }
 
@@ -59,7 +59,7 @@ impl Groups {
     ///
     /// # Errors
     /// The error for the group.
-    pub async fn share_progress(&self, group_id: &str) -> Result<GroupProgress, GroupError> {
+    pub async fn share_progress(&self, group_id: &str) -> Result<GroupProgress, CoordinatorError> {
         self.administer(group_id, |slice, group_id, catalog, _| Ok(slice.shares().progress(group_id, catalog))).await
     }
 
@@ -72,7 +72,7 @@ impl Groups {
         &self,
         group_id: &str,
         starts: BTreeMap<TopicIdPartition, Offset>,
-    ) -> Result<(), GroupError> {
+    ) -> Result<(), CoordinatorError> {
         assert!(starts.values().all(|start| *start >= Offset::ZERO), "the caller has checked the offsets");
         let set = move |slice: &mut Slice, group_id: &str, catalog: &dyn Catalog, effects: &mut Effects| {
             slice.decide_share(group_id, effects, |shares| shares.set_starts(group_id, &starts, catalog))
@@ -89,7 +89,7 @@ impl Groups {
         &self,
         group_id: &str,
         topics: BTreeSet<TopicId>,
-    ) -> Result<BTreeSet<TopicId>, GroupError> {
+    ) -> Result<BTreeSet<TopicId>, CoordinatorError> {
         let delete = move |slice: &mut Slice, group_id: &str, _: &dyn Catalog, effects: &mut Effects| {
             let stored = slice.shares().stored_topics(group_id);
             slice.decide_share(group_id, effects, |shares| shares.delete_topics(group_id, &topics))?;
@@ -102,17 +102,17 @@ impl Groups {
     async fn administer<R: Send + 'static>(
         &self,
         group_id: &str,
-        verb: impl FnOnce(&mut Slice, &str, &dyn Catalog, &mut Effects) -> Result<R, GroupError> + Send + 'static,
-    ) -> Result<R, GroupError> {
+        verb: impl FnOnce(&mut Slice, &str, &dyn Catalog, &mut Effects) -> Result<R, CoordinatorError> + Send + 'static,
+    ) -> Result<R, CoordinatorError> {
         if group_id.is_empty() {
-            return Err(GroupError::InvalidGroupId);
+            return Err(CoordinatorError::InvalidGroupId);
         }
         let (id, known) = (group_id.to_owned(), self.parts().local().cluster().revision());
         let administer = move |part: Rc<Coordinator>, slice: Rc<SliceDriver>| async move {
             part.until_commit(known).await?;
             let reply = slice.ask(|slice, _, effects| verb(slice, &id, &**part.cluster(), effects)).await?;
             // A coordinator that was replaced without knowing it would return an old state.
-            if slice.confirm_leadership().await { reply } else { Err(GroupError::NotCoordinator) }
+            if slice.confirm_leadership().await { reply } else { Err(CoordinatorError::NotCoordinator) }
         };
         self.on_part(group_id, administer).await
     }

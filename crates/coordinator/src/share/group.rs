@@ -19,7 +19,7 @@ use super::request::{
 };
 use crate::catalog::Catalog;
 use crate::clock::Tick;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::share::{ShareChange, ShareMember, SharePartitionState};
 use crate::lag::{GroupLag, Readable, TopicLag};
 
@@ -106,12 +106,14 @@ impl ShareGroup {
         request: &ShareHeartbeat,
         rules: MembershipRules,
         catalog: &dyn Catalog,
-    ) -> Result<Vec<ShareChange>, GroupError> {
+    ) -> Result<Vec<ShareChange>, CoordinatorError> {
         let known = self.members.get(request.member_id.as_str());
         match known {
-            None if request.member_epoch != JOIN => return Err(GroupError::UnknownMemberId),
-            None if self.members.len() >= rules.members_max => return Err(GroupError::GroupMaxSizeReached),
-            Some(member) if !self.accepts(member, request.member_epoch) => return Err(GroupError::FencedMemberEpoch),
+            None if request.member_epoch != JOIN => return Err(CoordinatorError::UnknownMemberId),
+            None if self.members.len() >= rules.members_max => return Err(CoordinatorError::GroupMaxSizeReached),
+            Some(member) if !self.accepts(member, request.member_epoch) => {
+                return Err(CoordinatorError::FencedMemberEpoch);
+            }
             _ => {}
         }
         let before = known.map(|member| &member.stored);
@@ -173,10 +175,10 @@ impl ShareGroup {
     }
 
     /// Decides about a member that leaves.
-    pub(super) fn leave(&self, member_id: &str) -> Result<Vec<ShareChange>, GroupError> {
+    pub(super) fn leave(&self, member_id: &str) -> Result<Vec<ShareChange>, CoordinatorError> {
         match self.members.contains_key(member_id) {
             true => Ok(vec![self.next_epoch(), ShareChange::Member(member_id.to_owned(), None)]),
-            false => Err(GroupError::UnknownMemberId),
+            false => Err(CoordinatorError::UnknownMemberId),
         }
     }
 

@@ -15,7 +15,7 @@ use super::request::{
 };
 use crate::catalog::Catalog;
 use crate::clock::Tick;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::Record;
 use crate::format::codec::string_fits;
 use crate::format::share::{Claim, ShareChange, SharePartitionState};
@@ -27,7 +27,7 @@ use crate::request::{GroupState, GroupType, ListedGroup};
 const REPEATED_BYTES_MAX: usize = 32 << 20;
 
 /// The changes of one group, or the reason why a request is refused.
-pub(crate) type Decision = Result<Vec<ShareChange>, GroupError>;
+pub(crate) type Decision = Result<Vec<ShareChange>, CoordinatorError>;
 
 /// The stored progress of a group in its partitions. `None` where it has none yet.
 pub type GroupProgress = BTreeMap<TopicIdPartition, Option<Progress>>;
@@ -73,18 +73,23 @@ impl ShareGroups {
         })
     }
 
-    fn group(&self, group_id: &str) -> Result<&ShareGroup, GroupError> {
-        self.groups.get(group_id).map(|slot| &slot.group).ok_or(GroupError::GroupIdNotFound)
+    fn group(&self, group_id: &str) -> Result<&ShareGroup, CoordinatorError> {
+        self.groups.get(group_id).map(|slot| &slot.group).ok_or(CoordinatorError::GroupIdNotFound)
     }
 
-    fn empty_group(&self, group_id: &str) -> Result<&ShareGroup, GroupError> {
+    fn empty_group(&self, group_id: &str) -> Result<&ShareGroup, CoordinatorError> {
         let group = self.group(group_id)?;
-        if group.is_empty() { Ok(group) } else { Err(GroupError::NonEmptyGroup) }
+        if group.is_empty() { Ok(group) } else { Err(CoordinatorError::NonEmptyGroup) }
     }
 
     /// Decides with the group, or with an empty one if it does not exist. Refuses with `full` if
     /// there is no memory for the changes.
-    fn decide_or_create(&self, group_id: &str, full: GroupError, decide: impl Fn(&ShareGroup) -> Decision) -> Decision {
+    fn decide_or_create(
+        &self,
+        group_id: &str,
+        full: CoordinatorError,
+        decide: impl Fn(&ShareGroup) -> Decision,
+    ) -> Decision {
         let decide = |group: &ShareGroup| {
             decide(group).and_then(|changes| if group.has_space(&changes) { Ok(changes) } else { Err(full) })
         };
@@ -102,14 +107,14 @@ impl ShareGroups {
         catalog: &dyn Catalog,
     ) -> Decision {
         if request.defect().is_some() {
-            return Err(GroupError::InvalidRequest);
+            return Err(CoordinatorError::InvalidRequest);
         }
         match request.member_epoch {
             LEAVE => self.group(&request.group_id)?.leave(&request.member_id),
-            epoch if epoch != JOIN && !self.contains(&request.group_id) => Err(GroupError::GroupIdNotFound),
+            epoch if epoch != JOIN && !self.contains(&request.group_id) => Err(CoordinatorError::GroupIdNotFound),
             _ => {
                 let heartbeat = |group: &ShareGroup| group.heartbeat(request, rules, catalog);
-                self.decide_or_create(&request.group_id, GroupError::GroupMaxSizeReached, heartbeat)
+                self.decide_or_create(&request.group_id, CoordinatorError::GroupMaxSizeReached, heartbeat)
             }
         }
     }
@@ -123,7 +128,11 @@ impl ShareGroups {
         slot.group.answer(now, request, catalog)
     }
 
-    pub(crate) fn describe(&self, group_id: &str, catalog: &dyn Catalog) -> Result<DescribedShareGroup, GroupError> {
+    pub(crate) fn describe(
+        &self,
+        group_id: &str,
+        catalog: &dyn Catalog,
+    ) -> Result<DescribedShareGroup, CoordinatorError> {
         Ok(self.group(group_id)?.describe(catalog))
     }
 
@@ -152,17 +161,19 @@ impl ShareGroups {
         let state = match (&request.verb, claimed.filter(|stored| stored.state_epoch == request.state_epoch)) {
             (LeaderVerb::Claim { .. }, _) if claimed.is_some() => return Ok(Vec::new()),
             (LeaderVerb::Claim { topic, leader_epoch }, _) => after_claim(stored, topic, *leader_epoch, request.claim)?,
-            (_, None) => return Err(GroupError::FencedStateEpoch),
+            (_, None) => return Err(CoordinatorError::FencedStateEpoch),
             (LeaderVerb::Check, _) => return Ok(Vec::new()),
             (LeaderVerb::Store { sequence, .. }, Some(stored)) if *sequence <= stored.sequence => return Ok(Vec::new()),
-            (LeaderVerb::Store { progress, .. }, _) if !progress.is_valid() => return Err(GroupError::InvalidRequest),
+            (LeaderVerb::Store { progress, .. }, _) if !progress.is_valid() => {
+                return Err(CoordinatorError::InvalidRequest);
+            }
             (LeaderVerb::Store { sequence, progress }, Some(stored)) => {
                 let topic = stored.topic.clone();
                 SharePartitionState { topic, sequence: *sequence, progress: Some(progress.clone()), ..*stored }
             }
         };
         let changes = vec![ShareChange::Partition(request.partition, Some(state))];
-        if group.has_space(&changes) { Ok(changes) } else { Err(GroupError::InvalidCommitOffsetSize) }
+        if group.has_space(&changes) { Ok(changes) } else { Err(CoordinatorError::InvalidCommitOffsetSize) }
     }
 
     /// Returns the state epoch and the stored progress of a share-partition.
@@ -180,12 +191,12 @@ impl ShareGroups {
         catalog: &dyn Catalog,
     ) -> Decision {
         if !string_fits(group_id) {
-            return Err(GroupError::InvalidGroupId);
+            return Err(CoordinatorError::InvalidGroupId);
         }
         if starts.len() * group_id.len() > REPEATED_BYTES_MAX {
-            return Err(GroupError::InvalidRequest);
+            return Err(CoordinatorError::InvalidRequest);
         }
-        self.decide_or_create(group_id, GroupError::InvalidCommitOffsetSize, |group| {
+        self.decide_or_create(group_id, CoordinatorError::InvalidCommitOffsetSize, |group| {
             let set = |(partition, start): (&TopicIdPartition, &Offset)| {
                 let topic = catalog.topic_by_id(partition.topic)?.name.to_string();
                 let epochs = group.partitions().get(partition).map(|stored| (stored.leader_epoch, stored.state_epoch));
@@ -198,7 +209,7 @@ impl ShareGroups {
             let creation = (!self.contains(group_id)).then_some(ShareChange::Epoch(Some(0)));
             match group.is_empty() {
                 true => Ok(creation.into_iter().chain(starts.iter().filter_map(set)).collect()),
-                false => Err(GroupError::NonEmptyGroup),
+                false => Err(CoordinatorError::NonEmptyGroup),
             }
         })
     }
@@ -292,9 +303,9 @@ fn after_claim(
     topic: &str,
     leader_epoch: Term,
     claim: Claim,
-) -> Result<SharePartitionState, GroupError> {
+) -> Result<SharePartitionState, CoordinatorError> {
     if stored.is_some_and(|stored| stored.leader_epoch > leader_epoch) {
-        return Err(GroupError::FencedLeaderEpoch);
+        return Err(CoordinatorError::FencedLeaderEpoch);
     }
     Ok(SharePartitionState {
         topic: topic.to_owned(),

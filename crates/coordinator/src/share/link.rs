@@ -9,7 +9,7 @@ use super::error::ShareError;
 use super::progress::Progress;
 use super::request::{Claimed, LeaderRequest, LeaderVerb};
 use crate::coordinator::Coordinator;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::share::Claim;
 use crate::routing;
 
@@ -91,10 +91,10 @@ impl Link {
             Err(error) => error,
         };
         Some(Err(match error {
-            GroupError::GroupIdNotFound => ShareError::NoGroup,
-            GroupError::FencedLeaderEpoch => ShareError::NotLeader,
-            GroupError::FencedStateEpoch => ShareError::Fenced,
-            GroupError::InvalidCommitOffsetSize => ShareError::NoMemory,
+            CoordinatorError::GroupIdNotFound => ShareError::NoGroup,
+            CoordinatorError::FencedLeaderEpoch => ShareError::NotLeader,
+            CoordinatorError::FencedStateEpoch => ShareError::Fenced,
+            CoordinatorError::InvalidCommitOffsetSize => ShareError::NoMemory,
             _ => return None,
         }))
     }

@@ -10,7 +10,7 @@ use ailurus_rt::{self as rt, LocalBoxFuture};
 use super::progress::PROGRESS_BYTES_MAX;
 use super::request::{Claimed, LeaderRequest, LeaderVerb};
 use crate::coordinator::Coordinator;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::group::Effects;
 use crate::routing::Service;
 use crate::slice::Slice;
@@ -23,7 +23,7 @@ impl Service for Coordinator {
     const RESPONSE_BYTES_MAX: u32 = PROGRESS_BYTES_MAX + ENVELOPE_BYTES_MAX;
     type Request = LeaderRequest;
     /// `Some` if the request is a claim.
-    type Response = Result<Option<Claimed>, GroupError>;
+    type Response = Result<Option<Claimed>, CoordinatorError>;
 
     fn cluster(&self) -> &Rc<Cluster> {
         Coordinator::cluster(self)
@@ -42,9 +42,9 @@ async fn serve(
     coordinator: &Coordinator,
     slice: TopicIdPartition,
     request: &LeaderRequest,
-) -> Result<Option<Claimed>, GroupError> {
+) -> Result<Option<Claimed>, CoordinatorError> {
     coordinator.until_commit(Revision::default()).await?;
-    let slice = coordinator.slice(slice.partition).ok_or(GroupError::NotCoordinator)?;
+    let slice = coordinator.slice(slice.partition).ok_or(CoordinatorError::NotCoordinator)?;
     let (group_id, is_claim) = (&request.group_id, matches!(request.verb, LeaderVerb::Claim { .. }));
     let serve = |slice: &mut Slice, _, effects: &mut Effects| {
         slice.decide_share(group_id, effects, |shares| shares.serve_leader(request))
@@ -55,7 +55,7 @@ async fn serve(
     slice.until_acked(&mut reply).await;
     // A check writes nothing, so a coordinator that was replaced would not notice it.
     if request.verb == LeaderVerb::Check && !slice.confirm_leadership().await {
-        return Err(GroupError::NotCoordinator);
+        return Err(CoordinatorError::NotCoordinator);
     }
     reply
 }

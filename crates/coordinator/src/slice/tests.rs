@@ -45,7 +45,7 @@ fn members_of_all_slices_share_their_memory() {
             other => unreachable!("a join without delay is answered: {other:?}"),
         }
     };
-    let full = Some(GroupError::GroupMaxSizeReached);
+    let full = Some(CoordinatorError::GroupMaxSizeReached);
     let (error, id) = join(&mut one, "g", "", 60_000);
     assert_eq!(error, None);
     assert_eq!(join(&mut other, "h", "", 60_000).0, full, "the slices count together");
@@ -85,7 +85,7 @@ fn offsets_share_the_memory_of_groups() {
         slice.appended(now, &std::mem::take(&mut effects.records), &mut effects);
         error
     };
-    let full = Some(GroupError::InvalidCommitOffsetSize);
+    let full = Some(CoordinatorError::InvalidCommitOffsetSize);
     let groups = (0..10).take_while(|group| commit(&mut slice, &format!("g{group}"), 0, "").is_none()).count();
     assert_eq!(groups, 4, "{} bytes", held.get());
     assert_eq!(commit(&mut slice, "g0", 0, ""), None, "an offset that is there may move on");
@@ -114,7 +114,7 @@ fn a_short_request_stores_no_large_state() {
         slice.commit(now, request, &mut effects)[0].1[0].1
     };
     assert_eq!(commit(&long, 1000), None);
-    assert_eq!(commit(&long, 1030), Some(GroupError::InvalidCommitOffsetSize));
+    assert_eq!(commit(&long, 1030), Some(CoordinatorError::InvalidCommitOffsetSize));
     assert_eq!(commit("g", 100_000), None, "who has many partitions has short names");
     let records = std::mem::take(&mut effects.records);
     assert_eq!(records.len(), 101_000);
@@ -124,7 +124,7 @@ fn a_short_request_stores_no_large_state() {
         let request = OffsetDeleteRequest { group_id: long.clone(), topics };
         slice.delete_offsets(now, request, &mut effects).err()
     };
-    assert_eq!((delete(1000), delete(1030)), (None, Some(GroupError::InvalidRequest)));
+    assert_eq!((delete(1000), delete(1030)), (None, Some(CoordinatorError::InvalidRequest)));
 }
 
 #[test]
@@ -155,8 +155,8 @@ fn strings_that_are_too_long_for_a_record_are_refused() {
         crate::Answer::Sync(_) => unreachable!("no member sent a sync request"),
     };
     let errors: Vec<_> = effects.answers.iter().map(|(_, answer)| error(answer)).collect();
-    let refused = Some(GroupError::InvalidRequest);
-    let asked = Some(GroupError::MemberIdRequired);
+    let refused = Some(CoordinatorError::InvalidRequest);
+    let asked = Some(CoordinatorError::MemberIdRequired);
     assert_eq!(errors, [asked, refused, refused, asked, refused]);
 
     let partition =
@@ -169,7 +169,10 @@ fn strings_that_are_too_long_for_a_record_are_refused() {
     };
     let mut effects = Effects::default();
     assert_eq!(slice.commit(now, commit("h", &longer), &mut effects)[0].1, [(0, refused)]);
-    assert_eq!(slice.commit(now, commit(&longer, "t"), &mut effects)[0].1, [(0, Some(GroupError::InvalidGroupId))]);
+    assert_eq!(
+        slice.commit(now, commit(&longer, "t"), &mut effects)[0].1,
+        [(0, Some(CoordinatorError::InvalidGroupId))]
+    );
     assert!(effects.records.is_empty());
     assert_eq!(slice.state("h"), GroupState::Dead);
 }
@@ -182,5 +185,5 @@ fn a_member_id_that_is_too_long_for_a_record_is_refused() {
         session_timeout_ms: 10_000,
         ..JoinRequest::default()
     };
-    assert_eq!(Slice::new(Rc::default()).check_join(&request), Err(GroupError::InvalidRequest));
+    assert_eq!(Slice::new(Rc::default()).check_join(&request), Err(CoordinatorError::InvalidRequest));
 }

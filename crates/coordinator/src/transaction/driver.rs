@@ -14,7 +14,7 @@ use super::format::TransactionRecord;
 use super::request::TransactionError;
 use super::stm::{Effects, TransactionStm};
 use crate::clock::{Now, Tick};
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::FormatError;
 use crate::runtime::{Runtime, Stm};
 use crate::slice_log::{Loaded, LogRecord};
@@ -79,7 +79,7 @@ impl Stm for TransactionStm {
         records.iter().for_each(|record| self.replay(now, record.clone(), effects));
     }
 
-    fn append_failed(&mut self, _: Now, _: &[TransactionRecord], _: GroupError, effects: &mut Effects) {
+    fn append_failed(&mut self, _: Now, _: &[TransactionRecord], _: CoordinatorError, effects: &mut Effects) {
         effects.timed_out.clear();
     }
 
@@ -91,7 +91,7 @@ impl Stm for TransactionStm {
         self.abort_overdue(now, effects);
     }
 
-    fn close(self, _: GroupError) -> Effects {
+    fn close(self, _: CoordinatorError) -> Effects {
         Effects { wakes: true, ..Effects::default() }
     }
 
@@ -129,7 +129,7 @@ impl TransactionDriver {
             // A coordinator that was replaced without knowing it would fence the current producer,
             // or verify a transaction that has ended. The commit of a new record rules that out.
             if !has_appended && !self.confirm_leadership().await {
-                return Err(GroupError::NotCoordinator.into());
+                return Err(CoordinatorError::NotCoordinator.into());
             }
             return result;
         }
@@ -146,8 +146,9 @@ impl TransactionDriver {
     pub(super) async fn sweep(self: Rc<Self>, interval: Duration) {
         loop {
             rt::sleep_coarse(interval).await;
-            let expire =
-                |stm: &mut TransactionStm, now, effects: &mut Effects| Ok::<_, GroupError>(stm.expire(now, effects));
+            let expire = |stm: &mut TransactionStm, now, effects: &mut Effects| {
+                Ok::<_, CoordinatorError>(stm.expire(now, effects))
+            };
             while self.ask(expire).await.flatten().is_ok_and(|removed| removed > 0) {}
         }
     }

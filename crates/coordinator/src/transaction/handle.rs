@@ -17,7 +17,7 @@ use super::rules::{End, Init};
 use super::service::TransactionService;
 use super::state::{Producer, Transaction, TransactionState, TransactionVersion};
 use super::stm::{TransactionCounts, TransactionStm};
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::groups::Groups;
 use crate::request::PartitionErrors;
 use crate::routing;
@@ -169,7 +169,7 @@ impl Transactions {
     ///
     /// # Errors
     /// A slice is still loading.
-    pub async fn list(&self, filter: TransactionFilter) -> Result<Vec<ListedTransaction>, GroupError> {
+    pub async fn list(&self, filter: TransactionFilter) -> Result<Vec<ListedTransaction>, CoordinatorError> {
         let this = *self;
         let list = move |_| {
             let filter = filter.clone();
@@ -183,12 +183,12 @@ impl Transactions {
     ///
     /// # Errors
     /// A slice is still loading.
-    pub async fn list_here(&self, filter: &TransactionFilter) -> Result<Vec<ListedTransaction>, GroupError> {
+    pub async fn list_here(&self, filter: &TransactionFilter) -> Result<Vec<ListedTransaction>, CoordinatorError> {
         let mut listed = Vec::new();
         for slice in self.parts.local().shard.slices.all() {
             match list_slice(&slice, filter, &mut listed).await {
                 // Another broker leads this slice and lists its ids.
-                Ok(()) | Err(GroupError::NotCoordinator) => {}
+                Ok(()) | Err(CoordinatorError::NotCoordinator) => {}
                 Err(error) => return Err(error),
             }
         }
@@ -216,8 +216,8 @@ impl Transactions {
         R: Send + 'static,
         F: Future<Output = Result<R, TransactionError>> + 'static,
     {
-        let partition = partition.ok_or(GroupError::CoordinatorNotAvailable)?;
-        let shard = self.parts.local().shard.cluster.shard_of(partition).ok_or(GroupError::NotCoordinator)?;
+        let partition = partition.ok_or(CoordinatorError::CoordinatorNotAvailable)?;
+        let shard = self.parts.local().shard.cluster.shard_of(partition).ok_or(CoordinatorError::NotCoordinator)?;
         self.parts.on_async(shard, Lane::Kafka, ask).await
     }
 }
@@ -228,7 +228,7 @@ async fn list_slice(
     slice: &TransactionDriver,
     filter: &TransactionFilter,
     listed: &mut Vec<ListedTransaction>,
-) -> Result<(), GroupError> {
+) -> Result<(), CoordinatorError> {
     let mut last: Rc<str> = Rc::from("");
     loop {
         let next = slice.look(|stm| {

@@ -11,7 +11,7 @@ use super::service::TransactionService;
 use super::state::{Partitions, Producer};
 use crate::clock::Tick;
 use crate::driver::SliceDriver;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::request::{CommitRequest, PartitionErrors, Refuse};
 use crate::slice_log::Writer;
 
@@ -37,8 +37,8 @@ pub(super) async fn commit(
 ) -> Result<PartitionErrors, TransactionError> {
     let TransactionalCommit { id, producer, how, mut offsets } = request;
     let groups = &service.groups;
-    let number = groups.partition_of(&offsets.group_id).ok_or(GroupError::CoordinatorNotAvailable)?.partition;
-    let driver = groups.slice(number).ok_or(GroupError::NotCoordinator)?;
+    let number = groups.partition_of(&offsets.group_id).ok_or(CoordinatorError::CoordinatorNotAvailable)?.partition;
+    let driver = groups.slice(number).ok_or(CoordinatorError::NotCoordinator)?;
     groups.until_commit(checked_at).await?;
     driver.check_serving()?;
     let partitions = Partitions::from([(OFFSETS_TOPIC.to_owned(), BTreeSet::from([number.0]))]);

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::state::{Partitions, Producer, Transaction, TransactionVersion};
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::pattern::Pattern;
 use crate::request::Refuse;
 
@@ -15,7 +15,7 @@ pub const VERIFICATIONS_MAX: usize = 2;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum TransactionError {
     /// The slice cannot serve the request at present.
-    Coordinator(GroupError),
+    Coordinator(CoordinatorError),
     /// The transactional id is empty or too long.
     InvalidId,
     /// The timeout is not positive, or above `transaction.max.timeout.ms`.
@@ -39,14 +39,14 @@ pub enum TransactionError {
     OldConnection,
 }
 
-impl From<GroupError> for TransactionError {
-    fn from(error: GroupError) -> Self {
+impl From<CoordinatorError> for TransactionError {
+    fn from(error: CoordinatorError) -> Self {
         TransactionError::Coordinator(error)
     }
 }
 
 impl<T> Refuse for Result<T, TransactionError> {
-    fn refuse(&mut self, error: GroupError) {
+    fn refuse(&mut self, error: CoordinatorError) {
         *self = Err(error.into());
     }
 }

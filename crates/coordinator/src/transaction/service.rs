@@ -20,7 +20,7 @@ use super::state::{Transaction, TransactionState};
 use super::stm::{Effects, TransactionStm};
 use crate::clock::Tick;
 use crate::coordinator::Coordinator;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::routing::{self, Service};
 use crate::runtime::{Runtime, tick_of};
 
@@ -89,7 +89,7 @@ impl TransactionService {
     /// Asks the coordinator of a transaction, on whichever broker it is; see
     /// [`TransactionShard::enlist`].
     pub(super) async fn enlist_anywhere(&self, request: Enlistment) -> Result<Offset, TransactionError> {
-        let unavailable = GroupError::CoordinatorNotAvailable;
+        let unavailable = CoordinatorError::CoordinatorNotAvailable;
         let _pass = self.gate.enter().map_err(|_| unavailable)?;
         let find = || self.shard.slices.partition_of(&request.id);
         if find().is_none() && !self.cluster().catch_up().await {
@@ -109,7 +109,7 @@ impl TransactionService {
     async fn enlist_here(&self, request: &Enlistment, topics: &[TopicId]) -> Result<Offset, TransactionError> {
         let are_known = topics.iter().all(|topic| self.cluster().state().topic_by_id(*topic).is_some());
         if !are_known && !self.cluster().catch_up().await {
-            return Err(GroupError::CoordinatorNotAvailable.into());
+            return Err(CoordinatorError::CoordinatorNotAvailable.into());
         }
         self.shard.enlist(request, None).await
     }
@@ -164,7 +164,7 @@ impl TransactionService {
     /// that it is complete. Gives up only if the slice is closed.
     async fn finish(self: Rc<Self>, slice: Rc<TransactionDriver>, id: Rc<str>) {
         let Ok(Some(transaction)) = slice.look(|stm| stm.get(&id).cloned()) else { return };
-        let (decided_at, mut decided) = (slice.log().end(), Ok::<(), GroupError>(()));
+        let (decided_at, mut decided) = (slice.log().end(), Ok::<(), CoordinatorError>(()));
         if !rt::planted!("send markers before the decision is committed") {
             slice.until_acked(&mut decided).await;
         }
@@ -180,7 +180,7 @@ impl TransactionService {
         };
         let complete = |stm: &mut TransactionStm, now, effects: &mut Effects| {
             stm.complete(now, &id, effects);
-            Ok::<(), GroupError>(())
+            Ok::<(), CoordinatorError>(())
         };
         let (mut pause, mut stuck_at) = (RETRY_MIN, Some(rt::now() + STUCK_TIME));
         while slice.check_serving().is_ok() {

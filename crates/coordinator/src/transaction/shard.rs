@@ -16,7 +16,7 @@ use super::driver::TransactionDriver;
 use super::request::{Enlistment, TransactionError};
 use super::stm::{Effects, Held, TransactionConfig, TransactionStm};
 use crate::clock::{Now, Tick};
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::runtime::until_space;
 use crate::slices::Slices;
 
@@ -59,9 +59,9 @@ impl TransactionShard {
     }
 
     /// Returns the slice of a transactional id, if this shard serves it.
-    pub(super) fn slice_of(&self, id: &str) -> Result<Rc<TransactionDriver>, GroupError> {
-        let partition = self.slices.partition_of(id).ok_or(GroupError::CoordinatorNotAvailable)?;
-        self.slices.get(partition.partition).ok_or(GroupError::NotCoordinator)
+    pub(super) fn slice_of(&self, id: &str) -> Result<Rc<TransactionDriver>, CoordinatorError> {
+        let partition = self.slices.partition_of(id).ok_or(CoordinatorError::CoordinatorNotAvailable)?;
+        self.slices.get(partition.partition).ok_or(CoordinatorError::NotCoordinator)
     }
 
     /// Decides a request about `id`; see [`TransactionDriver::decide`]. `verb` gets unused producer

@@ -9,9 +9,9 @@ use std::rc::Rc;
 use ailurus_coordinator::format::Record;
 use ailurus_coordinator::format::consumer::Partitions;
 use ailurus_coordinator::{
-    AWAY_EPOCH, Answer, Catalog, ConsumerHeartbeat, Effects, GroupConfig, GroupError, GroupState, HeartbeatRequest,
-    JoinReply, JoinRequest, JoinedMember, LEAVE_EPOCH, LeaveRequest, LeavingMember, MemoryCatalog, Now, Protocol,
-    Refuse, Slice, SyncReply, SyncRequest, Tick, Token,
+    AWAY_EPOCH, Answer, Catalog, ConsumerHeartbeat, CoordinatorError, Effects, GroupConfig, GroupState,
+    HeartbeatRequest, JoinReply, JoinRequest, JoinedMember, LEAVE_EPOCH, LeaveRequest, LeavingMember, MemoryCatalog,
+    Now, Protocol, Refuse, Slice, SyncReply, SyncRequest, Tick, Token,
 };
 use ailurus_model::{PartitionId, Revision, TopicId, TopicIdPartition};
 use bytes::{Buf, BufMut, Bytes};
@@ -131,11 +131,11 @@ impl Client {
         *self = Client { kind: self.kind, topics: self.topics, id: self.id.clone(), ..Client::default() };
     }
 
-    fn classic_failed(&mut self, error: GroupError) {
-        if matches!(error, GroupError::UnknownMemberId | GroupError::IllegalGeneration) {
+    fn classic_failed(&mut self, error: CoordinatorError) {
+        if matches!(error, CoordinatorError::UnknownMemberId | CoordinatorError::IllegalGeneration) {
             self.start_over();
         }
-        if error == GroupError::UnknownMemberId {
+        if error == CoordinatorError::UnknownMemberId {
             self.id.clear();
         }
         self.next = Next::Join;
@@ -179,7 +179,7 @@ impl World {
         let mut result = verb(&mut self.slice, now, &mut effects);
         let mut records = std::mem::take(&mut effects.records);
         if let Some(kept) = self.fail_next.take_if(|kept| *kept < records.len()) {
-            let error = GroupError::CoordinatorNotAvailable;
+            let error = CoordinatorError::CoordinatorNotAvailable;
             effects.answers.iter_mut().for_each(|(_, answer)| answer.refuse(error));
             result.refuse(error);
             self.slice.append_failed(now, &records.split_off(kept), error, &mut effects);
@@ -304,9 +304,9 @@ impl World {
                     |(topic, numbers): (TopicId, Vec<i32>)| numbers.into_iter().map(move |it| partition(topic, it));
                 reply.assignment.into_iter().for_each(|it| client.receive(it.into_iter().flat_map(numbered).collect()));
             }
-            Err(GroupError::CoordinatorNotAvailable | GroupError::UnreleasedInstanceId) => {}
-            Err(GroupError::FencedMemberEpoch | GroupError::UnknownMemberId) => client.start_over(),
-            Err(GroupError::GroupIdNotFound) if client.epoch > 0 => client.start_over(),
+            Err(CoordinatorError::CoordinatorNotAvailable | CoordinatorError::UnreleasedInstanceId) => {}
+            Err(CoordinatorError::FencedMemberEpoch | CoordinatorError::UnknownMemberId) => client.start_over(),
+            Err(CoordinatorError::GroupIdNotFound) if client.epoch > 0 => client.start_over(),
             Err(error) => panic!("client {at} follows the protocol and gets {error}"),
         }
     }

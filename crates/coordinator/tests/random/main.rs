@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use ailurus_coordinator::format::Record;
 use ailurus_coordinator::{
-    Answer, CommitPartition, CommitRequest, Effects, FetchRequest, GroupConfig, GroupError, GroupState,
+    Answer, CommitPartition, CommitRequest, CoordinatorError, Effects, FetchRequest, GroupConfig, GroupState,
     HeartbeatRequest, JoinRequest, LeaveRequest, LeavingMember, ListFilter, Now, OffsetDeleteRequest, Protocol, Refuse,
     Slice, SyncRequest, Tick, Token,
 };
@@ -115,7 +115,7 @@ impl World {
         let records = std::mem::take(&mut effects.records);
         if self.fail_next && !records.is_empty() {
             self.fail_next = false;
-            let error = GroupError::CoordinatorNotAvailable;
+            let error = CoordinatorError::CoordinatorNotAvailable;
             effects.answers.iter_mut().for_each(|(_, answer)| answer.refuse(error));
             result.refuse(error);
             self.slice.append_failed(now, &records, error, &mut effects);
@@ -137,7 +137,7 @@ impl World {
         let client = self.parked.remove(&token.0).expect("a token is answered once");
         let Answer::Join(reply) = answer else { return };
         let group = self.clients[client].group;
-        if reply.error.is_none() || reply.error == Some(GroupError::MemberIdRequired) {
+        if reply.error.is_none() || reply.error == Some(CoordinatorError::MemberIdRequired) {
             self.clients[client].member_id.clone_from(&reply.member_id);
             self.clients[client].generation = reply.generation;
         }

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use ailurus_coordinator::format::consumer::{ConsumerRecord, Held, Partitions, by_topic};
-use ailurus_coordinator::{Catalog, ConsumerHeartbeat, GroupError, GroupState, MemoryCatalog, NamedPartitions};
+use ailurus_coordinator::{Catalog, ConsumerHeartbeat, CoordinatorError, GroupState, MemoryCatalog, NamedPartitions};
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 
 use crate::{Args, World};
@@ -134,7 +134,7 @@ impl World {
                 format!("epoch={}{}", reply.member_epoch, told.unwrap_or_default())
             }
             Err(refusal) => {
-                if matches!(refusal.error, GroupError::FencedMemberEpoch | GroupError::UnknownMemberId) {
+                if matches!(refusal.error, CoordinatorError::FencedMemberEpoch | CoordinatorError::UnknownMemberId) {
                     client.generation = 0;
                 }
                 format!("{}{}", refusal.error, refusal.message.map(|text| format!(": {text}")).unwrap_or_default())

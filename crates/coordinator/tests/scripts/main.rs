@@ -44,9 +44,10 @@ use std::rc::Rc;
 
 use ailurus_coordinator::format::{MemberMetadata, Record};
 use ailurus_coordinator::{
-    Answer, Catalog, Cause, CommitPartition, CommitRequest, Effects, EventKind, FetchRequest, GroupConfig, GroupError,
-    GroupEvent, GroupState, HeartbeatRequest, JoinReply, JoinRequest, LeaveRequest, LeavingMember, ListFilter, Now,
-    OffsetDeleteRequest, PartitionErrors, Protocol, Refuse, Slice, SyncReply, SyncRequest, Tick, Token,
+    Answer, Catalog, Cause, CommitPartition, CommitRequest, CoordinatorError, Effects, EventKind, FetchRequest,
+    GroupConfig, GroupEvent, GroupState, HeartbeatRequest, JoinReply, JoinRequest, LeaveRequest, LeavingMember,
+    ListFilter, Now, OffsetDeleteRequest, PartitionErrors, Protocol, Refuse, Slice, SyncReply, SyncRequest, Tick,
+    Token,
 };
 use ailurus_settings::MigrationPolicy;
 use bytes::Bytes;
@@ -64,7 +65,7 @@ struct World {
     tokens: u64,
     waiting: BTreeMap<u64, String>,
     clients: BTreeMap<String, Client>,
-    next_append: Option<GroupError>,
+    next_append: Option<CoordinatorError>,
     show_events: bool,
     consumers: Consumers,
     out: String,
@@ -203,7 +204,7 @@ impl World {
             }
             "after" => self.after(args.words[0].parse().expect("milliseconds")),
             "fail" => {
-                let error = GroupError::ALL.iter().find(|error| error.name() == args.words[0]);
+                let error = CoordinatorError::ALL.iter().find(|error| error.name() == args.words[0]);
                 self.next_append = Some(*error.expect("an error's name"));
             }
             "reload" => self.reload(),
@@ -401,7 +402,7 @@ impl World {
         }
         let request = LeaveRequest { group_id: args.group(), members };
         let reply = self.with_effects(|slice, now, fx| slice.leave(now, request, fx));
-        let show = |(member, error): &(LeavingMember, Option<GroupError>)| {
+        let show = |(member, error): &(LeavingMember, Option<CoordinatorError>)| {
             let instance =
                 member.instance_id.as_ref().map(|instance| format!("instance={instance} ")).unwrap_or_default();
             format!(" [{instance}id={} {}]", member.member_id, show_error(*error))
@@ -537,7 +538,7 @@ impl World {
     fn close(&mut self) {
         let empty = self.empty_slice();
         let slice = std::mem::replace(&mut self.slice, empty);
-        for (token, answer) in slice.close(GroupError::NotCoordinator).answers {
+        for (token, answer) in slice.close(CoordinatorError::NotCoordinator).answers {
             self.answer(token, answer);
         }
         assert!(self.waiting.is_empty(), "all that was parked is answered");
@@ -660,8 +661,8 @@ fn show_bytes(bytes: &[u8]) -> String {
     }
 }
 
-fn show_error(error: Option<GroupError>) -> &'static str {
-    error.map_or("ok", GroupError::name)
+fn show_error(error: Option<CoordinatorError>) -> &'static str {
+    error.map_or("ok", CoordinatorError::name)
 }
 
 fn show_event(event: &GroupEvent) -> String {

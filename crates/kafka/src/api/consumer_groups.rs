@@ -1,7 +1,8 @@
 //! Handles ConsumerGroupHeartbeat and ConsumerGroupDescribe (KIP-848). This module only translates.
 
 use ailurus_coordinator::{
-    ConsumerHeartbeat, DescribedConsumer, DescribedConsumerGroup, GroupError, GroupRefusal, JOIN_EPOCH, NamedPartitions,
+    ConsumerHeartbeat, CoordinatorError, DescribedConsumer, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,
+    NamedPartitions,
 };
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
@@ -28,7 +29,7 @@ pub(crate) async fn consumer_group_heartbeat(
     let owned_count: usize = body.topic_partitions.iter().flatten().map(|topic| topic.partitions.len()).sum();
     if owned_count + body.subscribed_topic_names.as_ref().map_or(0, Vec::len) > ENTRIES_MAX {
         let message = Some(format!("the request names more than {ENTRIES_MAX} topics and partitions").into());
-        return refused(request, &body.group_id, GroupRefusal { error: GroupError::InvalidRequest, message });
+        return refused(request, &body.group_id, GroupRefusal { error: CoordinatorError::InvalidRequest, message });
     }
     let heartbeat = translated(request, body);
     request.let_go_of_decoded();
@@ -77,7 +78,7 @@ fn translated(request: &Request, body: ConsumerGroupHeartbeatRequest) -> Consume
 /// Returns the response for a refusal, and logs it unless the member recovers by joining again.
 fn refused(request: &Request, group_id: &str, refusal: GroupRefusal) -> ConsumerGroupHeartbeatResponse {
     let GroupRefusal { error, message } = refusal;
-    if let Some(why) = message.as_ref().filter(|_| error != GroupError::FencedMemberEpoch) {
+    if let Some(why) = message.as_ref().filter(|_| error != CoordinatorError::FencedMemberEpoch) {
         request.log_refusal(format!("cannot be a member of group {}: {why}", rt::log_excerpt(group_id)));
     }
     let error_message = message.map(|message| message.into_owned().into());
@@ -91,12 +92,12 @@ pub(crate) async fn consumer_group_describe(
     let ids = once(body.group_ids, Str::clone);
     let found = request.groups().describe_consumers(ids.iter().map(Str::to_string).collect()).await;
     let operations = if body.include_authorized_operations { GROUP_OPERATIONS } else { i32::MIN };
-    let group = |(group_id, found): (Str, Result<_, GroupError>)| match found {
+    let group = |(group_id, found): (Str, Result<_, CoordinatorError>)| match found {
         Ok(group) => described_group(group_id, group, operations),
         Err(error) => {
             let error_code = ErrorCode::from(error);
             let why = || format!("consumer group {} not found", rt::log_excerpt(&group_id)).into();
-            let error_message = (error == GroupError::GroupIdNotFound).then(why);
+            let error_message = (error == CoordinatorError::GroupIdNotFound).then(why);
             describe::DescribedGroup { error_code, error_message, group_id, ..Default::default() }
         }
     };

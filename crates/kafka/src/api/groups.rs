@@ -6,7 +6,7 @@
 //! request meanwhile.
 
 use ailurus_coordinator::{
-    DescribedGroup, DescribedMember, GroupError, HeartbeatRequest, JoinRequest, LeaveRequest, LeavingMember,
+    CoordinatorError, DescribedGroup, DescribedMember, HeartbeatRequest, JoinRequest, LeaveRequest, LeavingMember,
     ListFilter, Protocol, SyncRequest,
 };
 use ailurus_rt as rt;
@@ -87,14 +87,16 @@ pub(crate) async fn join_group(
 
 /// Returns the reason why a client cannot become a member, if trying again will not help. Other
 /// errors are a normal part of joining.
-fn why_refused(error: GroupError) -> Option<&'static str> {
+fn why_refused(error: CoordinatorError) -> Option<&'static str> {
     match error {
-        GroupError::GroupMaxSizeReached => Some("the group is full, or the memory for members of groups is used up"),
-        GroupError::InconsistentGroupProtocol => Some("it shares no assignment strategy with the other members"),
-        GroupError::InvalidSessionTimeout => {
+        CoordinatorError::GroupMaxSizeReached => {
+            Some("the group is full, or the memory for members of groups is used up")
+        }
+        CoordinatorError::InconsistentGroupProtocol => Some("it shares no assignment strategy with the other members"),
+        CoordinatorError::InvalidSessionTimeout => {
             Some("its session timeout is not within group.min.session.timeout.ms and group.max.session.timeout.ms")
         }
-        GroupError::FencedInstanceId => Some("another member uses the same group.instance.id"),
+        CoordinatorError::FencedInstanceId => Some("another member uses the same group.instance.id"),
         _ => None,
     }
 }
@@ -160,7 +162,7 @@ pub(crate) async fn leave_group(
         let error = reply.error.or_else(|| reply.members.first().and_then(|(_, error)| *error));
         return leave_group::LeaveGroupResponse { error_code: errors::of_group(error), ..Default::default() };
     }
-    let member = |(member, error): (LeavingMember, Option<GroupError>)| leave_group::MemberResponse {
+    let member = |(member, error): (LeavingMember, Option<CoordinatorError>)| leave_group::MemberResponse {
         member_id: member.member_id.into(),
         group_instance_id: member.instance_id.map(Into::into),
         error_code: errors::of_group(error),
@@ -186,7 +188,7 @@ pub(crate) async fn describe_groups(
 fn described_group(group: DescribedGroup, version: i16, operations: i32) -> describe_groups::DescribedGroup {
     // A missing group is an error from version 6 on (KIP-1043). Earlier versions report it by the
     // state Dead.
-    let error = group.error.filter(|error| version >= 6 || *error != GroupError::GroupIdNotFound);
+    let error = group.error.filter(|error| version >= 6 || *error != CoordinatorError::GroupIdNotFound);
     let why = || Str::from(format!("group {} not found", group.group_id));
     let member = |member: DescribedMember| describe_groups::DescribedGroupMember {
         member_id: member.member_id.into(),
@@ -198,7 +200,7 @@ fn described_group(group: DescribedGroup, version: i16, operations: i32) -> desc
     };
     describe_groups::DescribedGroup {
         error_code: errors::of_group(error),
-        error_message: error.filter(|error| version >= 6 && *error == GroupError::GroupIdNotFound).map(|_| why()),
+        error_message: error.filter(|error| version >= 6 && *error == CoordinatorError::GroupIdNotFound).map(|_| why()),
         group_state: Str::from_static(group.state.name()),
         group_id: group.group_id.into(),
         protocol_type: group.protocol_type.into(),
@@ -240,7 +242,7 @@ pub(crate) async fn delete_groups(
     body: delete_groups::DeleteGroupsRequest,
 ) -> delete_groups::DeleteGroupsResponse {
     let results = request.groups().delete(body.groups_names.iter().map(text).collect()).await;
-    let result = |(group_id, result): (Str, Result<(), GroupError>)| delete_groups::DeletableGroupResult {
+    let result = |(group_id, result): (Str, Result<(), CoordinatorError>)| delete_groups::DeletableGroupResult {
         group_id,
         error_code: errors::of_group(result.err()),
     };

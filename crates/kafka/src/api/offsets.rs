@@ -4,8 +4,8 @@
 use ailurus_cluster::Cluster;
 use ailurus_coordinator::transaction::{Enlist, Producer, TransactionVersion, TransactionalCommit};
 use ailurus_coordinator::{
-    CommitPartition, CommitRequest, FetchRequest, FetchedPartition, FetchedTopics, GroupError, OffsetDeleteRequest,
-    PartitionErrors,
+    CommitPartition, CommitRequest, CoordinatorError, FetchRequest, FetchedPartition, FetchedTopics,
+    OffsetDeleteRequest, PartitionErrors,
 };
 use ailurus_model::TopicId;
 use ailurus_wire::{ErrorCode, Str};
@@ -111,7 +111,8 @@ pub(crate) async fn offset_commit(
         true => Vec::new(),
         false => enqueued(request, groups.commit(commit)).await,
     };
-    let too_large = |(_, error): &(i32, Option<GroupError>)| *error == Some(GroupError::InvalidCommitOffsetSize);
+    let too_large =
+        |(_, error): &(i32, Option<CoordinatorError>)| *error == Some(CoordinatorError::InvalidCommitOffsetSize);
     if results.iter().flat_map(|(_, partitions)| partitions).any(too_large) {
         request.log_refusal("cannot commit offsets: the memory for groups is used up, or the request is too large");
     }
@@ -295,7 +296,7 @@ async fn fetch_groups(
             .map(|topics| named(topics.iter().map(|topic| (topic.name.clone(), topic.partition_indexes.clone())))),
     };
     let fetched = request.groups().fetch(groups.iter().map(fetch).collect()).await;
-    let group = |(group, fetched): (offset_fetch::OffsetFetchRequestGroup, Result<FetchedTopics, GroupError>)| {
+    let group = |(group, fetched): (offset_fetch::OffsetFetchRequestGroup, Result<FetchedTopics, CoordinatorError>)| {
         let error_code = errors::of_group(fetched.as_ref().err().copied());
         let topics = fetched.unwrap_or_default().into_iter().map(|(name, partitions)| fetched_topic(name, partitions));
         let topics = if has_ids { with_ids(cluster, topics, group.topics) } else { topics.collect() };

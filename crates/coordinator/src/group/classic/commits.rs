@@ -1,6 +1,6 @@
 //! The rules of a classic group for its offsets: who may commit, and which offsets are in use.
 
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::Record;
 use crate::group::classic::{ClassicGroup, Phase};
 use crate::group::offsets::InUse;
@@ -13,11 +13,11 @@ impl ClassicGroup {
     /// Commits are allowed in Preparing, because members commit before they release their
     /// partitions. In Completing, the partitions may already belong to other members. A producer
     /// cannot retry in the next generation, so its commit is accepted in Completing as well.
-    pub(crate) fn check_commit(&self, request: &CommitRequest) -> Result<(), GroupError> {
+    pub(crate) fn check_commit(&self, request: &CommitRequest) -> Result<(), CoordinatorError> {
         self.check_member(&request.member_id, request.instance_id.as_deref())?;
         self.check_generation(request.generation)?;
         match self.phase {
-            Phase::Completing { .. } if !request.transactional => Err(GroupError::RebalanceInProgress),
+            Phase::Completing { .. } if !request.transactional => Err(CoordinatorError::RebalanceInProgress),
             _ => Ok(()),
         }
     }
@@ -32,11 +32,11 @@ impl ClassicGroup {
     }
 
     /// Returns the offsets that OffsetDelete must not delete.
-    pub(crate) fn undeletable(&self) -> Result<InUse, GroupError> {
+    pub(crate) fn undeletable(&self) -> Result<InUse, CoordinatorError> {
         match self.phase {
             Phase::Empty => Ok(self.in_use()),
             _ if self.protocol_type() == subscription::CONSUMER => Ok(self.subscribed()),
-            _ => Err(GroupError::NonEmptyGroup),
+            _ => Err(CoordinatorError::NonEmptyGroup),
         }
     }
 

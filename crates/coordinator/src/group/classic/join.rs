@@ -1,6 +1,6 @@
 //! JoinGroup: admits members, gives them ids, and decides whether a rebalance starts.
 
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::Record;
 use crate::group::classic::member::{MEMBER_BYTES, Member, protocol_bytes};
 use crate::group::classic::{ClassicGroup, Phase};
@@ -27,11 +27,11 @@ impl ClassicGroup {
             // the latter.
             let itself = self.known(&request).filter(|known| member_id.is_empty() || known.id == member_id);
             let known_id = itself.map(|known| known.id.clone()).unwrap_or_default();
-            let gone = self.remove_member(cx, &known_id, GroupError::GroupMaxSizeReached);
+            let gone = self.remove_member(cx, &known_id, CoordinatorError::GroupMaxSizeReached);
             self.after_removal(cx, Cause::of(Why::TooLarge, &gone));
-            cx.effects.join(token, JoinReply::refused("", GroupError::GroupMaxSizeReached));
+            cx.effects.join(token, JoinReply::refused("", CoordinatorError::GroupMaxSizeReached));
         } else if !self.is_compatible(&request) {
-            cx.effects.join(token, JoinReply::refused(member_id, GroupError::InconsistentGroupProtocol));
+            cx.effects.join(token, JoinReply::refused(member_id, CoordinatorError::InconsistentGroupProtocol));
         } else if member_id.is_empty() {
             self.join_unknown(cx, token, fresh_id, request);
         } else if self.pending.contains_key(&member_id) && request.instance_id.is_none() {
@@ -97,7 +97,7 @@ impl ClassicGroup {
             // client would add another member (KIP-394).
             let patience = cx.now.tick.plus_ms(request.session_timeout_ms.max(0) as u64);
             self.pending.insert(fresh_id.clone(), patience);
-            cx.effects.join(token, JoinReply::refused(fresh_id, GroupError::MemberIdRequired));
+            cx.effects.join(token, JoinReply::refused(fresh_id, CoordinatorError::MemberIdRequired));
         } else {
             self.add_member(cx, token, fresh_id, &request);
         }
@@ -151,7 +151,7 @@ impl ClassicGroup {
         if let Some(before) = member.join.replace(token) {
             // The client has abandoned its earlier request. Answer it, so that nothing waits for it
             // forever.
-            cx.effects.join(before, JoinReply::refused(member_id, GroupError::RebalanceInProgress));
+            cx.effects.join(before, JoinReply::refused(member_id, CoordinatorError::RebalanceInProgress));
         }
         self.rebalance(cx, cause);
     }
@@ -265,7 +265,7 @@ impl ClassicGroup {
     /// Changes the id of a member from `old` to `new`. Requests that are parked under the old id
     /// are answered with FENCED_INSTANCE_ID.
     pub(super) fn rename_member(&mut self, cx: &mut Cx<'_>, old: &str, new: String) {
-        self.release(cx, old, GroupError::FencedInstanceId);
+        self.release(cx, old, CoordinatorError::FencedInstanceId);
         if self.is_leader(old) {
             self.leader = Some(new.clone());
         }

@@ -39,7 +39,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use crate::clock::{Now, Tick};
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::{GroupMetadata, MemberMetadata};
 pub(crate) use crate::group::classic::join::Joining;
 use crate::group::classic::member::{Member, Members};
@@ -171,7 +171,7 @@ impl ClassicGroup {
     }
 
     /// Refuses all parked requests, because another broker now coordinates the group.
-    pub(crate) fn abandon(&mut self, effects: &mut Effects, error: GroupError) {
+    pub(crate) fn abandon(&mut self, effects: &mut Effects, error: CoordinatorError) {
         for member in self.members.iter_mut() {
             if let Some(token) = member.join.take() {
                 effects.join(token, JoinReply::refused(member.id.clone(), error));
@@ -206,18 +206,18 @@ impl ClassicGroup {
 
     /// Checks that the member exists and, if `instance_id` is given, that it is the current member
     /// with this instance id.
-    fn check_member(&self, member_id: &str, instance_id: Option<&str>) -> Result<(), GroupError> {
+    fn check_member(&self, member_id: &str, instance_id: Option<&str>) -> Result<(), CoordinatorError> {
         if let Some(instance) = instance_id {
-            let known = self.members.instance(instance).ok_or(GroupError::UnknownMemberId)?;
+            let known = self.members.instance(instance).ok_or(CoordinatorError::UnknownMemberId)?;
             if known.id != member_id {
-                return Err(GroupError::FencedInstanceId);
+                return Err(CoordinatorError::FencedInstanceId);
             }
         }
-        self.members.get(member_id).map(|_| ()).ok_or(GroupError::UnknownMemberId)
+        self.members.get(member_id).map(|_| ()).ok_or(CoordinatorError::UnknownMemberId)
     }
 
-    fn check_generation(&self, generation: i32) -> Result<(), GroupError> {
-        if generation == self.generation { Ok(()) } else { Err(GroupError::IllegalGeneration) }
+    fn check_generation(&self, generation: i32) -> Result<(), CoordinatorError> {
+        if generation == self.generation { Ok(()) } else { Err(CoordinatorError::IllegalGeneration) }
     }
 
     fn event(&self, cx: &mut Cx<'_>, kind: EventKind) {

@@ -1,6 +1,6 @@
 //! Presence of members: heartbeats, leaving, and deadlines of members that stopped responding.
 
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::group::classic::member::Member;
 use crate::group::classic::{ClassicGroup, Phase};
 use crate::group::effects::Cx;
@@ -8,12 +8,12 @@ use crate::group::event::{Cause, EventKind, Why};
 use crate::request::{HeartbeatRequest, JoinReply, LeavingMember, SyncReply};
 
 impl ClassicGroup {
-    pub(crate) fn heartbeat(&mut self, cx: &mut Cx<'_>, request: &HeartbeatRequest) -> Result<(), GroupError> {
+    pub(crate) fn heartbeat(&mut self, cx: &mut Cx<'_>, request: &HeartbeatRequest) -> Result<(), CoordinatorError> {
         self.check_member(&request.member_id, request.instance_id.as_deref())?;
         self.check_generation(request.generation)?;
         self.heard_of(cx, &request.member_id);
         match self.phase {
-            Phase::Preparing { .. } => Err(GroupError::RebalanceInProgress),
+            Phase::Preparing { .. } => Err(CoordinatorError::RebalanceInProgress),
             // In Completing, a member may have received its join reply and send a heartbeat before
             // it syncs.
             Phase::Empty | Phase::Completing { .. } | Phase::Stable { .. } => Ok(()),
@@ -32,7 +32,7 @@ impl ClassicGroup {
         &mut self,
         cx: &mut Cx<'_>,
         leaving: Vec<LeavingMember>,
-    ) -> Vec<(LeavingMember, Option<GroupError>)> {
+    ) -> Vec<(LeavingMember, Option<CoordinatorError>)> {
         let mut gone = Vec::new();
         let result = leaving.into_iter().map(|member| {
             let left = self.leave_one(cx, &member);
@@ -47,25 +47,30 @@ impl ClassicGroup {
 
     /// Removes one member and returns it. Returns `None` if the member id had been given out but
     /// never joined.
-    fn leave_one(&mut self, cx: &mut Cx<'_>, leaving: &LeavingMember) -> Result<Option<Member>, GroupError> {
+    fn leave_one(&mut self, cx: &mut Cx<'_>, leaving: &LeavingMember) -> Result<Option<Member>, CoordinatorError> {
         let instance_id = leaving.instance_id.as_deref();
         if self.pending.remove(&leaving.member_id).is_some() {
             return Ok(None);
         }
         let member_id = match instance_id.filter(|_| leaving.member_id.is_empty()) {
             // An administrator removes a static member without knowing its member id.
-            Some(instance) => self.members.instance(instance).ok_or(GroupError::UnknownMemberId)?.id.clone(),
+            Some(instance) => self.members.instance(instance).ok_or(CoordinatorError::UnknownMemberId)?.id.clone(),
             None => {
                 self.check_member(&leaving.member_id, instance_id)?;
                 leaving.member_id.clone()
             }
         };
-        Ok(self.remove_member(cx, &member_id, GroupError::UnknownMemberId))
+        Ok(self.remove_member(cx, &member_id, CoordinatorError::UnknownMemberId))
     }
 
     /// Removes a member, refuses its parked requests, and returns it. The caller must call
     /// [`ClassicGroup::after_removal`] once all removals are done.
-    pub(super) fn remove_member(&mut self, cx: &mut Cx<'_>, member_id: &str, error: GroupError) -> Option<Member> {
+    pub(super) fn remove_member(
+        &mut self,
+        cx: &mut Cx<'_>,
+        member_id: &str,
+        error: CoordinatorError,
+    ) -> Option<Member> {
         self.release(cx, member_id, error);
         let removed = self.members.remove(member_id);
         if self.is_leader(member_id) {
@@ -75,7 +80,7 @@ impl ClassicGroup {
     }
 
     /// Refuses the parked requests of a member.
-    pub(super) fn release(&mut self, cx: &mut Cx<'_>, member_id: &str, error: GroupError) {
+    pub(super) fn release(&mut self, cx: &mut Cx<'_>, member_id: &str, error: CoordinatorError) {
         let Some(member) = self.members.get_mut(member_id) else { return };
         if let Some(token) = member.join.take() {
             cx.effects.join(token, JoinReply::refused(member_id, error));
@@ -128,6 +133,6 @@ impl ClassicGroup {
     }
 
     pub(super) fn remove_members(&mut self, cx: &mut Cx<'_>, ids: Vec<String>) -> Vec<Member> {
-        ids.iter().filter_map(|id| self.remove_member(cx, id, GroupError::UnknownMemberId)).collect()
+        ids.iter().filter_map(|id| self.remove_member(cx, id, CoordinatorError::UnknownMemberId)).collect()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::{GroupMetadata, Record};
 use crate::group::classic::{ClassicGroup, Initial, Phase};
 use crate::group::effects::Cx;
@@ -43,7 +43,7 @@ impl ClassicGroup {
         for member in self.members.iter_mut() {
             member.owes_sync = false;
             if let Some(token) = member.sync.take() {
-                cx.effects.sync(token, SyncReply::refused(GroupError::RebalanceInProgress));
+                cx.effects.sync(token, SyncReply::refused(CoordinatorError::RebalanceInProgress));
                 member.heard_of(cx.now.tick);
             }
         }

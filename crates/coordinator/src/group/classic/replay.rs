@@ -1,6 +1,6 @@
 //! Replay: the only code that changes the stored state of a group, always from a record in the log.
 
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::GroupMetadata;
 use crate::group::classic::member::Member;
 use crate::group::classic::{ClassicGroup, Phase};
@@ -45,14 +45,14 @@ impl ClassicGroup {
             !stored.members.iter().any(|stored| same(&stored))
         });
         for id in gone {
-            self.remove_member(cx, &id, GroupError::UnknownMemberId);
+            self.remove_member(cx, &id, CoordinatorError::UnknownMemberId);
         }
         for member in &stored.members {
             let known = member.instance_id.as_deref().and_then(|instance| self.members.instance(instance));
             if let Some(old) = known.map(|known| known.id.clone()).filter(|old| *old != member.member_id) {
                 // This broker never writes records in which instances exchange their member ids,
                 // but other programs may. The loop below adds the removed member again.
-                self.remove_member(cx, &member.member_id, GroupError::UnknownMemberId);
+                self.remove_member(cx, &member.member_id, CoordinatorError::UnknownMemberId);
                 self.rename_member(cx, &old, member.member_id.clone());
             }
         }
@@ -71,7 +71,7 @@ impl ClassicGroup {
     /// If requests are parked, the group is being upgraded, and their members join its successor.
     fn replay_removal(&mut self, cx: &mut Cx<'_>) {
         for id in self.members.ids(|_| true) {
-            self.remove_member(cx, &id, GroupError::RebalanceInProgress);
+            self.remove_member(cx, &id, CoordinatorError::RebalanceInProgress);
         }
         let pending = std::mem::take(&mut self.pending);
         *self = ClassicGroup { pending, ..ClassicGroup::new(self.id.clone()) };
@@ -90,7 +90,7 @@ impl ClassicGroup {
     }
 
     /// Handles a failed append of a record that this group requested.
-    pub(crate) fn append_failed(&mut self, cx: &mut Cx<'_>, error: GroupError) {
+    pub(crate) fn append_failed(&mut self, cx: &mut Cx<'_>, error: CoordinatorError) {
         if matches!(self.phase, Phase::Completing { .. }) {
             self.refuse_syncs(cx, error);
         }

@@ -2,7 +2,7 @@
 
 use ailurus_base::HashMap;
 
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::{GroupMetadata, Record};
 use crate::group::classic::{ClassicGroup, Phase};
 use crate::group::effects::Cx;
@@ -26,7 +26,7 @@ impl ClassicGroup {
         member.session_ends = None;
         if let Some(before) = member.sync.replace(token) {
             // The client has abandoned its earlier request.
-            cx.effects.sync(before, SyncReply::refused(GroupError::RebalanceInProgress));
+            cx.effects.sync(before, SyncReply::refused(CoordinatorError::RebalanceInProgress));
         }
         if self.is_leader(&request.member_id) {
             self.propose_assignment(cx, request);
@@ -40,7 +40,7 @@ impl ClassicGroup {
         then.saturating_sub(before) as u64
     }
 
-    fn check_sync(&self, request: &SyncRequest) -> Result<(), GroupError> {
+    fn check_sync(&self, request: &SyncRequest) -> Result<(), CoordinatorError> {
         self.check_member(&request.member_id, request.instance_id.as_deref())?;
         self.check_generation(request.generation)?;
         let differs = |asked: &Option<String>, has: &Option<String>| asked.is_some() && asked != has;
@@ -48,11 +48,11 @@ impl ClassicGroup {
         let is_other =
             differs(&request.protocol_name, &self.protocol) && !matches!(self.phase, Phase::Preparing { .. });
         if differs(&request.protocol_type, &self.protocol_type) || is_other {
-            return Err(GroupError::InconsistentGroupProtocol);
+            return Err(CoordinatorError::InconsistentGroupProtocol);
         }
         match self.phase {
-            Phase::Empty => Err(GroupError::UnknownMemberId),
-            Phase::Preparing { .. } => Err(GroupError::RebalanceInProgress),
+            Phase::Empty => Err(CoordinatorError::UnknownMemberId),
+            Phase::Preparing { .. } => Err(CoordinatorError::RebalanceInProgress),
             Phase::Completing { .. } | Phase::Stable { .. } => Ok(()),
         }
     }
@@ -64,7 +64,7 @@ impl ClassicGroup {
         let stored = self.snapshot(cx.now, |member| assigned.get(&member.id).cloned().unwrap_or_default());
         if !fits_record(&stored) {
             // Same error as Kafka's for a group that does not fit into a record.
-            return self.refuse_syncs(cx, GroupError::UnknownServerError);
+            return self.refuse_syncs(cx, CoordinatorError::UnknownServerError);
         }
         cx.effects.records.push(Record::Group { group: self.id.to_string(), value: Some(stored) });
     }
@@ -89,7 +89,7 @@ impl ClassicGroup {
 
     /// Refuses all parked SyncGroup requests, because the assignment could not be stored. Members
     /// that join again receive the same generation and sync again.
-    pub(super) fn refuse_syncs(&mut self, cx: &mut Cx<'_>, error: GroupError) {
+    pub(super) fn refuse_syncs(&mut self, cx: &mut Cx<'_>, error: CoordinatorError) {
         for id in self.members.ids(|member| member.sync.is_some()) {
             self.finish_sync(cx, &id, SyncReply::refused(error));
             if let Some(member) = self.members.get_mut(&id) {

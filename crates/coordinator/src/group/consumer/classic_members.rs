@@ -9,7 +9,7 @@ use std::rc::Rc;
 use bytes::Bytes;
 
 use crate::catalog::Catalog;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::consumer::{ClassicProfile, Partitions, Profile, Progress, Subscription};
 use crate::group::classic::Joining;
 use crate::group::consumer::ConsumerGroup;
@@ -27,16 +27,22 @@ impl ConsumerGroup {
         let id = if request.member_id.is_empty() { &fresh_id } else { &request.member_id };
         let reply = self.try_decide(cx, |group, cx| group.admit_classic(cx, &Rc::from(id.as_str()), &request));
         let refused = |error| match error {
-            GroupError::MemberIdRequired => JoinReply::refused(id, error),
+            CoordinatorError::MemberIdRequired => JoinReply::refused(id, error),
             _ => JoinReply::refused(&request.member_id, error),
         };
         cx.effects.join(token, reply.unwrap_or_else(refused));
     }
 
-    fn admit_classic(&mut self, cx: &mut Cx<'_>, id: &Rc<str>, request: &JoinRequest) -> Result<JoinReply, GroupError> {
+    fn admit_classic(
+        &mut self,
+        cx: &mut Cx<'_>,
+        id: &Rc<str>,
+        request: &JoinRequest,
+    ) -> Result<JoinReply, CoordinatorError> {
         let before = self.check_classic_join(cx, id, request)?;
-        let first = request.protocols.first().ok_or(GroupError::InconsistentGroupProtocol)?;
-        let subscription = ClassicSubscription::parse(&first.metadata).ok_or(GroupError::InconsistentGroupProtocol)?;
+        let first = request.protocols.first().ok_or(CoordinatorError::InconsistentGroupProtocol)?;
+        let subscription =
+            ClassicSubscription::parse(&first.metadata).ok_or(CoordinatorError::InconsistentGroupProtocol)?;
         let owned = existing(&subscription.owned, cx.catalog);
         let replaces_consumer = before.as_ref().is_some_and(|before| !self.member(before).is_classic());
         if let Some(before) = &before {
@@ -64,7 +70,12 @@ impl ConsumerGroup {
     }
 
     /// Checks that a member may join. Returns the static member that it replaces, if any.
-    fn check_classic_join(&self, cx: &Cx<'_>, id: &str, request: &JoinRequest) -> Result<Option<Rc<str>>, GroupError> {
+    fn check_classic_join(
+        &self,
+        cx: &Cx<'_>,
+        id: &str,
+        request: &JoinRequest,
+    ) -> Result<Option<Rc<str>>, CoordinatorError> {
         let has_id = !request.member_id.is_empty();
         let instance_id = request.instance_id.as_deref();
         let before = instance_id.filter(|_| !has_id).and_then(|instance_id| self.stored.instance(instance_id));
@@ -74,16 +85,16 @@ impl ConsumerGroup {
         // The group can become a classic group again only with a protocol that all members support.
         let mut names = request.protocols.iter().map(|protocol| &protocol.name);
         if request.protocol_type != subscription::CONSUMER || !names.any(|name| self.all_support(name)) {
-            return Err(GroupError::InconsistentGroupProtocol);
+            return Err(CoordinatorError::InconsistentGroupProtocol);
         }
         if has_id && instance_id.is_some() {
             self.check_member(id, instance_id)?;
         }
         if self.stored.member(id).is_some_and(|member| !member.is_classic()) {
-            return Err(GroupError::UnknownMemberId);
+            return Err(CoordinatorError::UnknownMemberId);
         }
         if !has_id && instance_id.is_none() && request.requires_known_member_id {
-            return Err(GroupError::MemberIdRequired);
+            return Err(CoordinatorError::MemberIdRequired);
         }
         Ok(before.cloned())
     }
@@ -95,27 +106,27 @@ impl ConsumerGroup {
     }
 
     /// Checks that the request comes from a classic member that knows its epoch. Returns its id.
-    fn check_classic(&self, id: &str, instance_id: Option<&str>, generation: i32) -> Result<Rc<str>, GroupError> {
+    fn check_classic(&self, id: &str, instance_id: Option<&str>, generation: i32) -> Result<Rc<str>, CoordinatorError> {
         self.check_member(id, instance_id)?;
         match self.member(id) {
-            member if !member.is_classic() => Err(GroupError::UnknownMemberId),
-            member if member.current().epoch != generation => Err(GroupError::IllegalGeneration),
+            member if !member.is_classic() => Err(CoordinatorError::UnknownMemberId),
+            member if member.current().epoch != generation => Err(CoordinatorError::IllegalGeneration),
             _ => Ok(Rc::from(id)),
         }
     }
 
     /// Handles SyncGroup.
-    pub(crate) fn classic_sync(&mut self, cx: &Cx<'_>, request: SyncRequest) -> Result<SyncReply, GroupError> {
+    pub(crate) fn classic_sync(&mut self, cx: &Cx<'_>, request: SyncRequest) -> Result<SyncReply, CoordinatorError> {
         let id = self.check_classic(&request.member_id, request.instance_id.as_deref(), request.generation)?;
         let member = self.member(&id);
         let mut protocols = member.profile().classic.iter().flat_map(|classic| &classic.protocols);
         let protocol = protocols.find(|it| request.protocol_name.as_ref().is_none_or(|name| *name == it.name));
         let protocol = protocol.filter(|_| request.protocol_type.is_none_or(|name| name == subscription::CONSUMER));
-        let protocol = protocol.ok_or(GroupError::InconsistentGroupProtocol)?;
+        let protocol = protocol.ok_or(CoordinatorError::InconsistentGroupProtocol)?;
         // A member that revokes partitions keeps its epoch, and needs the reply to learn of them.
         let current = member.current();
         if current.epoch != self.stored.target_epoch().epoch && current.progress != Progress::Revoking {
-            return Err(GroupError::RebalanceInProgress);
+            return Err(CoordinatorError::RebalanceInProgress);
         }
         let reply = SyncReply {
             error: None,
@@ -129,7 +140,11 @@ impl ConsumerGroup {
     }
 
     /// Handles Heartbeat.
-    pub(crate) fn classic_heartbeat(&mut self, cx: &mut Cx<'_>, request: &HeartbeatRequest) -> Result<(), GroupError> {
+    pub(crate) fn classic_heartbeat(
+        &mut self,
+        cx: &mut Cx<'_>,
+        request: &HeartbeatRequest,
+    ) -> Result<(), CoordinatorError> {
         let id = self.check_classic(&request.member_id, request.instance_id.as_deref(), request.generation)?;
         self.start_session(cx, &id);
         let must_join = self.decide(cx, |group, cx| {
@@ -143,7 +158,7 @@ impl ConsumerGroup {
         if !self.deadlines.has(&id, Why::NotRejoined) {
             self.start_rebalance_timeout(cx, &id, Why::NotRejoined);
         }
-        Err(GroupError::RebalanceInProgress)
+        Err(CoordinatorError::RebalanceInProgress)
     }
 
     /// Returns whether a join would take the member closer to its target assignment. A join may stop
@@ -164,14 +179,14 @@ impl ConsumerGroup {
         &mut self,
         cx: &mut Cx<'_>,
         leaving: Vec<LeavingMember>,
-    ) -> Vec<(LeavingMember, Option<GroupError>)> {
+    ) -> Vec<(LeavingMember, Option<CoordinatorError>)> {
         let find = |LeavingMember { member_id, instance_id }: &LeavingMember| match instance_id {
             Some(instance) if member_id.is_empty() => {
-                self.stored.instance(instance).cloned().ok_or(GroupError::UnknownMemberId)
+                self.stored.instance(instance).cloned().ok_or(CoordinatorError::UnknownMemberId)
             }
             _ => self.check_member(member_id, instance_id.as_deref()).map(|()| Rc::from(member_id.as_str())),
         };
-        let found: Vec<Result<Rc<str>, GroupError>> = leaving.iter().map(find).collect();
+        let found: Vec<Result<Rc<str>, CoordinatorError>> = leaving.iter().map(find).collect();
         let mut ids: Vec<Rc<str>> = found.iter().flatten().cloned().collect();
         ids.sort();
         ids.dedup();

@@ -7,7 +7,7 @@ use crate::config::GroupConfig;
 use crate::consumer_request::{
     AWAY_EPOCH, ConsumerHeartbeat, ConsumerHeartbeatReply, GroupRefusal, JOIN_EPOCH, LEAVE_EPOCH,
 };
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::consumer::{ConsumerRecord, Current, Held, Profile, Progress, Subscription, by_topic};
 use crate::format::string_fits;
 use crate::group::classic::ClassicGroup;
@@ -44,12 +44,12 @@ impl ConsumerHeartbeat {
             (names().map(String::len).sum::<usize>() > NAMES_BYTES_MAX, "the subscription is too large"),
         ];
         if let Some((_, problem)) = problems.into_iter().find(|(applies, _)| *applies) {
-            return Err(GroupRefusal::new(GroupError::InvalidRequest, problem));
+            return Err(GroupRefusal::new(CoordinatorError::InvalidRequest, problem));
         }
         let offered = || config.assignors.iter().map(|assignor| assignor.name());
         if self.assignor.as_ref().is_some_and(|wanted| offered().all(|name| name != wanted)) {
             let message = format!("the broker has these assignors: {}", Vec::from_iter(offered()).join(", "));
-            return Err(GroupRefusal::new(GroupError::UnsupportedAssignor, message));
+            return Err(GroupRefusal::new(CoordinatorError::UnsupportedAssignor, message));
         }
         Ok(())
     }
@@ -118,7 +118,7 @@ impl ConsumerGroup {
         let member = self.member(&before);
         if member.current().epoch != AWAY_EPOCH && !member.is_classic() {
             let message = "the member with the same group.instance.id has not left the group";
-            return Err(GroupRefusal::new(GroupError::UnreleasedInstanceId, message));
+            return Err(GroupRefusal::new(CoordinatorError::UnreleasedInstanceId, message));
         }
         self.replace(&before, id);
         Ok(())
@@ -129,7 +129,7 @@ impl ConsumerGroup {
         let max = cx.config.consumer_max_size;
         if self.stored.member(id).is_none() && self.members_count() >= max {
             let message = format!("the group has {max} members, the limit of group.consumer.max.size");
-            return Err(GroupRefusal::new(GroupError::GroupMaxSizeReached, message));
+            return Err(GroupRefusal::new(CoordinatorError::GroupMaxSizeReached, message));
         }
         Ok(())
     }
@@ -147,13 +147,13 @@ impl ConsumerGroup {
 
     /// Checks that the member exists and, if `instance_id` is given, that it is the current member
     /// with this instance id.
-    pub(super) fn check_member(&self, id: &str, instance_id: Option<&str>) -> Result<(), GroupError> {
+    pub(super) fn check_member(&self, id: &str, instance_id: Option<&str>) -> Result<(), CoordinatorError> {
         if let Some(instance_id) = instance_id
-            && **self.stored.instance(instance_id).ok_or(GroupError::UnknownMemberId)? != *id
+            && **self.stored.instance(instance_id).ok_or(CoordinatorError::UnknownMemberId)? != *id
         {
-            return Err(GroupError::FencedInstanceId);
+            return Err(CoordinatorError::FencedInstanceId);
         }
-        self.stored.member(id).map(|_| ()).ok_or(GroupError::UnknownMemberId)
+        self.stored.member(id).map(|_| ()).ok_or(CoordinatorError::UnknownMemberId)
     }
 
     /// Checks that the member knows its epoch. It may still have the previous one if a reply was
@@ -162,7 +162,7 @@ impl ConsumerGroup {
         self.check_member(&request.member_id, request.instance_id.as_deref())?;
         let member = self.member(&request.member_id);
         if member.is_classic() {
-            return Err(GroupError::UnknownMemberId.into());
+            return Err(CoordinatorError::UnknownMemberId.into());
         }
         let (Current { epoch, previous_epoch, assigned, revoking, .. }, told) =
             (member.current(), request.member_epoch);
@@ -172,7 +172,7 @@ impl ConsumerGroup {
             return Ok(());
         }
         let message = format!("the member's epoch is {epoch}, not {told}; it must give up its partitions and rejoin");
-        Err(GroupRefusal::new(GroupError::FencedMemberEpoch, message))
+        Err(GroupRefusal::new(CoordinatorError::FencedMemberEpoch, message))
     }
 
     /// Returns the member's profile with the fields of the request.
@@ -188,7 +188,8 @@ impl ConsumerGroup {
             let names = request.topics.take().unwrap_or_else(|| subscription.names.clone());
             let regex = request.regex.take().or_else(|| subscription.regex.clone()).filter(|it| !it.is_empty());
             if let Some(regex) = regex.as_ref().filter(|regex| !self.stored.matches().contains_key(*regex)) {
-                Pattern::compile(regex).map_err(|why| GroupRefusal::new(GroupError::InvalidRegularExpression, why))?;
+                Pattern::compile(regex)
+                    .map_err(|why| GroupRefusal::new(CoordinatorError::InvalidRegularExpression, why))?;
             }
             subscription = Rc::new(Subscription { names, regex });
         }
@@ -227,7 +228,7 @@ impl ConsumerGroup {
         if profile_fits && (self.update_target(cx) || why.is_none()) {
             return Ok(());
         }
-        Err(GroupRefusal::new(GroupError::GroupMaxSizeReached, "the broker's memory for groups is used up"))
+        Err(GroupRefusal::new(CoordinatorError::GroupMaxSizeReached, "the broker's memory for groups is used up"))
     }
 
     fn leave(&mut self, cx: &mut Cx<'_>, request: &ConsumerHeartbeat) -> Reply {

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use ailurus_settings::MigrationPolicy;
 
 use crate::consumer_request::GroupRefusal;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::consumer::{ConsumerRecord, Current, GroupEpoch, Held, Progress, TargetEpoch};
 use crate::format::{GroupMetadata, MemberMetadata, Record};
 use crate::group::classic::{ClassicGroup, fits_record};
@@ -29,7 +29,7 @@ impl ConsumerGroup {
         }
         let refuse = |reason: &str| {
             let message = format!("the group is a classic group and cannot be converted: {reason}");
-            Err(GroupRefusal::new(GroupError::GroupIdNotFound, message))
+            Err(GroupRefusal::new(CoordinatorError::GroupIdNotFound, message))
         };
         if !matches!(cx.config.migration_policy, MigrationPolicy::Bidirectional | MigrationPolicy::Upgrade) {
             return refuse("group.consumer.migration.policy does not allow it");

@@ -6,7 +6,7 @@ use ailurus_model::{PartitionId, TopicIdPartition};
 use crate::catalog::Catalog;
 use crate::config::GroupConfig;
 use crate::consumer_request::{DescribedConsumer, DescribedConsumerGroup, NamedPartitions};
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::consumer::{Current, by_topic};
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::demand::chosen_assignor;
@@ -19,32 +19,32 @@ impl ConsumerGroup {
     ///
     /// A member's epoch can advance while its commit is under way. So an older epoch is accepted if
     /// the member has owned all partitions of the commit since that epoch (KIP-1251).
-    pub(crate) fn check_commit(&self, request: &CommitRequest) -> Result<(), GroupError> {
-        let member = self.stored.member(&request.member_id).ok_or(GroupError::UnknownMemberId)?;
+    pub(crate) fn check_commit(&self, request: &CommitRequest) -> Result<(), CoordinatorError> {
+        let member = self.stored.member(&request.member_id).ok_or(CoordinatorError::UnknownMemberId)?;
         if request.predates_epochs && !member.is_classic() {
-            return Err(GroupError::UnsupportedVersion);
+            return Err(CoordinatorError::UnsupportedVersion);
         }
         let current = member.current();
         let is_older = !member.is_classic() && request.generation < current.epoch;
         if request.generation == current.epoch || (is_older && has_owned_all(current, request)) {
             Ok(())
         } else if member.is_classic() || request.transactional {
-            Err(GroupError::IllegalGeneration)
+            Err(CoordinatorError::IllegalGeneration)
         } else {
-            Err(GroupError::StaleMemberEpoch)
+            Err(CoordinatorError::StaleMemberEpoch)
         }
     }
 
     /// Checks the member that fetches offsets, if the request names one.
-    pub(crate) fn check_fetch(&self, request: &FetchRequest) -> Result<(), GroupError> {
+    pub(crate) fn check_fetch(&self, request: &FetchRequest) -> Result<(), CoordinatorError> {
         if request.member_id.is_empty() && request.member_epoch < 0 {
             return Ok(());
         }
         match self.stored.member(&request.member_id) {
-            None => Err(GroupError::UnknownMemberId),
+            None => Err(CoordinatorError::UnknownMemberId),
             Some(member) if member.current().epoch == request.member_epoch => Ok(()),
-            Some(member) if member.is_classic() => Err(GroupError::IllegalGeneration),
-            Some(_) => Err(GroupError::StaleMemberEpoch),
+            Some(member) if member.is_classic() => Err(CoordinatorError::IllegalGeneration),
+            Some(_) => Err(CoordinatorError::StaleMemberEpoch),
         }
     }
 

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use crate::catalog::MemoryCatalog;
 use crate::clock::Tick;
-use crate::error::GroupError;
+use crate::error::CoordinatorError;
 use crate::format::Record;
 use crate::format::share::Claim;
 use crate::share::budget::Budget;
@@ -52,7 +52,7 @@ impl Stage {
         }
     }
 
-    fn decide(&mut self, decide: impl FnOnce(&Stage) -> Decision) -> Result<(), GroupError> {
+    fn decide(&mut self, decide: impl FnOnce(&Stage) -> Decision) -> Result<(), CoordinatorError> {
         decide(self).map(|changes| self.write(records("g", changes)))
     }
 
@@ -88,7 +88,7 @@ impl Stage {
         format!("{}{}", reply.member_epoch, topics.collect::<String>())
     }
 
-    fn ask(&mut self, claim: u64, verb: LeaderVerb) -> Result<(), GroupError> {
+    fn ask(&mut self, claim: u64, verb: LeaderVerb) -> Result<(), CoordinatorError> {
         let state_epoch = self.state_epochs.get(&claim).copied().unwrap_or(0);
         let request =
             LeaderRequest { group_id: "g".into(), partition: PARTITION, claim: Claim(claim), state_epoch, verb };
@@ -97,11 +97,11 @@ impl Stage {
         Ok(())
     }
 
-    fn claim(&mut self, claim: u64, leader_epoch: i32) -> Result<(), GroupError> {
+    fn claim(&mut self, claim: u64, leader_epoch: i32) -> Result<(), CoordinatorError> {
         self.ask(claim, LeaderVerb::Claim { topic: "t".into(), leader_epoch: Term(leader_epoch) })
     }
 
-    fn store(&mut self, claim: u64, sequence: u64, start: i64) -> Result<(), GroupError> {
+    fn store(&mut self, claim: u64, sequence: u64, start: i64) -> Result<(), CoordinatorError> {
         self.ask(claim, LeaderVerb::Store { sequence, progress: Progress::at(Offset(start)) })
     }
 
@@ -151,13 +151,13 @@ fn heartbeats_follow_members_and_topics() {
 
 #[test]
 fn only_the_latest_claim_stores_progress() {
-    let (mut stage, fenced) = (Stage::new(), Err(GroupError::FencedStateEpoch));
-    assert_eq!(stage.claim(1, 5), Err(GroupError::GroupIdNotFound));
+    let (mut stage, fenced) = (Stage::new(), Err(CoordinatorError::FencedStateEpoch));
+    assert_eq!(stage.claim(1, 5), Err(CoordinatorError::GroupIdNotFound));
     stage.beat("a", 0, &["t"]);
     assert_eq!((stage.claim(1, 5), stage.store(1, 2, 20)), (Ok(()), Ok(())));
     stage.reload();
     assert_eq!((stage.claim(1, 5), stage.store(1, 1, 10)), (Ok(()), Ok(())), "requests arrive late");
-    assert_eq!((stage.claim(2, 4), stage.start()), (Err(GroupError::FencedLeaderEpoch), Some(20)));
+    assert_eq!((stage.claim(2, 4), stage.start()), (Err(CoordinatorError::FencedLeaderEpoch), Some(20)));
     assert_eq!((stage.claim(3, 5), stage.store(1, 3, 30), stage.start()), (Ok(()), fenced, Some(20)));
     assert_eq!((stage.store(3, 1, 25), stage.claim(1, 5)), (Ok(()), Ok(())), "the first claim arrives once more");
     assert_eq!((stage.store(1, 3, 22), stage.start()), (fenced, Some(25)));
@@ -181,7 +181,10 @@ fn members_and_progress_stay_within_the_memory() {
     stage.beat("a", 0, &["t"]);
     let progress = Progress { start: Offset(1), runs: vec![Run { length: 1, mark: Mark(1) }; 1000] };
     assert_eq!(stage.claim(1, 1), Ok(()));
-    assert_eq!(stage.ask(1, LeaderVerb::Store { sequence: 1, progress }), Err(GroupError::InvalidCommitOffsetSize));
+    assert_eq!(
+        stage.ask(1, LeaderVerb::Store { sequence: 1, progress }),
+        Err(CoordinatorError::InvalidCommitOffsetSize)
+    );
     let _all = Budget::new(stage.held.clone(), MEMORY).charge(MEMORY);
     let progress = Progress { start: Offset(1), runs: vec![Run { length: 1, mark: Mark(1) }; 10] };
     assert_eq!(stage.ask(1, LeaderVerb::Store { sequence: 2, progress }), Ok(()), "a few runs are reserved");

@@ -76,18 +76,18 @@ class NodeSuite(Suite):
 
 
 class JavaSuite(Suite):
-    """The Java client: compat/java/Suite.java, started from its source."""
+    """The Java client: compat/java/Suite.java."""
 
     def prepare(self, out: typing.TextIO) -> None:
         tools.need_program(out, "javac", "openjdk-17-jdk-headless")
         tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
+        tools.javac(out, sorted((tools.COMPAT / "java").glob("*.java")), tools.CACHE / "java", tools.CACHE / "java-suite")
 
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        source = tools.COMPAT / "java" / "Suite.java"
         flags = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
-        classes = ["-cp", f"{tools.CACHE / 'java'}/*", f"-Dsuite.source={source}"]
+        classes = ["-cp", f"{tools.CACHE / 'java'}/*:{tools.CACHE / 'java-suite'}"]
         flags.append(f"-Dsuite.brokers={options.brokers}")
-        tools.run(out, "java", *flags, *classes, source, broker.address, timeout=SUITE_SECONDS)
+        tools.run(out, "java", *flags, *classes, "Suite", broker.address, timeout=SUITE_SECONDS)
 
 
 class GoSuite(Suite):

@@ -1,9 +1,7 @@
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.BooleanSupplier;
 import java.util.stream.*;
 import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.*;
@@ -26,7 +24,7 @@ import org.apache.kafka.common.serialization.*;
  * Record n is sent to partition n % 4. The record at (partition, offset) is therefore number offset * 4 +
  * partition, and every consumer can check a record by its position alone.
  */
-public class Suite {
+public class Suite extends Checks {
     static final int COUNT = 10_000;
     static final int PARTITIONS = 4;
     static final int BROKERS = Integer.getInteger("suite.brokers", 1);
@@ -34,7 +32,6 @@ public class Suite {
     static final short REPLICAS = (short) (BROKERS < 3 ? 1 : 3);
     static final long FIRST_TIMESTAMP = 1_700_000_000_000L;
     static final long STEP_MS = 10;
-    static final Duration PATIENCE = Duration.ofSeconds(60);
     /** The three ways in which a member takes part in a group. */
     static final Map<String, Object> EAGER =
         Map.of("partition.assignment.strategy", RangeAssignor.class.getName(), "heartbeat.interval.ms", 300);
@@ -757,64 +754,6 @@ public class Suite {
 
     // -- helpers of the steps --------------------------------------------------------------------------------
 
-    interface Step {
-        void run() throws Exception;
-    }
-
-    static void step(String name, Step step) throws Exception {
-        long started = System.nanoTime();
-        System.out.println(name + " ...");
-        step.run();
-        System.out.printf("%s: ok, %.1f s%n", name, (System.nanoTime() - started) / 1e9);
-    }
-
-    static void require(boolean holds, String what) {
-        if (!holds) throw new AssertionError(what);
-    }
-
-    static void expect(Class<? extends Exception> wanted, Step step) throws Exception {
-        try {
-            step.run();
-        } catch (Exception failure) {
-            Throwable cause = failure instanceof ExecutionException ? failure.getCause() : failure;
-            require(wanted.isInstance(cause), "not " + wanted.getSimpleName() + " but " + cause);
-            return;
-        }
-        throw new AssertionError("no " + wanted.getSimpleName());
-    }
-
-    static void until(String what, BooleanSupplier condition) throws Exception {
-        long deadline = System.nanoTime() + PATIENCE.toNanos();
-        while (!condition.getAsBoolean()) {
-            require(System.nanoTime() < deadline, "not in time: " + what);
-            Thread.sleep(20);
-        }
-    }
-
-    /** Returns the value of a future, or throws the original exception. */
-    static <T> T get(Future<T> future) {
-        try {
-            return future.get(PATIENCE.toSeconds(), TimeUnit.SECONDS);
-        } catch (ExecutionException failure) {
-            if (failure.getCause() instanceof RuntimeException cause) throw cause;
-            throw new AssertionError(failure.getCause());
-        } catch (InterruptedException | java.util.concurrent.TimeoutException failure) {
-            throw new AssertionError(failure);
-        }
-    }
-
-    static <T> T get(KafkaFuture<T> future) {
-        return get(future.toCompletionStage().toCompletableFuture());
-    }
-
-    static byte[] bytes(String text) {
-        return text.getBytes(StandardCharsets.UTF_8);
-    }
-
-    static String text(byte[] raw) {
-        return raw == null ? "null" : new String(raw, StandardCharsets.UTF_8);
-    }
-
     String source() {
         return run + "-none";
     }
@@ -920,7 +859,7 @@ public class Suite {
     List<String> runTool(String input, String... words) throws Exception {
         List<String> command = new ArrayList<>(List.of(ProcessHandle.current().info().command().orElse("java"),
             "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path")));
-        if (words[0].endsWith(".java")) words[0] = System.getProperty("suite.source");
+        if (words[0].endsWith(".java")) words[0] = "Suite";
         command.addAll(List.of(words));
         Process process = new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT).start();
         try (var into = process.outputWriter()) {

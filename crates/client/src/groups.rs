@@ -44,7 +44,8 @@ pub struct DescribedGroup {
     /// `classic`, `consumer` or `share`.
     pub group_type: &'static str,
     /// `Empty`, `Stable`, `Dead`, or a step of a rebalance: `PreparingRebalance` and
-    /// `CompletingRebalance` for a classic group, `Assigning` and `Reconciling` for a consumer group.
+    /// `CompletingRebalance` for a classic group, `Assigning` and `Reconciling` for a consumer
+    /// group.
     pub state: String,
     /// See [`ListedGroup::protocol_type`].
     pub protocol_type: String,

@@ -9,7 +9,8 @@ use regex_lite::{Regex, RegexBuilder};
 /// characters, and limits the time for matching the longest topic name to some milliseconds.
 const COMPILED_BYTES_MAX: usize = 256 << 10;
 
-/// Limits for the compiled size that are tried in turn, because `regex_lite` does not report the size.
+/// Limits for the compiled size that are tried in turn, because `regex_lite` does not report the
+/// size.
 const COMPILED_BYTES: [usize; 3] = [4 << 10, 32 << 10, COMPILED_BYTES_MAX];
 
 /// Size of one state of a compiled expression, in bytes.

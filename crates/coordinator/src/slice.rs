@@ -121,7 +121,8 @@ impl Slice {
         }
     }
 
-    /// Sets the source of the topics that the slice assigns to members. A new slice knows no topics.
+    /// Sets the source of the topics that the slice assigns to members. A new slice knows no
+    /// topics.
     pub fn with_catalog(mut self, catalog: Rc<dyn Catalog>) -> Self {
         self.catalog = catalog;
         self
@@ -407,7 +408,8 @@ impl Slice {
         listed
     }
 
-    /// Writes tombstones for the expired offsets of a group. A group with pending offsets is in use.
+    /// Writes tombstones for the expired offsets of a group. A group with pending offsets is in
+    /// use.
     pub fn expire(&mut self, now: Now, group_id: &str, effects: &mut Effects) {
         if self.groups.contains_key(group_id) && self.pending.keys_of(group_id).is_empty() {
             self.with_group(now, group_id, effects, |group, cx| group.expire(cx));

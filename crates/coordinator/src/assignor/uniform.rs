@@ -110,8 +110,8 @@ impl<'a> Board<'a> {
     /// Considers each partition once for a move, those of the heaviest member first. Returns
     /// whether any partition has moved.
     fn even_out(&mut self) -> bool {
-        // The load of each topic's lightest subscriber when it was last looked up. It rules out most
-        // partitions at once. In a pass without moves, it is exact.
+        // The load of each topic's lightest subscriber when it was last looked up. It rules out
+        // most partitions at once. In a pass without moves, it is exact.
         let floor = |topic| self.lightest_of(topic).map_or(0, |load| load.partitions);
         let mut floors: Vec<usize> = (0..self.classes_by_topic.len()).map(floor).collect();
         // Each member with the number of its partitions that have not been considered yet.

@@ -1,4 +1,5 @@
-//! Tests of the limits of a slice. Its other behaviour is tested by the conversations in `testdata`.
+//! Tests of the limits of a slice. Its other behaviour is tested by the conversations in
+//! `testdata`.
 
 use super::*;
 

@@ -12,8 +12,8 @@
 //! ```
 //!
 //! The member id is NAME. A client joins with its first heartbeat and after it was fenced, with the
-//! topic `t1` unless it names a subscription. It reports its last assignment as owned, so it revokes
-//! partitions between two heartbeats; `owned=?` reports nothing. `lost` loses the reply.
+//! topic `t1` unless it names a subscription. It reports its last assignment as owned, so it
+//! revokes partitions between two heartbeats; `owned=?` reports nothing. `lost` loses the reply.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

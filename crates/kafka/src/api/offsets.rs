@@ -318,8 +318,9 @@ fn fetched_topic(name: String, partitions: Vec<FetchedPartition>) -> offset_fetc
     offset_fetch::OffsetFetchResponseTopics { name: name.into(), partitions, ..Default::default() }
 }
 
-/// Adds the ids to fetched topics (v10+). These are in the order of the `asked` topics, if there are
-/// any. An asked topic that does not exist, or no longer does, gets an error instead of offsets.
+/// Adds the ids to fetched topics (v10+). These are in the order of the `asked` topics, if there
+/// are any. An asked topic that does not exist, or no longer does, gets an error instead of
+/// offsets.
 fn with_ids(
     cluster: &Cluster,
     fetched: impl Iterator<Item = offset_fetch::OffsetFetchResponseTopics>,

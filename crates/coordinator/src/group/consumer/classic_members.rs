@@ -161,8 +161,9 @@ impl ConsumerGroup {
         Err(CoordinatorError::RebalanceInProgress)
     }
 
-    /// Returns whether a join would take the member closer to its target assignment. A join may stop
-    /// the member's consumption, so a member that waits joins once all of its partitions are free.
+    /// Returns whether a join would take the member closer to its target assignment. A join may
+    /// stop the member's consumption, so a member that waits joins once all of its partitions are
+    /// free.
     fn can_proceed(&self, member: &Member) -> bool {
         let current = member.current();
         let is_ready = |partition| current.assigned.contains_key(partition) || !self.stored.is_owned(partition);

@@ -69,8 +69,8 @@ impl ConsumerGroup {
         })
     }
 
-    /// Handles the join of the first member with the consumer protocol. The group takes the place of
-    /// `classic`, including its members.
+    /// Handles the join of the first member with the consumer protocol. The group takes the place
+    /// of `classic`, including its members.
     pub(crate) fn upgrade_and_join(
         &mut self,
         cx: &mut Cx<'_>,

@@ -6,9 +6,10 @@
 //!  ───────────▶ group epoch ───────────▶ target assignment ──────────▶ its current assignment
 //! ```
 //!
-//! Everything except deadlines and the progress of searches is stored. A decision has several steps,
-//! each of which needs the results of the previous ones. So it applies each record as it writes
-//! it, and undoes all of them when it ends. Only replay changes the stored state permanently.
+//! Everything except deadlines and the progress of searches is stored. A decision has several
+//! steps, each of which needs the results of the previous ones. So it applies each record as it
+//! writes it, and undoes all of them when it ends. Only replay changes the stored state
+//! permanently.
 //!
 //! Invariants:
 //!

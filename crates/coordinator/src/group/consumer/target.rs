@@ -7,8 +7,8 @@ use crate::group::consumer::stored::{PARTITION_BYTES, names_bytes};
 use crate::group::effects::Cx;
 use crate::group::event::EventKind;
 
-/// Maximum number of subscribed topics, summed over the different subscriptions of a group. The time
-/// and the temporary memory for an assignment are proportional to it.
+/// Maximum number of subscribed topics, summed over the different subscriptions of a group. The
+/// time and the temporary memory for an assignment are proportional to it.
 const SUBSCRIBED_NAMES_MAX: usize = 2_000_000;
 
 impl ConsumerGroup {

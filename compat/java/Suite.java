@@ -321,7 +321,7 @@ public class Suite extends Checks {
         String group = run + "-resumed";
         Set<String> places = new HashSet<>();
         for (int count : new int[] {4_000, COUNT - 4_000 - 7, 7}) {
-            List<String> got = runTool(null, "Suite.java", bootstrap, source(), group, "" + count);
+            List<String> got = runTool(null, "Suite", bootstrap, source(), group, "" + count);
             require(got.size() == count, "asked for " + count + ", got " + got.size());
             got.forEach(place -> require(places.add(place), place + " came twice"));
         }
@@ -859,7 +859,6 @@ public class Suite extends Checks {
     List<String> runTool(String input, String... words) throws Exception {
         List<String> command = new ArrayList<>(List.of(ProcessHandle.current().info().command().orElse("java"),
             "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path")));
-        if (words[0].endsWith(".java")) words[0] = "Suite";
         command.addAll(List.of(words));
         Process process = new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT).start();
         try (var into = process.outputWriter()) {

@@ -116,7 +116,10 @@ impl ClientError {
     /// Returns the id of the group, if the operation failed because the group does not exist.
     pub fn missing_group(&self) -> Option<&str> {
         match self {
-            ClientError::Refused { what, code: ErrorCode::GroupIdNotFound, .. } => what.strip_prefix(GROUP),
+            ClientError::Refused { what, code: ErrorCode::GroupIdNotFound, .. } => {
+                // The text may begin with the operation, as in "the offsets of group g".
+                what.split_once(GROUP).map(|(_, group)| group)
+            }
             _ => None,
         }
     }

@@ -84,7 +84,7 @@ impl<'a> Defaults<'a> {
             // reduce the reserve.
             true => {
                 let beyond = users.saturating_sub(most);
-                (state.replicas_count(broker) - beyond, self.broker.offsets_topic_num_partitions as usize)
+                (state.replicas_count(broker) - beyond, self.broker.internal_partitions() as usize)
             }
             false => (users, 0),
         };
@@ -601,6 +601,7 @@ mod tests {
         let mut settings = BrokerSettings::default();
         settings.set(Layer::Profile, "max.partitions", "10").expect("a legal value");
         settings.set(Layer::Profile, "offsets.topic.num.partitions", "4").expect("a legal value");
+        settings.set(Layer::Profile, "transaction.state.log.num.partitions", "2").expect("a legal value");
         let defaults = Defaults::new(&settings);
         let mut state = state();
         let mut create = |name: &str, partitions| {
@@ -617,8 +618,9 @@ mod tests {
         );
         assert_eq!(create("b", 3), Ok(()));
         // The broker's own topics have a reserve and do not reduce the limit for users.
-        assert!(matches!(create(crate::OFFSETS_TOPIC, 5), Err(TopicRefusal::PolicyViolation(_))));
+        assert!(matches!(create(crate::OFFSETS_TOPIC, 7), Err(TopicRefusal::PolicyViolation(_))));
         assert_eq!(create(crate::OFFSETS_TOPIC, 4), Ok(()));
+        assert_eq!(create(crate::TRANSACTIONS_TOPIC, 2), Ok(()));
         let grow = |state: &ClusterState, count| create_partitions(state, "a", count, None, &mut ids(state), &defaults);
         assert!(matches!(grow(&state, 8), Err(TopicRefusal::PolicyViolation(_))));
         let deleted = delete_topic(state.topic("b").expect("created"));

@@ -93,7 +93,7 @@ pub(crate) fn divide(
     derive("storage.cache.bytes", plan.per_shard(Part::Cache));
     derive("storage.write.caching.max.bytes", plan.commit_bytes_max());
     derive("log.cleaner.dedupe.buffer.size", plan.size(Part::Compaction));
-    derive("max.partitions", plan.partitions_max(config.offsets_topic_num_partitions as u64));
+    derive("max.partitions", plan.partitions_max(config.internal_partitions()));
     if config.telemetry_enable {
         derive("telemetry.memory.bytes", plan.size(Part::Telemetry) / TELEMETRY_COPIES);
     }
@@ -109,7 +109,7 @@ pub(crate) fn divide(
 fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
     let value = |name: &str| settings.chosen(name)?.parse::<u64>().ok();
     let each = |name: &str| Some(value(name)?.saturating_mul(shards));
-    let reserve = settings.config().offsets_topic_num_partitions as u64;
+    let reserve = settings.config().internal_partitions();
     let parts = [
         (Part::Requests, value("queued.max.request.bytes").map(requests_part)),
         (Part::Replication, replication_part(settings, shards)),

@@ -35,7 +35,7 @@ pub(crate) async fn own(cluster: &Cluster, age_max: Duration) -> Arc<LoadReport>
             .as_ref()
             .map(|space| space.used.saturating_add(space.free).saturating_sub(cluster.disk_reserve())),
         used_bytes: space.map_or(0, |space| space.used),
-        replicas_max: settings.max_partitions.map(|most| most as u64 + settings.offsets_topic_num_partitions as u64),
+        replicas_max: settings.max_partitions.map(|most| most as u64 + settings.internal_partitions()),
     };
     let report = Arc::new(rt::run_blocking(move || LoadReport::new(broker, replicas.concat())).await);
     cluster.balancing().report.replace(Some((rt::now(), report.clone())));

@@ -283,6 +283,14 @@ fn write_caching_does_not_apply_to_transactions() {
 }
 
 #[test]
+fn followers_do_not_delay_the_flush_of_a_transaction() {
+    on_three(&[("write.caching", "true"), ("log.flush.interval.ms", "3600000")], async |_| {
+        let producer = To::Three.start().await;
+        assert_eq!(To::Three.produce(12, producer, 0).await, OK);
+    });
+}
+
+#[test]
 fn a_deleted_topic_needs_no_marker() {
     on_one(async |broker, to, producer| {
         assert_eq!(to.produce(12, producer, 0).await, OK);

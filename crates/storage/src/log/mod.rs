@@ -193,10 +193,11 @@ impl Log {
     fn append_regardless(self: &Rc<Self>, term: Term, entry: Entry) -> Result<Index, StorageError> {
         self.check_open()?;
         self.check_size(&entry)?;
-        // A coordinator waits for the flush of a marker, so the flush must not be delayed.
-        let is_marker = matches!(&entry, Entry::Batch { header, .. } if header.is_control());
+        // Batches and markers of transactions are acknowledged only after their flush, so the flush
+        // must not be delayed.
+        let is_awaited = matches!(&entry, Entry::Batch { header, .. } if header.is_transactional());
         let (kind, index, payload, offset) = self.push(term, entry);
-        match (offset, self.write_caching().filter(|_| !is_marker)) {
+        match (offset, self.write_caching().filter(|_| !is_awaited)) {
             (Some(offset), _) => _ = self.journal(kind, term, index, &[&offset.0.to_le_bytes(), &payload]),
             (None, None) => _ = self.journal(kind, term, index, &[&payload]),
             (None, Some(caching)) => self.journal_cached(&caching, term, index, &payload),

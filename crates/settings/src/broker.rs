@@ -51,6 +51,11 @@ pub enum Layer {
 }
 
 impl BrokerConfig {
+    /// Returns the number of partitions that the internal topics have together.
+    pub fn internal_partitions(&self) -> u64 {
+        self.offsets_topic_num_partitions as u64 + self.transaction_state_log_num_partitions as u64
+    }
+
     /// Interval at which a shard checks its logs for retention and compaction: the shorter of the
     /// two settings.
     pub fn clean_interval(&self) -> Duration {

@@ -230,10 +230,3 @@ settings! {
     "Memory for the latest metrics of all clients. When it is used up, the metrics of further clients are refused. Scrapes copy the metrics, so `telemetry.enable` takes four times this size from `memory.bytes`. By default a part of `memory.bytes`, at most the value shown here."
     telemetry_memory_bytes: i64 = "telemetry.memory.bytes" { unit: Bytes, default: Some("16777216"), valid: AtLeast(1 << 20), example: "134217728" }
 }
-
-impl BrokerConfig {
-    /// Returns the number of partitions that the internal topics have together.
-    pub fn internal_partitions(&self) -> u64 {
-        self.offsets_topic_num_partitions as u64 + self.transaction_state_log_num_partitions as u64
-    }
-}

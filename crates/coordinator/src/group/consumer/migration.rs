@@ -114,7 +114,8 @@ impl ConsumerGroup {
         let members = self.stored.members().map(|(id, member)| self.as_classic_member(cx, id, member, protocol));
         let classic = GroupMetadata {
             protocol_type: subscription::CONSUMER.to_owned(),
-            // The members may not have reached the latest group epoch, and must not be fenced.
+            // The members may not have reached the latest group epoch. The highest epoch among them
+            // is kept; a member with a lower one is fenced and joins again.
             generation: self.stored.members().map(|(_, member)| member.current().epoch.max(0)).max()?,
             protocol: Some(protocol.clone()),
             leader: Some(leader.to_string()),

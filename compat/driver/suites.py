@@ -13,6 +13,7 @@ from . import brokers, embedded, kgo, librdkafka, small, tools
 from .brokers import Broker
 
 SUITE_SECONDS = 240
+FOUR_PARTITIONS = {"num.partitions": "4"}
 #: With the default of five seconds between heartbeats, tests of groups would mostly wait.
 SHORT_HEARTBEATS = {f"group.{kind}.{bound}heartbeat.interval.ms": "500" for kind in ("consumer", "share") for bound in ("min.", "")}
 
@@ -23,7 +24,7 @@ class Suite:
 
     name: str
     about: str
-    settings: dict[str, str] = dataclasses.field(default_factory=lambda: {"num.partitions": "4"})
+    settings: dict[str, str] = dataclasses.field(default_factory=FOUR_PARTITIONS.copy)
     #: Whether the suite starts and kills the broker itself, so that it needs a broker of this
     #: driver.
     owns_broker: typing.ClassVar[bool] = False
@@ -377,7 +378,7 @@ def _prepare_load(out: typing.TextIO) -> None:
 def _all() -> list[Suite]:
     return [
         KcatSuite("kcat", "kcat (librdkafka 2.0, as Debian has it)"),
-        PythonSuite("confluent", "confluent-kafka for Python (librdkafka)", SHORT_HEARTBEATS),
+        PythonSuite("confluent", "confluent-kafka for Python (librdkafka)", FOUR_PARTITIONS | SHORT_HEARTBEATS),
         PythonSuite(
             "kafka-python",
             "kafka-python",
@@ -387,10 +388,10 @@ def _all() -> list[Suite]:
         ),
         PythonSuite("aiokafka", "aiokafka"),
         NodeSuite("kafkajs", "kafkajs"),
-        GoSuite("franz-go", "franz-go", SHORT_HEARTBEATS),
+        GoSuite("franz-go", "franz-go", FOUR_PARTITIONS | SHORT_HEARTBEATS),
         KgoSuite("kgo", "franz-go's own tests", SHORT_HEARTBEATS),
         RustSuite("rdkafka", "the Rust crate rdkafka (librdkafka)"),
-        JavaSuite("java", "the Java client 4.x, its Admin and its console producer and consumer", SHORT_HEARTBEATS),
+        JavaSuite("java", "the Java client 4.x, its Admin and its console producer and consumer", FOUR_PARTITIONS | SHORT_HEARTBEATS),
         PackageSuite("package", "the Debian package: installed, started, upgraded, removed"),
         MetricsSuite("metrics", "promtool on /metrics and on the alert rules"),
         TelemetrySuite("telemetry", "kafka-client-metrics, and the metrics of two clients in /metrics", {"telemetry.enable": "true"}),

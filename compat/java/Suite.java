@@ -579,10 +579,9 @@ public class Suite extends Checks {
         require(admin.describeFeatures().featureMetadata().get().finalizedFeatures().containsKey("metadata.version"), "features");
         var resources = admin.listConfigResources(Set.of(ConfigResource.Type.TOPIC), new ListConfigResourcesOptions()).all().get();
         require(resources.contains(new ConfigResource(ConfigResource.Type.TOPIC, source())), "" + resources);
-        for (ConfigResource.Type type : List.of(ConfigResource.Type.GROUP, ConfigResource.Type.CLIENT_METRICS)) {
-            var none = admin.listConfigResources(Set.of(type), new ListConfigResourcesOptions()).all().get();
-            require(none.isEmpty(), "" + none);
-        }
+        var types = Set.of(ConfigResource.Type.GROUP, ConfigResource.Type.CLIENT_METRICS);
+        var others = List.copyOf(admin.listConfigResources(types, new ListConfigResourcesOptions()).all().get());
+        require(others.equals(List.of(new ConfigResource(ConfigResource.Type.GROUP, run + "-share"))), "" + others);
         require(admin.describeClientQuotas(org.apache.kafka.common.quota.ClientQuotaFilter.all()).entities().get().isEmpty(), "quotas");
         require(admin.describeUserScramCredentials().users().get().isEmpty(), "SCRAM users");
         expect(ResourceNotFoundException.class, () -> admin.describeUserScramCredentials(List.of("nobody")).description("nobody").get());

@@ -17,33 +17,21 @@ use ailurus_model::{PartitionId, ReplicaId, TopicId, TopicIdPartition};
 
 pub use types::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
 
-/// Version of the encoding.
-const FORMAT_VERSION: u8 = 4;
-/// The version of deltas without settings of groups or subscriptions.
-const VERSION_WITHOUT_NAMED_CONFIGS: u8 = 3;
+/// The latest version of the encoding.
+const FORMAT_VERSION: u8 = 5;
 /// The encoding of an empty plan. Version 2 lacks the plan, which is the end of a snapshot.
 const EMPTY_PLAN: [u8; 7] = [0; 7];
-/// The encoding of an empty list. Version 3 lacks the named settings, which follow the plan.
-const NO_NAMED_CONFIGS: [u8; 1] = [0];
 /// The first bytes of a delta that is a snapshot: the number of changes, and the variant.
 const SNAPSHOT_START: [u8; 2] = [1, 7];
 
 impl Delta {
-    /// Encodes the delta for storage. A delta without settings of groups or subscriptions is
-    /// encoded in version 3, so that older brokers can follow the log during an upgrade.
+    /// Encodes the delta for storage, in the oldest version that can represent it. Older brokers
+    /// can therefore follow the log during an upgrade, until a new feature is used.
     pub fn encode(&self) -> Vec<u8> {
         let body = postcard::to_allocvec(self).expect("a delta is plain data, and memory is there");
-        let has_named_configs = self.changes.iter().any(|change| match change {
-            Change::Snapshot(snapshot) => !snapshot.named_configs.is_empty(),
-            change => matches!(change, Change::NamedConfigSet(_)),
-        });
-        match (has_named_configs, self.snapshot()) {
-            (true, _) => [&[FORMAT_VERSION], &body[..]].concat(),
-            (false, Some(_)) => {
-                [&[VERSION_WITHOUT_NAMED_CONFIGS], &body[..body.len() - NO_NAMED_CONFIGS.len()]].concat()
-            }
-            (false, None) => [&[VERSION_WITHOUT_NAMED_CONFIGS], &body[..]].concat(),
-        }
+        let version = self.changes.iter().map(version_needed).max().unwrap_or(3);
+        let omitted = if self.snapshot().is_some() { lists_lacking(version).len() } else { 0 };
+        [&[version], &body[..body.len() - omitted]].concat()
     }
 
     /// Decodes bytes from [`Delta::encode`].
@@ -55,8 +43,8 @@ impl Delta {
         let is_snapshot = body.starts_with(&SNAPSHOT_START);
         let delta = match *version {
             1 => v1::decode(body),
-            2 if is_snapshot => postcard::from_bytes(&[body, &EMPTY_PLAN, &NO_NAMED_CONFIGS].concat()),
-            3 if is_snapshot => postcard::from_bytes(&[body, &NO_NAMED_CONFIGS].concat()),
+            2 if is_snapshot => postcard::from_bytes(&[body, &EMPTY_PLAN, lists_lacking(3)].concat()),
+            3..FORMAT_VERSION if is_snapshot => postcard::from_bytes(&[body, lists_lacking(*version)].concat()),
             2..=FORMAT_VERSION => postcard::from_bytes(body),
             version => return Err(DecodeError::Version(version)),
         };
@@ -64,6 +52,23 @@ impl Delta {
         let snapshot = delta.changes.iter().any(|change| matches!(change, Change::Snapshot(_)));
         if snapshot && delta.changes.len() > 1 { Err(DecodeError::Malformed) } else { Ok(delta) }
     }
+}
+
+/// Returns the oldest version that is still written and can represent `change`.
+fn version_needed(change: &Change) -> u8 {
+    match change {
+        Change::Security(_) => 5,
+        Change::Snapshot(snapshot) if !snapshot.security.is_empty() => 5,
+        Change::NamedConfigSet(_) => 4,
+        Change::Snapshot(snapshot) if !snapshot.named_configs.is_empty() => 4,
+        _ => 3,
+    }
+}
+
+/// Returns the encoding of the empty lists that a snapshot of `version` lacks at its end. Versions
+/// 4 and 5 have each added one list.
+fn lists_lacking(version: u8) -> &'static [u8] {
+    &[0; 2][..usize::from(FORMAT_VERSION - version)]
 }
 
 /// The reason why a record of the controller's log cannot be decoded.
@@ -136,6 +141,7 @@ mod tests {
             next_producer_id: 1000,
             plan: Default::default(),
             named_configs: Vec::new(),
+            security: Vec::new(),
         };
         Delta { changes: vec![Change::Snapshot(Box::new(snapshot))] }
     }
@@ -169,6 +175,26 @@ mod tests {
             let delta = Delta { changes: vec![change] };
             assert_eq!(delta.encode(), bytes);
             assert_eq!(Delta::decode(&bytes), Ok(delta));
+        }
+    }
+
+    #[test]
+    fn only_rules_of_security_need_version_5() {
+        use ailurus_security::acl::{self, Acl, Operation, ResourceType};
+        let rule = ailurus_security::Change::Acl(acl::Change::Added(Acl {
+            resource_type: ResourceType::Topic,
+            name: "t".into(),
+            is_prefix: false,
+            principal: "User:a".into(),
+            host: "*".into(),
+            operation: Operation::Read,
+            allows: true,
+        }));
+        let snapshot = Snapshot { security: vec![rule.clone()], ..Snapshot::default() };
+        for change in [Change::Security(rule), Change::Snapshot(Box::new(snapshot))] {
+            let delta = Delta { changes: vec![change] };
+            assert_eq!(delta.encode()[0], 5);
+            assert_eq!(Delta::decode(&delta.encode()), Ok(delta));
         }
     }
 

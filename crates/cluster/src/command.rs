@@ -1,6 +1,7 @@
 //! Commands to the controller, and its replies.
 
 use ailurus_model::{Index, NodeId, ReplicaId, TopicId, TopicIdPartition};
+use ailurus_security as security;
 use ailurus_settings::{AlterError, Alteration, BrokerSettings, Brokers, Texts, TopicConfig};
 use serde::{Deserialize, Serialize};
 
@@ -49,6 +50,8 @@ pub enum Command {
     /// Change nothing. With the reply, the broker has applied all changes that were committed
     /// before.
     CatchUp,
+    /// Change ACLs, roles, users or quotas. Each command succeeds or fails on its own.
+    Security(Vec<security::Command>),
 }
 
 impl Command {
@@ -139,6 +142,8 @@ pub enum Reply {
     Refused(String),
     /// Reply to `Orders`.
     Orders(Vec<Result<(), TopicRefusal>>),
+    /// Reply to `Security`: the changes that each command has caused.
+    Security(Vec<Result<Vec<security::Change>, security::Refusal>>),
 }
 
 /// The reason why settings were not altered.
@@ -240,7 +245,14 @@ impl Decision<'_> {
                 self.attempt(|head, ids| admission::recover(head, partition, survivor, ids)).map(|()| partition.topic)
             }),
             Command::KeepOnly(survivor) => self.take(|head, ids| admission::keep_only(head, survivor, ids)),
+            Command::Security(all) => Reply::Security(all.into_iter().map(|command| self.secure(command)).collect()),
         }
+    }
+
+    fn secure(&mut self, command: security::Command) -> Result<Vec<security::Change>, security::Refusal> {
+        let changes = self.head.security().decide(command)?;
+        self.stage(changes.iter().cloned().map(Change::Security).collect());
+        Ok(changes)
     }
 
     /// Adds the changes of a plan that cannot be refused.

@@ -135,6 +135,7 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             | Change::ReplicasChanged { .. }
             | Change::ProducerIdsReserved { .. }
             | Change::Plan(_)
+            | Change::Security(_)
             | Change::BrokerRemoved(_)
             | Change::Snapshot(_) => {}
         }

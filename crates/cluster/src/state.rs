@@ -15,6 +15,7 @@ use std::rc::Rc;
 
 use ailurus_base::HashMap;
 use ailurus_model::{DirectoryId, NodeId, PartitionId, ReplicaId, Revision, TopicId, TopicIdPartition, Voter};
+use ailurus_security::SecurityState;
 use ailurus_settings::TopicOverrides;
 
 use crate::brokers::{BrokerRegistration, KnownBroker};
@@ -110,6 +111,7 @@ pub struct ClusterState {
     broker_configs: BTreeMap<(Option<NodeId>, String), String>,
     /// Indexed by [`NamedKind`].
     named_configs: [NamedConfigs; 2],
+    security: SecurityState,
     /// The highest replica id that was ever given.
     last_replica: ReplicaId,
     next_producer_id: i64,
@@ -324,6 +326,11 @@ impl ClusterState {
         &self.named_configs[kind as usize]
     }
 
+    /// Returns the ACLs, roles, users and quotas.
+    pub fn security(&self) -> &SecurityState {
+        &self.security
+    }
+
     /// Returns the lowest producer id that is still free.
     pub fn next_producer_id(&self) -> i64 {
         self.next_producer_id
@@ -364,6 +371,7 @@ impl ClusterState {
             next_producer_id: self.next_producer_id,
             plan: self.plan.clone(),
             named_configs: named(NamedKind::Group).chain(named(NamedKind::Subscription)).collect(),
+            security: self.security.snapshot(),
         }
     }
 
@@ -381,6 +389,7 @@ impl ClusterState {
             ..ClusterState::default()
         };
         snapshot.named_configs.iter().for_each(|named| state.named_configs[named.kind as usize].set(named));
+        snapshot.security.iter().for_each(|change| state.security.apply(change));
         for topic in &snapshot.topics {
             state.create_topic(TopicId(topic.id), &topic.name, topic.replication_factor, &topic.configs);
             let partition = |partition: &PartitionSnapshot| PartitionState {
@@ -458,6 +467,7 @@ impl ClusterState {
                 set(&mut self.broker_configs, (broker.map(NodeId), name.clone()), value.clone());
             }
             Change::NamedConfigSet(named) => self.named_configs[named.kind as usize].set(named),
+            Change::Security(change) => self.security.apply(change),
             Change::ProducerIdsReserved { upto } => self.next_producer_id = self.next_producer_id.max(*upto),
             Change::Plan(change) => self.plan.apply(change),
             Change::BrokerRemoved(broker) => self.remove_broker(*broker),

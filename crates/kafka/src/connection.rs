@@ -33,6 +33,7 @@ use ailurus_rt::{self as rt, Closer, Conn, ConnRx, ConnTx, Foreign, Lane, LocalB
 use crate::api::share::session::close_all_of;
 use crate::dispatch;
 use crate::intake::{self, End};
+use crate::listener::ClientListener;
 use crate::liveness::Liveness;
 use crate::origin::Origin;
 use crate::quota::{self, AddressPlace};
@@ -122,7 +123,7 @@ impl Replies {
 
 /// Serves a connection until it ends.
 pub(crate) async fn serve(shard: Rc<KafkaShard>, conn: Conn) {
-    let origin = Origin::new(conn.peer(), rt::now());
+    let origin = Origin::new(conn.peer(), rt::now(), ClientListener::plaintext().into());
     let Some(place) = admit(&shard, &conn).await else { return };
     serve_admitted(shard, conn, place, origin).await;
 }

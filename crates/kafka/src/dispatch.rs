@@ -5,9 +5,9 @@ use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 
 use crate::api::api_versions::not_served;
 use crate::api::{
-    api_versions, balance, configs, consumer_groups, damage, delete_records, fetch, find_coordinator, groups, health,
-    list_offsets, log_dirs, metadata, offsets, produce, producers, quorum, reassignments, share, telemetry, topics,
-    transactions, unconfigured,
+    acls, api_versions, balance, configs, consumer_groups, damage, delete_records, fetch, find_coordinator, groups,
+    health, list_offsets, log_dirs, metadata, offsets, produce, producers, quorum, quotas, reassignments, share,
+    telemetry, topics, transactions, users,
 };
 use crate::refusals::why_not_served;
 use crate::request::{Answer, Request};
@@ -131,11 +131,11 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::TxnOffsetCommit => Box::pin(async { handle!(offsets::txn_offset_commit) }).await,
         ApiKey::ListTransactions => Box::pin(async { handle!(transactions::list_transactions) }).await,
         ApiKey::DescribeTransactions => Box::pin(async { handle!(transactions::describe_transactions) }).await,
-        ApiKey::DescribeAcls => handle!(unconfigured::describe_acls),
-        ApiKey::CreateAcls => handle!(unconfigured::create_acls),
-        ApiKey::DeleteAcls => handle!(unconfigured::delete_acls),
-        ApiKey::DescribeClientQuotas => handle!(unconfigured::describe_client_quotas),
-        ApiKey::DescribeUserScramCredentials => handle!(unconfigured::describe_user_scram_credentials),
+        ApiKey::DescribeAcls => handle!(acls::describe_acls),
+        ApiKey::CreateAcls => handle!(acls::create_acls),
+        ApiKey::DeleteAcls => handle!(acls::delete_acls),
+        ApiKey::DescribeClientQuotas => handle!(quotas::describe_client_quotas),
+        ApiKey::DescribeUserScramCredentials => handle!(users::describe_user_scram_credentials),
         ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry if !request.shard().settings().telemetry_enable => {
             request.log_refusal("the client sends telemetry, and telemetry.enable is false");
             Ok(Answer::Close)

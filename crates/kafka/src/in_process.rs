@@ -15,6 +15,7 @@ use ailurus_wire::LENGTH_BYTES;
 use bytes::Bytes;
 
 use crate::dispatch;
+use crate::listener::ClientListener;
 use crate::nodes::{Endpoint, Nodes};
 use crate::origin::Origin;
 use crate::request::{Answer, Request};
@@ -23,7 +24,7 @@ use crate::shard::KafkaShard;
 
 thread_local! {
     /// The client of all requests. As on a connection, it is not allocated for each request.
-    static ORIGIN: Rc<Origin> = Rc::new(Origin::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now()));
+    static ORIGIN: Rc<Origin> = Rc::new(Origin::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into()));
 }
 
 /// Starts the Kafka server's part on each shard, without listeners. Must be called on shard 0.

@@ -27,6 +27,7 @@
 //! - [`stats`]: metrics; `refusals`: log lines about refused clients; [`in_process`]: requests
 //!   without sockets, for benchmarks.
 
+mod access;
 mod admission;
 mod api;
 mod brokers;
@@ -37,6 +38,7 @@ mod entries;
 mod errors;
 pub mod in_process;
 mod intake;
+mod listener;
 mod liveness;
 pub mod nodes;
 mod origin;

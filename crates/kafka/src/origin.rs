@@ -1,9 +1,13 @@
-//! What the broker knows about the client at the other end of a connection.
+//! The client at the other end of a connection.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, Ref, RefCell};
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use ailurus_rt::{self as rt, Instant};
+use ailurus_security::Principal;
+
+use crate::listener::ClientListener;
 
 /// The part of a client's name for itself or its software that is kept, in bytes. Telemetry matches
 /// these names with regular expressions, and repeats the client id in each series.
@@ -14,14 +18,38 @@ const NAME_BYTES_MAX: usize = 255;
 pub(crate) struct Origin {
     address: SocketAddr,
     connected_at: Instant,
+    listener: Arc<ClientListener>,
+    principal: RefCell<Principal>,
     /// The name and the version from the latest ApiVersions request (KIP-511).
     software: RefCell<Option<(String, String)>>,
     share_tag: Cell<Option<u64>>,
 }
 
 impl Origin {
-    pub(crate) fn new(address: SocketAddr, connected_at: Instant) -> Self {
-        Origin { address, connected_at, software: RefCell::new(None), share_tag: Cell::new(None) }
+    pub(crate) fn new(address: SocketAddr, connected_at: Instant, listener: Arc<ClientListener>) -> Self {
+        Origin {
+            address,
+            connected_at,
+            listener,
+            principal: RefCell::new(Principal::ANONYMOUS),
+            software: RefCell::new(None),
+            share_tag: Cell::new(None),
+        }
+    }
+
+    /// Returns the listener through which the client has connected.
+    pub(crate) fn listener(&self) -> &ClientListener {
+        &self.listener
+    }
+
+    /// Borrows the client's identity. The borrow must not be held across an await.
+    pub(crate) fn principal(&self) -> Ref<'_, Principal> {
+        self.principal.borrow()
+    }
+
+    /// Records that the client has authenticated.
+    pub(crate) fn set_principal(&self, principal: Principal) {
+        self.principal.replace(principal);
     }
 
     /// Returns the address that the client connects from.

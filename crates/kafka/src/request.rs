@@ -20,6 +20,7 @@ use ailurus_cluster::plan::TopicRefusal;
 use ailurus_coordinator::Groups;
 use ailurus_coordinator::transaction::Transactions;
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
+use ailurus_security as security;
 use ailurus_wire::{Message, Reader, RequestHeader, Response, WireError, encode_response};
 use bytes::Bytes;
 
@@ -215,6 +216,22 @@ impl Request {
     pub(crate) async fn order(&self, orders: Vec<orders::Order>) -> Vec<Result<(), TopicRefusal>> {
         let unavailable = vec![Err(TopicRefusal::Unavailable); orders.len()];
         if self.close_if_cut_off() { unavailable } else { self.cluster().order(orders).await.unwrap_or(unavailable) }
+    }
+
+    /// Like [`Request::submit`], for changes of ACLs, roles, users and quotas. Returns the changes
+    /// that each command has caused.
+    pub(crate) async fn submit_security(
+        &self,
+        commands: Vec<security::Command>,
+    ) -> Vec<Result<Vec<security::Change>, security::Refusal>> {
+        let count = commands.len();
+        if count == 0 {
+            return Vec::new();
+        }
+        match self.submit(Command::Security(commands)).await {
+            Ok(Reply::Security(results)) => results,
+            _ => vec![Err(security::Refusal::Unavailable); count],
+        }
     }
 
     /// Allows the connection to read its next request. Call this when the request only waits, and

@@ -1,6 +1,7 @@
 //! The content of the controller's log, as it is stored.
 
 use ailurus_model::{DirectoryId, NodeId, ReplicaId};
+use ailurus_security as security;
 use serde::{Deserialize, Serialize};
 
 use crate::brokers::{Address, BrokerRegistration, Endpoint, KnownBroker};
@@ -98,6 +99,8 @@ pub enum Change {
     BrokerRemoved(NodeId),
     /// The settings of a group or of a telemetry subscription were replaced.
     NamedConfigSet(NamedConfig),
+    /// An ACL, a role, a user or a quota has changed.
+    Security(security::Change),
 }
 
 /// A broker as it registered last.
@@ -167,6 +170,8 @@ pub struct Snapshot {
     pub plan: Plan,
     /// The settings of groups, then those of telemetry subscriptions, each ordered by name.
     pub named_configs: Vec<NamedConfig>,
+    /// The changes that create all ACLs, roles, users and quotas.
+    pub security: Vec<security::Change>,
 }
 
 /// A topic in a [`Snapshot`].

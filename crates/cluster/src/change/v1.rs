@@ -98,6 +98,7 @@ impl From<SnapshotV1> for Snapshot {
             next_producer_id: snapshot.next_producer_id,
             plan: Default::default(),
             named_configs: Vec::new(),
+            security: Vec::new(),
         }
     }
 }

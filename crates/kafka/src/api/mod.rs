@@ -3,6 +3,7 @@
 //! A handler translates: it decides from the request's version what the client means, asks the
 //! crates below, and builds the response. No handler knows connections or other handlers' requests.
 
+pub(crate) mod acls;
 pub(crate) mod api_versions;
 pub(crate) mod balance;
 pub(crate) mod configs;
@@ -20,9 +21,10 @@ pub(crate) mod offsets;
 pub(crate) mod produce;
 pub(crate) mod producers;
 pub(crate) mod quorum;
+pub(crate) mod quotas;
 pub(crate) mod reassignments;
 pub(crate) mod share;
 pub(crate) mod telemetry;
 pub(crate) mod topics;
 pub(crate) mod transactions;
-pub(crate) mod unconfigured;
+pub(crate) mod users;

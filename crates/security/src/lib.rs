@@ -1,0 +1,25 @@
+//! The rules of security: who a client is, what it may do, and how much of the broker it may use.
+//!
+//! This crate only decides. It does not await, read a clock or touch a socket. The crate `cluster`
+//! stores [`SecurityState`] in the controller's log, and the crate `kafka` applies the rules to
+//! connections and requests.
+//!
+//! Invariant: the `Debug` and `Display` output of every type is free of secrets.
+//!
+//! Reading order:
+//! - `principal`: the identity of a client; `protocol`: the protection of a listener.
+//! - [`users`]: credentials; [`acl`]: rights; [`quota`]: limits.
+//! - `state`: all stored rules, and the commands that change them; `refusal`: why a command fails.
+
+pub mod acl;
+mod principal;
+mod protocol;
+pub mod quota;
+mod refusal;
+mod state;
+pub mod users;
+
+pub use principal::Principal;
+pub use protocol::Protocol;
+pub use refusal::Refusal;
+pub use state::{Change, Command, SecurityState};

@@ -1,0 +1,43 @@
+//! Kafka's four security protocols.
+
+/// The protection that a listener requires.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Protocol {
+    /// No encryption and no authentication.
+    #[default]
+    Plaintext,
+    /// TLS. Clients may authenticate with certificates.
+    Ssl,
+    /// SASL without encryption.
+    SaslPlaintext,
+    /// SASL within TLS.
+    SaslSsl,
+}
+
+impl Protocol {
+    /// Returns the protocol with this name, in upper or lower case.
+    pub fn named(name: &str) -> Option<Protocol> {
+        let all = [Protocol::Plaintext, Protocol::Ssl, Protocol::SaslPlaintext, Protocol::SaslSsl];
+        all.into_iter().find(|protocol| protocol.name().eq_ignore_ascii_case(name))
+    }
+
+    /// Returns Kafka's name of the protocol.
+    pub fn name(self) -> &'static str {
+        match self {
+            Protocol::Plaintext => "PLAINTEXT",
+            Protocol::Ssl => "SSL",
+            Protocol::SaslPlaintext => "SASL_PLAINTEXT",
+            Protocol::SaslSsl => "SASL_SSL",
+        }
+    }
+
+    /// Returns whether connections begin with a TLS handshake.
+    pub fn has_tls(self) -> bool {
+        matches!(self, Protocol::Ssl | Protocol::SaslSsl)
+    }
+
+    /// Returns whether clients must authenticate with SASL.
+    pub fn has_sasl(self) -> bool {
+        matches!(self, Protocol::SaslPlaintext | Protocol::SaslSsl)
+    }
+}

@@ -10,7 +10,8 @@ use std::time::Duration;
 use ailurus_cluster::node::{self, StartError};
 use ailurus_cluster::{ClientLimits, Cluster, ClusterOptions, Peering, ReplicationConfig, Rescue, brokers};
 use ailurus_coordinator::Groups;
-use ailurus_kafka::{Endpoint, KafkaServer, Nodes};
+use ailurus_kafka::listener::registration;
+use ailurus_kafka::{BoundListener, ClientListener, Endpoint, KafkaServer};
 use ailurus_record::{Batches, Limits, records};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerSettings, Layer};
@@ -61,18 +62,14 @@ pub struct Arguments {
 pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), StartError> {
     let Arguments { addr, direct, seeds } = arguments;
     let shards = if direct { rt::shard_count() } else { 1 };
-    let mut listeners = Vec::new();
+    let mut sockets = Vec::new();
     for shard in 0..shards {
         let addr = SocketAddr::new(addr.ip(), addr.port() + shard);
-        listeners.push(rt::Listener::reserve(addr).await.expect("no other process uses the machine's ports"));
+        sockets.push(rt::Listener::reserve(addr).await.expect("no other process uses the machine's ports"));
     }
     let endpoint = |addr: SocketAddr| Endpoint { host: addr.ip().to_string(), port: addr.port() };
-    let endpoints: Vec<Endpoint> = listeners.iter().map(|listener| endpoint(listener.local_addr())).collect();
-    let registered = |(shard, Endpoint { host, port }): (u16, &Endpoint)| brokers::Endpoint {
-        listener: if direct { brokers::Listener::Shard(shard) } else { brokers::Listener::Broker },
-        host: host.clone(),
-        port: *port,
-    };
+    let advertised = sockets.iter().map(|socket| endpoint(socket.local_addr())).collect();
+    let listeners = vec![BoundListener { listener: ClientListener::plaintext(), sockets, advertised }];
     // The disk may have faults from the first moment.
     while rt::fs::create_dir_all(DATA_DIR.as_ref()).await.is_err() {
         rt::sleep(STOP_INTERVAL).await;
@@ -87,19 +84,14 @@ pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), Start
         storage,
         limits: ClientLimits::default(),
         peering: seeds.map(|seeds| peering(addr.ip(), &seeds)),
-        endpoints: (0..).zip(&endpoints).map(registered).collect(),
+        endpoints: registration(&listeners, direct),
     };
     let cluster = node::start(options).await?;
-    let broker = cluster.local().node();
-    let nodes = match direct {
-        true => Nodes::per_shard(broker, endpoints),
-        false => Nodes::one(broker, endpoints.into_iter().next().expect("there is a listener")),
-    };
     let groups = Groups::start(cluster).await;
-    for listener in &listeners {
-        listener.listen().expect("the address was reserved");
+    for socket in &listeners[0].sockets {
+        socket.listen().expect("the address was reserved");
     }
-    let kafka = KafkaServer::start(cluster, groups, listeners, nodes).await;
+    let kafka = KafkaServer::start(cluster, groups, listeners, direct).await;
     control.serving.set(Some(cluster));
     while !control.stop.get() {
         rt::sleep(STOP_INTERVAL).await;

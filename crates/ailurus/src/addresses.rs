@@ -1,7 +1,7 @@
 //! Resolves and reserves the addresses on which a broker listens.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use ailurus_client::address;
@@ -37,6 +37,16 @@ pub(crate) async fn bind(addr: SocketAddr, time_max: Duration) -> io::Result<rt:
             outcome => return outcome,
         }
     }
+}
+
+/// Returns the address that listens on all IPv6 and IPv4 addresses of this machine.
+pub(crate) fn everywhere(port: u16) -> SocketAddr {
+    SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), port)
+}
+
+/// Like [`everywhere`], for a kernel without IPv6.
+pub(crate) fn everywhere_without_ipv6(port: u16) -> SocketAddr {
+    SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), port)
 }
 
 /// Resolves a host name from a setting.

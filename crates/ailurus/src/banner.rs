@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
+use ailurus_security::Protocol;
 use serde_json::json;
 
 use crate::memory::MemoryPlan;
@@ -42,14 +43,41 @@ impl Files {
     }
 }
 
+/// A listener for clients, as the banner shows it.
+#[derive(Clone, Debug)]
+pub(crate) struct ListenerLine {
+    pub(crate) name: String,
+    pub(crate) protocol: Protocol,
+    pub(crate) address: String,
+    pub(crate) advertised: String,
+}
+
+impl ListenerLine {
+    fn json(&self) -> serde_json::Value {
+        json!({ "name": self.name, "protocol": self.protocol.name(), "address": self.address, "advertised": self.advertised })
+    }
+
+    /// Returns the text for people. The name of the default listener is left out if it `is_alone`.
+    fn text(&self, is_alone: bool) -> String {
+        let ListenerLine { name, protocol, address, advertised } = self;
+        let text = match protocol.name() {
+            "PLAINTEXT" if is_alone && name == "PLAINTEXT" => address.clone(),
+            protocol if protocol == name => format!("{address} {name}"),
+            protocol => format!("{address} {name} ({protocol})"),
+        };
+        if address == advertised { text } else { format!("{text}, advertised to clients as {advertised}") }
+    }
+}
+
 /// The data shown in the banner.
 #[derive(Clone, Debug)]
 pub(crate) struct Banner {
     pub(crate) mode: Mode,
     pub(crate) program: String,
-    pub(crate) kafka: String,
-    pub(crate) advertised: String,
-    /// In shard-direct mode, the node ids of the shards with their advertised addresses.
+    /// The listeners for clients. There is at least one.
+    pub(crate) listeners: Vec<ListenerLine>,
+    /// In shard-direct mode, the node ids of the shards with the addresses that the first
+    /// listener advertises.
     pub(crate) nodes: Vec<(i32, String)>,
     pub(crate) admin: Option<String>,
     pub(crate) cluster: String,
@@ -75,11 +103,13 @@ impl Banner {
     fn json(&self) -> serde_json::Value {
         let node = |(id, address): &(i32, String)| json!({ "id": id, "advertised": address });
         let nodes: Vec<serde_json::Value> = self.nodes.iter().map(node).collect();
+        let listeners: Vec<serde_json::Value> = self.listeners.iter().map(ListenerLine::json).collect();
         let parts: serde_json::Map<String, serde_json::Value> =
             self.memory.parts().map(|(part, bytes)| (part.name().to_owned(), bytes.into())).collect();
         json!({
             "version": env!("CARGO_PKG_VERSION"), "mode": if self.mode == Mode::Dev { "dev" } else { "production" },
-            "kafka": self.kafka, "advertised": self.advertised, "nodes": nodes, "admin": self.admin, "cluster": self.cluster,
+            "kafka": self.listeners[0].address, "advertised": self.listeners[0].advertised, "listeners": listeners,
+            "nodes": nodes, "admin": self.admin, "cluster": self.cluster,
             "node": self.node, "shards": self.shards, "io": self.backend, "files": self.files.words(), "memory": self.memory.limit(),
             "memory_parts": parts, "cluster_addr": self.cluster_addr,
             "data": self.data_dir, "started_in_ms": self.started_in.as_millis() as u64,
@@ -93,9 +123,8 @@ impl Banner {
             format!("Ailurus {} is running{mode}, started in {milliseconds} ms\n\n", env!("CARGO_PKG_VERSION"));
         let mut line =
             |name: &str, value: &str| writeln!(page, "  {name:9} {value}").expect("writing to a string cannot fail");
-        match self.kafka == self.advertised {
-            true => line("kafka", &self.kafka),
-            false => line("kafka", &format!("{}, advertised to clients as {}", self.kafka, self.advertised)),
+        for listener in &self.listeners {
+            line("kafka", &listener.text(self.listeners.len() == 1));
         }
         if !self.nodes.is_empty() {
             let nodes: Vec<String> = self.nodes.iter().map(|(id, address)| format!("{id} at {address}")).collect();
@@ -127,7 +156,13 @@ impl Banner {
 
     fn invitation(&self) -> String {
         let program = &self.program;
-        let bootstrap = match &self.advertised[..] {
+        let bootstrap = match &self
+            .listeners
+            .iter()
+            .min_by_key(|it| it.protocol != Protocol::Plaintext)
+            .expect("there is one")
+            .advertised[..]
+        {
             "127.0.0.1:9092" => String::new(),
             other => format!(" -b {other}"),
         };
@@ -148,8 +183,12 @@ mod tests {
         Banner {
             mode,
             program: "ailurus".into(),
-            kafka: "127.0.0.1:9092".into(),
-            advertised: advertised.into(),
+            listeners: vec![ListenerLine {
+                name: "PLAINTEXT".into(),
+                protocol: Protocol::Plaintext,
+                address: "127.0.0.1:9092".into(),
+                advertised: advertised.into(),
+            }],
             nodes: Vec::new(),
             admin: Some("127.0.0.1:9644".into()),
             cluster: "abc".into(),

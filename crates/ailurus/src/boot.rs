@@ -2,7 +2,7 @@
 //! coordinator, Kafka API. A stop hands the leaderships over first.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,23 +10,23 @@ use std::time::Duration;
 use ailurus_admin::{Admin, AdminError, Bound};
 use ailurus_client::address;
 use ailurus_client::error::plain;
-use ailurus_cluster::brokers::{self, Listener};
 use ailurus_cluster::node;
 use ailurus_cluster::{ClientLimits, Cluster, ClusterOptions, Rescue};
 use ailurus_coordinator::Groups;
+use ailurus_kafka::listener::registration;
 use ailurus_kafka::nodes::why_not_direct;
-use ailurus_kafka::{Endpoint, KafkaServer, Nodes};
+use ailurus_kafka::{BoundListener, ClientListener, KafkaServer};
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, Layer};
 use ailurus_storage::StorageConfig;
 
 use crate::access;
-use crate::addresses::{PORT_WAIT, bind, first_address, is_nowhere, outward_address, until_resolved};
-use crate::banner::{Banner, Files, Mode};
+use crate::addresses::{everywhere, everywhere_without_ipv6, first_address};
+use crate::banner::{Banner, Files, ListenerLine, Mode};
 use crate::broken::{Broken, cannot_listen};
 use crate::memory::{MemoryPlan, Part};
-use crate::{metrics, peering};
+use crate::{listeners, metrics, peering};
 
 /// Time that connections have to end when the broker stops.
 const GOODBYE: Duration = Duration::from_secs(3);
@@ -38,6 +38,10 @@ const REDIRECT_TIME: Duration = Duration::from_millis(500);
 /// Open files reserved for uses other than client connections and segments: journals, io_uring
 /// instances, checkpoints, the admin listener.
 const FILES_KEPT: usize = 256;
+
+/// By default, the number of possible connections divided by this number may be unauthenticated. A
+/// handshake takes several times the memory of an idle connection.
+const UNAUTHENTICATED_PART: usize = 4;
 
 /// The checked input for starting a broker.
 #[derive(Clone)]
@@ -67,8 +71,7 @@ pub(crate) struct Broker {
 /// A broker that has its ports and has not opened its data directory yet.
 pub(crate) struct Prepared {
     pub(crate) options: ClusterOptions,
-    listeners: Vec<rt::Listener>,
-    advertised: Vec<Endpoint>,
+    listeners: Vec<BoundListener>,
     admin: Option<Admin>,
     cluster_ip: IpAddr,
 }
@@ -80,57 +83,46 @@ pub(crate) async fn prepare(plan: &Plan, rescue: Rescue) -> Result<Prepared, Bro
     if config.shard_direct {
         have_ids(NodeId(config.node_id), rt::shard_count())?;
     }
-    let listeners = listen(config, &plan.memory).await?;
-    let advertised = advertised(config, plan.mode, &listeners)?;
+    let settings = with_unauthenticated_max(plan)?;
+    let listeners = listeners::open(&settings, plan.mode, connections_max(plan)).await?;
     let admin = match &config.admin_listener {
         Some(addr) => Some(Admin::start(listen_admin(addr).await?)?),
         None => None,
     };
-    let peering = peering::prepare(config, listeners[0].local_addr(), rescue).await?;
+    let peering = peering::prepare(config, listeners[0].sockets[0].local_addr(), rescue).await?;
     let cluster_ip = peering.listen.ip();
     let data_dir = data_dir(config).await?;
-    let mut settings = (*plan.settings).clone();
-    // DescribeConfigs must return the advertised address. In shard-direct mode, the `kafka` crate
-    // replaces it with the address of the shard.
-    let told = advertised[0].listener();
-    settings.set(Layer::Flags, "advertised.listeners", &told).map_err(Broken::settings)?;
     let options = ClusterOptions {
         settings: Arc::new(settings),
         storage: storage(plan, &data_dir),
         limits: limits(&plan.memory),
         peering: Some(peering),
-        endpoints: registered(config, &advertised),
+        endpoints: registration(&listeners, config.shard_direct),
     };
-    Ok(Prepared { options, listeners, advertised, admin, cluster_ip })
+    Ok(Prepared { options, listeners, admin, cluster_ip })
 }
 
 /// Starts all parts of the broker. Runs on shard 0. Clients can connect only after everything else
 /// has started, because some of them treat a connection that ends without an answer as a different
 /// protocol.
 pub(crate) async fn up(plan: &Plan) -> Result<Broker, Broken> {
-    let Prepared { options, listeners, mut advertised, admin, cluster_ip } = prepare(plan, Rescue::No).await?;
+    let Prepared { options, listeners, admin, cluster_ip } = prepare(plan, Rescue::No).await?;
     let (config, data_dir) = (&plan.config, options.storage.dir.clone());
     let cluster = node::start(options).await?;
-    let broker = cluster.local().node();
-    let nodes = match config.shard_direct {
-        true => have_ids(broker, rt::shard_count()).map(|()| Nodes::per_shard(broker, advertised)),
-        false => Ok(Nodes::one(broker, advertised.remove(0))),
-    };
-    let nodes = match nodes {
-        Ok(nodes) => nodes,
-        Err(broken) => {
-            node::stop(cluster).await;
-            return Err(broken);
-        }
-    };
+    if config.shard_direct
+        && let Err(broken) = have_ids(cluster.local().node(), rt::shard_count())
+    {
+        node::stop(cluster).await;
+        return Err(broken);
+    }
     let groups = Groups::start(cluster).await;
     let refused = |listener: &rt::Listener| Some((listener.local_addr(), listener.listen().err()?));
-    if let Some((addr, error)) = listeners.iter().find_map(refused) {
+    if let Some((addr, error)) = listeners.iter().flat_map(|bound| &bound.sockets).find_map(refused) {
         groups.stop().await;
         node::stop(cluster).await;
         return Err(cannot_listen(addr, &error, "--kafka-addr"));
     }
-    let kafka = KafkaServer::start(cluster, groups, listeners, nodes).await;
+    let kafka = KafkaServer::start(cluster, groups, listeners, config.shard_direct).await;
     let files = files(config, &data_dir).await;
     if let Some(admin) = &admin {
         admin.attach(metrics::sources(cluster, kafka.shards()));
@@ -172,15 +164,20 @@ impl Broker {
         let cluster = self.cluster.local();
         let program = std::env::args_os().next().unwrap_or_else(|| "ailurus".into()).to_string_lossy().into_owned();
         let nodes = self.kafka.nodes();
-        let told: Vec<(i32, String)> = nodes.all().map(|(id, endpoint)| (id, endpoint.to_string())).collect();
+        let told: Vec<(i32, String)> = nodes.all(0).map(|(id, endpoint)| (id, endpoint.to_string())).collect();
+        let line = |listener: &Arc<ClientListener>| ListenerLine {
+            name: listener.name.clone(),
+            protocol: listener.protocol,
+            address: self.kafka.local_addrs()[listener.index].to_string(),
+            advertised: nodes.all(listener.index).take(1).map(|(_, endpoint)| endpoint.to_string()).collect(),
+        };
         let address = cluster.state().broker(cluster.node()).and_then(|own| own.address.clone());
         Banner {
             cluster_addr: address.expect("the start has registered the address").to_string(),
             cluster_on_loopback: self.cluster_ip.is_loopback(),
             mode: plan.mode,
             program,
-            kafka: self.kafka.local_addrs()[0].to_string(),
-            advertised: told[0].1.clone(),
+            listeners: self.kafka.shards().local().listeners().iter().map(line).collect(),
             nodes: if nodes.is_direct() { told } else { Vec::new() },
             admin: self.admin.as_ref().map(|admin| admin.local_addr().to_string()),
             cluster: cluster.cluster_id().to_owned(),
@@ -195,65 +192,19 @@ impl Broker {
     }
 }
 
-/// Binds the broker's listener. In shard-direct mode, binds one listener per shard, in the order of
-/// the shards.
-async fn listen(config: &BrokerConfig, memory: &MemoryPlan) -> Result<Vec<rt::Listener>, Broken> {
-    let [endpoint] = &config.listeners[..] else {
-        return Err(Broken::settings("listeners: only one listener is supported"));
-    };
-    if endpoint.listener != "PLAINTEXT" {
-        return Err(Broken::settings(format!("listeners: {} is not supported yet, only PLAINTEXT", endpoint.listener)));
-    }
-    let addr = match &endpoint.host[..] {
-        "" => everywhere(endpoint.port),
-        host if config.cluster_listener.is_some() => until_resolved("listeners", host, endpoint.port).await,
-        host => first_address("listeners", host, endpoint.port).await?,
-    };
-    let bound = match bind(addr, PORT_WAIT).await {
-        Err(error) if endpoint.host.is_empty() && error.kind() != io::ErrorKind::AddrInUse => {
-            bind(everywhere_without_ipv6(endpoint.port), PORT_WAIT).await
-        }
-        bound => bound,
-    };
-    let first = bound.map_err(|error| cannot_listen(addr, &error, "--kafka-addr"))?;
-    let host = first.local_addr().ip();
-    let mut listeners = vec![first];
-    for shard in 1..if config.shard_direct { rt::shard_count() } else { 1 } {
-        let addr = SocketAddr::new(host, port_of("listeners", endpoint.port, shard)?);
-        let bound = bind(addr, PORT_WAIT).await.map_err(|error| {
-            let broken = cannot_listen(addr, &error, "--kafka-addr");
-            broken.hint(format!(
-                "with shard.direct, each shard has its own port, starting with that of --kafka-addr; this is the port \
-                 of shard {shard}"
-            ))
-        });
-        listeners.push(bound?);
-    }
+/// Returns the number of connections for which there are files and memory.
+fn connections_max(plan: &Plan) -> usize {
     let files = files_max();
-    let most = (files - FILES_KEPT.min(files / 4) - segment_files_max(config)).min(memory.connections_max());
-    Ok(listeners.into_iter().map(|listener| listener.at_most(most)).collect())
+    (files - FILES_KEPT.min(files / 4) - segment_files_max(&plan.config)).min(plan.memory.connections_max())
 }
 
-/// Returns the port of a shard in a range that begins at `first`. If `first` is 0, every shard uses
-/// port 0, which means any free port.
-fn port_of(setting: &str, first: u16, shard: u16) -> Result<u16, Broken> {
-    let port = if first == 0 { Some(0) } else { first.checked_add(shard) };
-    port.ok_or_else(|| {
-        let port = u32::from(first) + u32::from(shard);
-        Broken::settings(format!(
-            "{setting}: with shard.direct shard {shard} would need port {port}; the highest port is 65535"
-        ))
-    })
-}
-
-/// Returns the address that listens on all IPv6 and IPv4 addresses of this machine.
-fn everywhere(port: u16) -> SocketAddr {
-    SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), port)
-}
-
-/// Like [`everywhere`], for a kernel without IPv6.
-fn everywhere_without_ipv6(port: u16) -> SocketAddr {
-    SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), port)
+/// Returns the settings with the default of `max.connections.unauthenticated` for this machine.
+fn with_unauthenticated_max(plan: &Plan) -> Result<BrokerSettings, Broken> {
+    let most =
+        (connections_max(plan) / UNAUTHENTICATED_PART).clamp(1, plan.config.max_connections_unauthenticated as usize);
+    let mut settings = (*plan.settings).clone();
+    settings.set(Layer::Profile, "max.connections.unauthenticated", &most.to_string()).map_err(Broken::settings)?;
+    Ok(settings)
 }
 
 /// Returns the number of files that this process may have open. Each connection is a file.
@@ -307,55 +258,6 @@ fn incomplete_address(text: &str) -> Option<String> {
         None if text.parse::<u16>().is_ok() => Some(format!("host missing: write 127.0.0.1:{text}")),
         None if is_bare_ipv6 => Some(format!("port missing: write [{text}]:9644")),
         None => Some(format!("port missing: write {}:9644", text.trim_end_matches(':'))),
-    }
-}
-
-/// Returns the advertised address of each listener. The default is the listening address. If that
-/// stands for all addresses, it is replaced by one that clients can connect to: localhost in dev
-/// mode, otherwise the address from which this machine reaches others.
-fn advertised(config: &BrokerConfig, mode: Mode, listeners: &[rt::Listener]) -> Result<Vec<Endpoint>, Broken> {
-    let (host, first) = match &config.advertised_listeners[..] {
-        [] => (host_of(config, mode, listeners[0].local_addr()), 0),
-        [one] if one.host.is_empty() => return Err(Broken::settings("advertised.listeners: the host is missing")),
-        [one] if is_nowhere(&one.host) => {
-            return Err(Broken::settings(format!(
-                "advertised.listeners: clients cannot connect to {}, which means all addresses",
-                one.host
-            ))
-            .hint("--advertise-kafka-addr must be an address at which clients reach this machine"));
-        }
-        [one] => (one.host.clone(), one.port),
-        _ => return Err(Broken::settings("advertised.listeners: only one listener is supported")),
-    };
-    let endpoint = |(shard, listener): (u16, &rt::Listener)| {
-        let port = match port_of("advertised.listeners", first, shard)? {
-            0 => listener.local_addr().port(),
-            port => port,
-        };
-        Ok(Endpoint { host: host.clone(), port })
-    };
-    (0..).zip(listeners).map(endpoint).collect()
-}
-
-/// Returns the advertised addresses as the broker registers them with the controller.
-fn registered(config: &BrokerConfig, advertised: &[Endpoint]) -> Vec<brokers::Endpoint> {
-    let endpoint = |(shard, Endpoint { host, port }): (u16, &Endpoint)| {
-        let listener = if config.shard_direct { Listener::Shard(shard) } else { Listener::Broker };
-        brokers::Endpoint { listener, host: host.clone(), port: *port }
-    };
-    (0..).zip(advertised).map(endpoint).collect()
-}
-
-/// Returns the host to advertise for the listening address `local`.
-fn host_of(config: &BrokerConfig, mode: Mode, local: SocketAddr) -> String {
-    let named = config.listeners.first().map(|listener| listener.host.as_str()).unwrap_or_default();
-    match local.ip() {
-        ip if ip.is_unspecified() && mode == Mode::Dev => Ipv4Addr::LOCALHOST.to_string(),
-        ip if ip.is_unspecified() => outward_address().to_string(),
-        // Keep a host name: clients on other machines may resolve it to an address that reaches
-        // this broker.
-        _ if !named.is_empty() => named.to_owned(),
-        ip => ip.to_string(),
     }
 }
 

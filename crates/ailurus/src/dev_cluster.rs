@@ -8,14 +8,15 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use ailurus_client::{Client, ClientConfig};
 use ailurus_rt as rt;
+use ailurus_settings::Endpoint;
 use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_death_signal};
 use serde_json::{Value, json};
 
 use crate::addresses::{PORT_WAIT, bind};
 use crate::boot::Plan;
 use crate::broken::{Broken, cannot_listen};
+use crate::listeners::check_ranges;
 use crate::peering::default_port;
 use crate::report::{Output, Section, print, render, tell};
 
@@ -26,7 +27,10 @@ const RESTART_AFTER: Duration = Duration::from_secs(10);
 
 /// The addresses of one broker.
 struct Ports {
+    /// The address of the first listener for clients.
     kafka: SocketAddr,
+    /// The names and addresses of all listeners for clients.
+    listeners: Vec<(String, SocketAddr)>,
     cluster: SocketAddr,
     admin: Option<SocketAddr>,
 }
@@ -78,13 +82,15 @@ fn system(error: io::Error) -> Broken {
 /// Returns free loopback addresses, with ports that count up from those in the settings.
 async fn choose_ports(plan: &Plan, count: u16) -> Result<Vec<Ports>, Broken> {
     let config = &plan.config;
-    let kafka = config.listeners.first().ok_or_else(|| Broken::settings("listeners: the address is missing"))?.port;
+    let described = config.client_listeners().map_err(Broken::settings)?;
+    let kafka = described[0].endpoint.port;
     let port_of = |text: &str| {
         let port = text.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
         port.ok_or_else(|| Broken::settings(format!("admin.listener: `{text}` has no port")))
     };
     let admin = config.admin_listener.as_deref().map(port_of).transpose()?;
     let stride = if config.shard_direct { config.shards.max(config.shards_max.unwrap_or(0)) as u16 } else { 1 };
+    check_ranges(&described, count * stride, "--brokers")?;
     let (mut all, mut reserved) = (Vec::new(), Vec::new());
     let mut reserve = async |first: u16, step: u16, flag: &str| {
         let port = if first == 0 { Some(0) } else { first.checked_add(step) };
@@ -96,8 +102,13 @@ async fn choose_ports(plan: &Plan, count: u16) -> Result<Vec<Ports>, Broken> {
         Ok::<_, Broken>(addr)
     };
     for place in 0..count {
+        let mut listeners = Vec::new();
+        for Endpoint { listener, port, .. } in described.iter().map(|it| &it.endpoint) {
+            listeners.push((listener.clone(), reserve(*port, place * stride, "--kafka-addr").await?));
+        }
         all.push(Ports {
-            kafka: reserve(kafka, place * stride, "--kafka-addr").await?,
+            kafka: listeners[0].1,
+            listeners,
             cluster: reserve(default_port(kafka), place, "--kafka-addr").await?,
             admin: match admin {
                 Some(first) => Some(reserve(first, place, "--admin-addr").await?),
@@ -112,11 +123,12 @@ fn command(plan: &Plan, id: u16, ports: &Ports, seeds: &str) -> io::Result<Comma
     #[allow(clippy::disallowed_methods, reason = "the parent serves no clients, and is never simulated")]
     let mut command = Command::new(std::env::current_exe()?);
     command.args(std::env::args_os().skip(1)).args(["--parent", &std::process::id().to_string()]);
+    let listeners: Vec<String> = ports.listeners.iter().map(|(name, addr)| format!("{name}://{addr}")).collect();
     let settings = [
         format!("node.id={id}"),
         format!("log.dirs={}/broker-{id}", plan.config.log_dirs.join(",")),
-        format!("listeners=PLAINTEXT://{}", ports.kafka),
-        format!("advertised.listeners=PLAINTEXT://{}", ports.kafka),
+        format!("listeners={}", listeners.join(",")),
+        "advertised.listeners=".to_owned(),
         format!("admin.listener={}", ports.admin.map(|addr| addr.to_string()).unwrap_or_default()),
         format!("cluster.listener={}", ports.cluster),
         format!("cluster.seeds={seeds}"),
@@ -147,10 +159,9 @@ async fn supervise(processes: &mut [Process], output: Output) -> Result<(), Brok
 }
 
 impl Process {
+    /// Returns whether the broker accepts connections, which is the last step of its start.
     async fn serves(&self) -> bool {
-        let bootstrap = vec![self.ports.kafka.to_string()];
-        let client = Client::new(ClientConfig { bootstrap, timeout: INTERVAL, ..ClientConfig::default() });
-        client.broker_versions().await.is_ok()
+        rt::Conn::connect(self.ports.kafka).await.is_ok()
     }
 
     /// Starts the broker again some time after a signal has ended it.
@@ -180,7 +191,11 @@ impl Process {
 fn banner(processes: &[Process], output: Output) -> String {
     let bootstrap = processes.iter().map(|process| process.ports.kafka.to_string()).collect::<Vec<_>>().join(",");
     if output.is_json() {
-        let value = |Process { id, ports, child, .. }: &Process| json!({ "node": id, "pid": child.id(), "kafka": ports.kafka, "admin": ports.admin });
+        let value = |Process { id, ports, child, .. }: &Process| {
+            let listeners = ports.listeners.iter().map(|(name, addr)| json!({ "name": name, "address": addr }));
+            let listeners: Value = listeners.collect();
+            json!({ "node": id, "pid": child.id(), "kafka": ports.kafka, "listeners": listeners, "admin": ports.admin })
+        };
         return format!(
             "{}\n",
             json!({ "kafka": bootstrap, "brokers": processes.iter().map(value).collect::<Value>() })
@@ -188,7 +203,11 @@ fn banner(processes: &[Process], output: Output) -> String {
     }
     let row = |Process { id, ports, child, .. }: &Process| {
         let admin = ports.admin.map_or("off".to_owned(), |addr| format!("http://{addr}"));
-        vec![id.to_string(), child.id().to_string(), ports.kafka.to_string(), ports.cluster.to_string(), admin]
+        let kafka = match &ports.listeners[..] {
+            [(name, addr)] if name == "PLAINTEXT" => addr.to_string(),
+            all => all.iter().map(|(name, addr)| format!("{name}://{addr}")).collect::<Vec<_>>().join(" "),
+        };
+        vec![id.to_string(), child.id().to_string(), kafka, ports.cluster.to_string(), admin]
     };
     let headings = vec!["#BROKER", "#PID", "KAFKA", "CLUSTER", "ADMIN"];
     render(&[

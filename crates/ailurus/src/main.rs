@@ -15,9 +15,9 @@
 //!   [`names`].
 //! - The commands: [`topic`] with [`damage`], [`group`], [`transaction`], [`produce`], [`consume`],
 //!   [`cluster`] with [`health`], [`partition`], [`config`], [`doctor`], [`pages`].
-//! - The broker: [`start`], [`boot`] with [`broken`], [`addresses`] and [`peering`], [`access`],
-//!   [`memory`], [`banner`], [`probes`], [`metrics`] with [`gather`], [`lag`] and
-//!   [`cluster_metrics`].
+//! - The broker: [`start`], [`boot`] with [`broken`], [`addresses`], [`listeners`] and
+//!   [`peering`], [`access`], [`memory`], [`banner`], [`probes`], [`metrics`] with [`gather`],
+//!   [`lag`], [`cluster_metrics`] and [`listener_metrics`].
 //! - Other kinds of start: [`dev_cluster`], [`rescue`].
 
 mod access;
@@ -42,6 +42,8 @@ mod gather;
 mod group;
 mod health;
 mod lag;
+mod listener_metrics;
+mod listeners;
 mod maintenance;
 mod memory;
 mod message;

@@ -19,7 +19,7 @@ use ailurus_storage::StorageStats;
 use ailurus_wire::ApiKey;
 
 use crate::gather::gather;
-use crate::{client_metrics, cluster_metrics, lag, probes};
+use crate::{client_metrics, cluster_metrics, lag, listener_metrics, probes};
 
 /// The first bucket of a histogram of times, up to 2^10 ns, about a microsecond.
 const BUCKET_FIRST: usize = 9;
@@ -95,6 +95,7 @@ struct Face {
 pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> Sources {
     let outside = Outside::get();
     let clients = outside.clone();
+    let handshakes = outside.clone();
     let (shards, faces, groups, health) = (outside.clone(), outside.clone(), outside.clone(), outside);
     let process: Source =
         Box::new(|| Box::pin(async { Ok(process_families(&proc_file("stat"), &proc_file("status"))) }));
@@ -108,6 +109,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> 
             ("cluster", Box::new(move || cluster_metrics::gather_all(health.clone(), cluster))),
             ("groups", Box::new(move || lag::gather_lag(groups.clone(), cluster, kafka))),
             ("telemetry", Box::new(move || client_metrics::gather_all(clients.clone(), kafka))),
+            ("listeners", Box::new(move || listener_metrics::gather_all(handshakes.clone(), kafka))),
             ("kafka", Box::new(move || gather(faces.clone(), kafka, async |part| ask_face(&part), face_families))),
         ],
         health: probes::serving(cluster),
@@ -623,6 +625,8 @@ mod tests {
         let stat = "1 (x) S 1 2 3 4 5 6 7 8 9 10 1 1";
         let mut families = process_families(stat, "VmRSS: 1 kB");
         families.extend(face_families(vec![face]));
+        let ended = vec![("SSL".to_owned(), ailurus_kafka::stats::Handshake::Succeeded, 0)];
+        families.extend(listener_metrics::families(vec![listener_metrics::Handshakes { in_progress: 0, ended }]));
         let mut shard = Shard { topics: [("t".to_owned(), TopicCounts::default())].into(), ..Shard::default() };
         shard.reactor.disk[0].flush_ns.record(1);
         shard.damages.push(Damaged::default());

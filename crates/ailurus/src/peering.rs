@@ -28,7 +28,8 @@ pub(crate) async fn prepare(config: &BrokerConfig, kafka: SocketAddr, rescue: Re
         Some(text) => chosen_listener(parse("cluster.listener", text)?).await?,
         None => {
             seeds.iter().chain(&advertised).try_for_each(check_local)?;
-            let listen = default_listener(kafka.ip(), config.listeners[0].port).await;
+            let first = config.client_listeners().map_err(Broken::settings)?.remove(0);
+            let listen = default_listener(kafka.ip(), first.endpoint.port).await;
             (listen, listen.ip().to_string())
         }
     };

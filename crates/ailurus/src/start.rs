@@ -74,7 +74,8 @@ pub(crate) struct Start {
     /// Data directory (log.dirs) [default: ./ailurus-data].
     #[arg(short, long, value_name = "DIR", value_hint = clap::ValueHint::DirPath)]
     data_dir: Option<String>,
-    /// Address to listen on for Kafka clients (listeners). Port 0 selects a free port.
+    /// Address to listen on for Kafka clients, or several as NAME://HOST:PORT,... (listeners). Port
+    /// 0 selects a free port.
     #[arg(long, value_name = "HOST:PORT")]
     kafka_addr: Option<String>,
     /// Address to which clients connect (advertised.listeners).

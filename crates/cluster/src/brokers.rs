@@ -34,6 +34,11 @@ impl BrokerRegistration {
             address: Some(address),
         }
     }
+
+    /// Returns whether the broker has registered addresses, but none for this listener.
+    pub fn lacks(&self, listener: &str) -> bool {
+        !self.endpoints.is_empty() && self.endpoints.iter().all(|endpoint| endpoint.listener.name() != listener)
+    }
 }
 
 /// The address on which a broker accepts other brokers. It is written `HOST:PORT`.
@@ -112,7 +117,7 @@ pub(crate) struct KnownBroker {
 /// A network address of a broker. Its encoding is part of the format of the controller's log.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Endpoint {
-    /// The purpose of the address.
+    /// The listener that has this address.
     pub listener: Listener,
     /// A host name or address.
     pub host: String,
@@ -120,11 +125,43 @@ pub struct Endpoint {
     pub port: u16,
 }
 
-/// The purpose of an [`Endpoint`]. New variants are only added at the end.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// The name of the listener that a broker has by default.
+const DEFAULT_LISTENER: &str = "PLAINTEXT";
+
+/// The listener to which an [`Endpoint`] belongs. New variants are only added at the end.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Listener {
-    /// Clients connect to the broker, which is one node to them.
+    /// The default listener of a broker that is one node to clients.
     Broker,
-    /// Clients connect to this shard, which is a node of its own to them (`shard.direct`).
+    /// The default listener of this shard, which is a node of its own to clients (`shard.direct`).
     Shard(u16),
+    /// Any other listener, with its shard if each shard is a node. Needs version 5 of the log.
+    Named(String, Option<u16>),
+}
+
+impl Listener {
+    /// Returns the listener with this name, in the oldest form that can represent it.
+    pub fn new(name: &str, shard: Option<u16>) -> Listener {
+        match name {
+            DEFAULT_LISTENER => shard.map_or(Listener::Broker, Listener::Shard),
+            name => Listener::Named(name.to_owned(), shard),
+        }
+    }
+
+    /// Returns the listener's name in `listeners`.
+    pub fn name(&self) -> &str {
+        match self {
+            Listener::Broker | Listener::Shard(_) => DEFAULT_LISTENER,
+            Listener::Named(name, _) => name,
+        }
+    }
+
+    /// Returns the shard that the listener belongs to, if each shard is a node.
+    pub fn shard(&self) -> Option<u16> {
+        match *self {
+            Listener::Broker => None,
+            Listener::Shard(shard) => Some(shard),
+            Listener::Named(_, shard) => shard,
+        }
+    }
 }

@@ -15,6 +15,8 @@ mod v1;
 
 use ailurus_model::{PartitionId, ReplicaId, TopicId, TopicIdPartition};
 
+use crate::brokers::Listener;
+
 pub use types::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
 
 /// The latest version of the encoding.
@@ -56,7 +58,11 @@ impl Delta {
 
 /// Returns the oldest version that is still written and can represent `change`.
 fn version_needed(change: &Change) -> u8 {
+    let has_named_listener =
+        |broker: &RegisteredBroker| broker.endpoints.iter().any(|it| matches!(it.listener, Listener::Named(..)));
     match change {
+        Change::BrokerRegistered(broker) if has_named_listener(broker) => 5,
+        Change::Snapshot(snapshot) if snapshot.brokers.iter().any(has_named_listener) => 5,
         Change::Security(_) => 5,
         Change::Snapshot(snapshot) if !snapshot.security.is_empty() => 5,
         Change::NamedConfigSet(_) => 4,
@@ -91,7 +97,7 @@ pub const CONTROLLER: TopicIdPartition = TopicIdPartition { topic: TopicId(1), p
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::brokers::{Endpoint, Listener};
+    use crate::brokers::Endpoint;
     use crate::named::{NamedConfig, NamedKind};
 
     fn broker() -> RegisteredBroker {
@@ -179,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn only_rules_of_security_need_version_5() {
+    fn rules_of_security_need_version_5() {
         use ailurus_security::acl::{self, Acl, Operation, ResourceType};
         let rule = ailurus_security::Change::Acl(acl::Change::Added(Acl {
             resource_type: ResourceType::Topic,
@@ -195,6 +201,22 @@ mod tests {
             let delta = Delta { changes: vec![change] };
             assert_eq!(delta.encode()[0], 5);
             assert_eq!(Delta::decode(&delta.encode()), Ok(delta));
+        }
+    }
+
+    #[test]
+    fn listeners_other_than_the_default_need_version_5() {
+        for (name, version, bytes) in [("PLAINTEXT", 3, &[1, 2][..]), ("A", 5, &[2, 1, b'A', 1, 2])] {
+            let listener = Listener::new(name, Some(2));
+            assert_eq!(postcard::to_allocvec(&listener).unwrap(), bytes);
+            let endpoints = vec![Endpoint { listener, host: "h".into(), port: 1 }];
+            let broker = RegisteredBroker { endpoints, ..broker() };
+            for delta in
+                [snapshot(vec![broker.clone()], None), Delta { changes: vec![Change::BrokerRegistered(broker)] }]
+            {
+                assert_eq!(delta.encode()[0], version);
+                assert_eq!(Delta::decode(&delta.encode()), Ok(delta));
+            }
         }
     }
 

@@ -2,7 +2,8 @@
 //! lead partitions.
 //!
 //! Metadata, FindCoordinator and the answers that send a client to another broker all use this
-//! view, so they name the same nodes.
+//! view, so they name the same nodes. Addresses are those of the listener through which the client
+//! has connected. A broker that lacks this listener is left out.
 
 use std::collections::BTreeSet;
 
@@ -13,6 +14,7 @@ use ailurus_cluster::status::{PartitionStatus, Presence};
 use ailurus_model::{NodeId, ShardId, TopicIdPartition};
 use ailurus_wire::Str;
 
+use crate::listener::ClientListener;
 use crate::nodes::{Endpoint, Nodes, id_of_shard};
 
 /// A broker node with the address at which clients reach it.
@@ -57,25 +59,32 @@ impl<'a> Brokers<'a> {
         Brokers { cluster, own }
     }
 
-    /// Returns the nodes of all brokers, alive or not, ordered by id.
-    pub(crate) fn nodes(self) -> Vec<Node> {
+    /// Returns the nodes of all brokers that have `listener`, alive or not, ordered by id.
+    pub(crate) fn nodes(self, listener: &ClientListener) -> Vec<Node> {
         let rack: Option<Str> = self.cluster.settings().broker_rack.as_deref().map(Into::into);
         let node = |(id, endpoint): (i32, &Endpoint)| {
             let host = endpoint.host.as_str().into();
             Node { id, broker: self.cluster.node(), host, port: endpoint.port.into(), rack: rack.clone() }
         };
-        let mut nodes: Vec<Node> = self.own.all().map(node).collect();
+        let mut nodes: Vec<Node> = self.own.all(listener.index).map(node).collect();
         let state = self.cluster.state();
         for broker in state.nodes().filter(|broker| *broker != self.cluster.node()) {
-            nodes.extend(state.broker(broker).into_iter().flat_map(registered));
+            nodes.extend(state.broker(broker).into_iter().flat_map(|broker| registered(broker, &listener.name)));
         }
         nodes.sort_by_key(|node| node.id);
         nodes
     }
 
-    /// Returns the node `id`, if a broker has registered it with an address.
-    pub(crate) fn node(self, id: i32) -> Option<Node> {
-        self.nodes().into_iter().find(|node| node.id == id)
+    /// Returns the node `id`, if a broker has registered it with an address for `listener`.
+    pub(crate) fn node(self, id: i32, listener: &ClientListener) -> Option<Node> {
+        self.nodes(listener).into_iter().find(|node| node.id == id)
+    }
+
+    /// Returns the nodes of other brokers that cannot be reached through `listener`.
+    pub(crate) fn lacking(self, listener: &ClientListener) -> Vec<i32> {
+        let state = self.cluster.state();
+        let lacking = state.brokers().filter(|it| it.broker != self.cluster.node() && it.lacks(&listener.name));
+        lacking.flat_map(node_ids).collect()
     }
 
     /// Returns whether clients can use `broker`, as far as this broker knows.
@@ -86,9 +95,10 @@ impl<'a> Brokers<'a> {
 
     /// Returns the node to which clients should send commands. Every broker forwards them, so this
     /// broker stands in while there is no controller.
-    pub(crate) fn controller(self) -> i32 {
+    pub(crate) fn controller(self, listener: &ClientListener) -> i32 {
         // A founder can be elected before it has registered its addresses.
-        let is_listed = |broker| self.cluster.state().broker(broker).is_some_and(|it| !it.endpoints.is_empty());
+        let has_address = |it: &BrokerRegistration| it.endpoints.iter().any(|it| it.listener.name() == listener.name);
+        let is_listed = |broker| self.cluster.state().broker(broker).is_some_and(has_address);
         let controller = self.cluster.controller_id().filter(|broker| self.is_alive(*broker) && is_listed(*broker));
         self.first_node(controller.unwrap_or(self.cluster.node()))
     }
@@ -149,8 +159,8 @@ impl<'a> Brokers<'a> {
         }
         let state = self.cluster.state();
         let endpoints = state.broker(broker).map_or(&[][..], |broker| &broker.endpoints);
-        let of_shard = endpoints.iter().find(|endpoint| endpoint.listener == Listener::Shard(shard.0));
-        of_shard.or(endpoints.first()).map_or(broker.0, |endpoint| node_id(broker, endpoint.listener))
+        let of_shard = endpoints.iter().find(|endpoint| endpoint.listener.shard() == Some(shard.0));
+        of_shard.or(endpoints.first()).map_or(broker.0, |endpoint| node_id(broker, &endpoint.listener))
     }
 
     /// Returns the brokers to which a set of node ids from a client belongs.
@@ -160,8 +170,7 @@ impl<'a> Brokers<'a> {
     pub(crate) fn behind(self, ids: &[i32]) -> Result<Vec<i32>, String> {
         let state = self.cluster.state();
         let others = || state.nodes().filter(|broker| *broker != self.cluster.node());
-        let has =
-            |broker: &NodeId, id| state.broker(*broker).is_some_and(|it| registered(it).any(|node| node.id == id));
+        let has = |broker: &NodeId, id| state.broker(*broker).is_some_and(|it| node_ids(it).any(|node| node == id));
         let broker = |id: &i32| {
             let broker = others().find(|broker| has(broker, *id)).or_else(|| self.own.broker(*id));
             broker.map(|broker| broker.0).ok_or_else(|| format!("there is no broker {id}"))
@@ -170,17 +179,19 @@ impl<'a> Brokers<'a> {
     }
 }
 
-fn node_id(broker: NodeId, listener: Listener) -> i32 {
-    match listener {
-        Listener::Broker => broker.0,
-        Listener::Shard(shard) => id_of_shard(broker, ShardId(shard)),
-    }
+fn node_id(broker: NodeId, listener: &Listener) -> i32 {
+    listener.shard().map_or(broker.0, |shard| id_of_shard(broker, ShardId(shard)))
 }
 
-/// Returns the nodes of another broker, from its registration.
-fn registered(broker: &BrokerRegistration) -> impl Iterator<Item = Node> + '_ {
-    broker.endpoints.iter().map(|endpoint| Node {
-        id: node_id(broker.broker, endpoint.listener),
+/// Returns the ids of the nodes of another broker, once for each of its listeners.
+fn node_ids(broker: &BrokerRegistration) -> impl Iterator<Item = i32> + '_ {
+    broker.endpoints.iter().map(|endpoint| node_id(broker.broker, &endpoint.listener))
+}
+
+/// Returns the nodes of another broker, with their addresses for the listener with this name.
+fn registered<'a>(broker: &'a BrokerRegistration, listener: &'a str) -> impl Iterator<Item = Node> + 'a {
+    broker.endpoints.iter().filter(move |endpoint| endpoint.listener.name() == listener).map(|endpoint| Node {
+        id: node_id(broker.broker, &endpoint.listener),
         broker: broker.broker,
         host: endpoint.host.as_str().into(),
         port: endpoint.port.into(),
@@ -209,10 +220,10 @@ impl Redirects {
     }
 
     /// Returns the nodes of all leaders that were added.
-    pub(crate) fn nodes(self, brokers: Brokers<'_>) -> Vec<Node> {
+    pub(crate) fn nodes(self, brokers: Brokers<'_>, listener: &ClientListener) -> Vec<Node> {
         match self.nodes.is_empty() {
             true => Vec::new(),
-            false => brokers.nodes().into_iter().filter(|node| self.nodes.contains(&node.id)).collect(),
+            false => brokers.nodes(listener).into_iter().filter(|node| self.nodes.contains(&node.id)).collect(),
         }
     }
 }

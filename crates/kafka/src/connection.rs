@@ -24,14 +24,19 @@ use std::future::poll_fn;
 use std::net::IpAddr;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, oneshot};
+use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Closer, Conn, ConnRx, ConnTx, Foreign, Lane, LocalBoxFuture, Task};
+use ailurus_security::Protocol;
 
 use crate::api::share::session::close_all_of;
+use crate::connections::ListenerPlace;
 use crate::dispatch;
+use crate::handshake::{self, Authenticated};
 use crate::intake::{self, End};
 use crate::listener::ClientListener;
 use crate::liveness::Liveness;
@@ -121,17 +126,40 @@ impl Replies {
     }
 }
 
+/// The places of a connection in the counts of its address and of its listener.
+type Places = (Foreign<AddressPlace>, Option<Foreign<ListenerPlace>>);
+
 /// Serves a connection until it ends.
-pub(crate) async fn serve(shard: Rc<KafkaShard>, conn: Conn) {
-    let origin = Origin::new(conn.peer(), rt::now(), ClientListener::plaintext().into());
-    let Some(place) = admit(&shard, &conn).await else { return };
-    serve_admitted(shard, conn, place, origin).await;
+pub(crate) async fn serve(shard: Rc<KafkaShard>, listener: Arc<ClientListener>, conn: Conn) {
+    // Boxed, so that an open connection does not keep the memory for its beginning.
+    let Some((connection, places)) = Box::pin(begin(&shard, listener, conn)).await else { return };
+    serve_admitted(shard, connection, places).await;
+}
+
+/// Checks the limits for a new connection, and authenticates its client. Returns `None` if the
+/// connection is refused.
+async fn begin(shard: &Rc<KafkaShard>, listener: Arc<ClientListener>, conn: Conn) -> Option<(Authenticated, Places)> {
+    let origin = Origin::new(conn.peer(), rt::now(), listener);
+    let of_address = admit(shard, &conn).await?;
+    let (rx, tx, origin) = if origin.listener().protocol == Protocol::Plaintext {
+        let (rx, tx) = conn.split();
+        (rx, tx, origin)
+    } else {
+        handshake::perform(shard, conn, origin).await?
+    };
+    match admit_authenticated(shard, origin.listener(), &rx).await {
+        Ok(of_listener) => Some(((rx, tx, origin), (of_address, of_listener))),
+        Err(reason) => {
+            shard.stats().turned_away.update(|count| count + 1);
+            shard.refusals().note(origin.address().ip(), None, reason);
+            None
+        }
+    }
 }
 
 /// Serves a connection until it ends or moves to another shard.
-async fn serve_admitted(shard: Rc<KafkaShard>, conn: Conn, place: Foreign<AddressPlace>, origin: Origin) {
+async fn serve_admitted(shard: Rc<KafkaShard>, (rx, tx, origin): Authenticated, place: Places) {
     let origin = Rc::new(origin);
-    let (rx, tx) = conn.split();
     let liveness = Rc::new(Liveness::new(rx.closer()));
     let Some(_registered) = shard.connections().register(&liveness) else { return };
     let replies = Rc::new(Replies::default());
@@ -161,16 +189,16 @@ async fn serve_admitted(shard: Rc<KafkaShard>, conn: Conn, place: Foreign<Addres
 }
 
 /// Continues a connection on the active shard with the fewest connections.
-fn move_away(shard: &KafkaShard, conn: Conn, place: Foreign<AddressPlace>, origin: Origin) {
+fn move_away(shard: &KafkaShard, conn: Conn, place: Places, origin: Origin) {
     let shards = shard.sharded();
     conn.move_to(rt::net::better_shard().unwrap_or(rt::this_shard()), Lane::Kafka, move |conn| -> LocalBoxFuture<()> {
-        conn.admit(usize::MAX);
-        Box::pin(serve_admitted(shards.local(), conn, place, origin))
+        let (rx, tx) = conn.split();
+        rx.admit(usize::MAX);
+        Box::pin(serve_admitted(shards.local(), (rx, tx, origin), place))
     });
 }
 
-/// Checks `max.connections.per.ip` and `max.connections` for a new connection. Returns `None` if
-/// one of them refuses it.
+/// Checks the limits for the address of a new connection. Returns `None` if they refuse it.
 async fn admit(shard: &KafkaShard, conn: &Conn) -> Option<Foreign<AddressPlace>> {
     let turn_away = |reason: &'static str, count: &Cell<u64>| {
         count.set(count.get() + 1);
@@ -183,11 +211,28 @@ async fn admit(shard: &KafkaShard, conn: &Conn) -> Option<Foreign<AddressPlace>>
         );
         return None;
     };
-    if !conn.admit((shard.settings().max_connections as usize).max(1)) {
-        turn_away("there are as many connections as max.connections allows", &shard.stats().turned_away);
-        return None;
-    }
     Some(place)
+}
+
+/// Checks the `max.connections` of the listener and of the broker. Returns the reason if one of
+/// them refuses the connection.
+async fn admit_authenticated(
+    shard: &KafkaShard,
+    listener: &ClientListener,
+    rx: &ConnRx,
+) -> Result<Option<Foreign<ListenerPlace>>, &'static str> {
+    let own = shard.cluster().layers().listener_value(&listener.name, "max.connections").map(str::parse);
+    let (index, own_max) = (listener.index, own.map_or(usize::MAX, |own| own.expect("the setting was checked")));
+    let (mut most, mut place) = ((shard.settings().max_connections as usize).max(1), None);
+    if shard.listeners().len() == 1 {
+        // The broker's count is that of its only listener, which saves a call to another shard.
+        most = most.min(own_max);
+    } else {
+        let count = move |owner: &Rc<KafkaShard>| owner.connections().take_place(index, own_max).map(Foreign::new);
+        let taken = shard.sharded().on(ShardId(0), Lane::Kafka, count).await;
+        place = Some(taken.ok_or("its listener has as many connections as its max.connections allows")?);
+    }
+    rx.admit(most).then_some(place).ok_or("there are as many connections as max.connections allows")
 }
 
 /// Counts a connection from `address` on the shard that counts this address. Returns `None` if

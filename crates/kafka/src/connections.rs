@@ -1,11 +1,13 @@
-//! The connections of one shard: the task that accepts them, and the ones that are open.
+//! The connections of one shard: the tasks that accept them, and the ones that are open.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 
 use ailurus_rt::{self as rt, Abort};
 
 use crate::liveness::Liveness;
+use crate::unauthenticated::Unauthenticated;
 
 /// The connections that a shard serves.
 #[derive(Default)]
@@ -14,8 +16,11 @@ pub(crate) struct Connections {
     count: Cell<usize>,
     /// Set when the server closes all connections. No further connection is registered then.
     closing: Cell<bool>,
-    /// The task that accepts connections on this shard, if the shard has a listener.
-    accepting: RefCell<Option<(Abort, rt::Task<()>)>>,
+    /// The tasks that accept connections on this shard, one for each of its sockets.
+    accepting: RefCell<Vec<(Abort, rt::Task<()>)>>,
+    unauthenticated: Rc<Unauthenticated>,
+    /// The number of connections of each listener, by its index. Only one shard counts them.
+    per_listener: RefCell<BTreeMap<usize, usize>>,
     /// The task that closes idle connections.
     sweeper: Cell<Option<rt::Task<()>>>,
 }
@@ -32,7 +37,35 @@ impl Drop for Registered {
     }
 }
 
+/// A connection in the count of its listener. Dropping this value frees its place.
+pub(crate) struct ListenerPlace {
+    connections: Rc<Connections>,
+    listener: usize,
+}
+
+impl Drop for ListenerPlace {
+    fn drop(&mut self) {
+        self.connections.per_listener.borrow_mut().entry(self.listener).and_modify(|count| *count -= 1);
+    }
+}
+
 impl Connections {
+    /// Counts a connection of the listener with this index. Returns `None` if it already has `most`
+    /// connections.
+    pub(crate) fn take_place(self: &Rc<Self>, listener: usize, most: usize) -> Option<ListenerPlace> {
+        let mut counts = self.per_listener.borrow_mut();
+        let count = counts.entry(listener).or_default();
+        (*count < most).then(|| {
+            *count += 1;
+            ListenerPlace { connections: self.clone(), listener }
+        })
+    }
+
+    /// Returns the connections that are not authenticated yet.
+    pub(crate) fn unauthenticated(&self) -> &Rc<Unauthenticated> {
+        &self.unauthenticated
+    }
+
     /// Keeps the task that closes idle connections, until the server closes all of them.
     pub(crate) fn sweep_by(&self, sweeper: rt::Task<()>) {
         self.sweeper.set(Some(sweeper));
@@ -42,14 +75,13 @@ impl Connections {
     pub(crate) fn accept<F: Future<Output = ()> + 'static>(&self, accepting: impl FnOnce(Abort) -> F) {
         let stop = Abort::new();
         let task = rt::spawn(rt::TaskClass::Kafka, accepting(stop.clone()));
-        let before = self.accepting.replace(Some((stop, task)));
-        assert!(before.is_none(), "a shard has one listener");
+        self.accepting.borrow_mut().push((stop, task));
     }
 
-    /// Closes the listener of this shard, if it has one.
+    /// Closes the listening sockets of this shard.
     pub(crate) async fn stop_accepting(&self) {
         let accepting = self.accepting.take();
-        if let Some((stop, task)) = accepting {
+        for (stop, task) in accepting {
             stop.request();
             task.await;
         }

@@ -29,8 +29,9 @@ thread_local! {
 
 /// Starts the Kafka server's part on each shard, without listeners. Must be called on shard 0.
 pub async fn start(cluster: Sharded<Cluster>, groups: Groups) -> Sharded<KafkaShard> {
-    let nodes = Nodes::one(cluster.local().node(), Endpoint { host: "localhost".into(), port: 9092 });
-    start_shards(cluster, groups, Arc::new(nodes)).await
+    let nodes =
+        Nodes::new(cluster.local().node(), false, vec![vec![Endpoint { host: "localhost".into(), port: 9092 }]]);
+    start_shards(cluster, groups, Arc::new(nodes), vec![ClientListener::plaintext().into()]).await
 }
 
 /// Returns the response of `shard` to a request, as the parts of one frame. `frame` begins with its

@@ -15,6 +15,8 @@
 //! Reading order:
 //! - [`server`]: starts and stops the listeners; [`shard`]: the state that a shard's connections
 //!   and handlers share; [`nodes`]: the broker nodes that clients see.
+//! - [`listener`]: the listeners; `handshake`: TLS and SASL at the beginning of a connection;
+//!   `unauthenticated`: the limit for connections in that phase.
 //! - `connection`: reads requests and sends the responses in order; `intake`: reads frames;
 //!   `admission`: how the memory for requests is divided; `connections` and `quota`: count
 //!   connections; `liveness` and `sweeper`: close connections that are idle or too slow.
@@ -36,9 +38,10 @@ mod connections;
 mod dispatch;
 mod entries;
 mod errors;
+mod handshake;
 pub mod in_process;
 mod intake;
-mod listener;
+pub mod listener;
 mod liveness;
 pub mod nodes;
 mod origin;
@@ -54,7 +57,9 @@ mod sweeper;
 pub mod telemetry;
 #[cfg(test)]
 mod tests;
+mod unauthenticated;
 
+pub use listener::{BoundListener, ClientListener};
 pub use nodes::{Endpoint, Nodes};
 pub use server::KafkaServer;
 pub use shard::KafkaShard;

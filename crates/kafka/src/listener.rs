@@ -1,17 +1,73 @@
-//! The listeners through which clients connect.
+//! The listeners through which clients connect. Each has a name, a security protocol, its own view
+//! of the settings, and the addresses that its clients are told.
 
+use ailurus_cluster::brokers;
+use ailurus_rt as rt;
 use ailurus_security::Protocol;
+use ailurus_settings::{BrokerConfig, BrokerSettings, ListenerSetting};
 
-/// A listener for Kafka clients.
-pub(crate) struct ClientListener {
+use crate::nodes::Endpoint;
+
+/// A listener for Kafka clients. It does not change while the broker runs.
+pub struct ClientListener {
+    /// The listener's position among the listeners of this broker.
+    pub index: usize,
     /// The name in `listeners`, in upper case.
-    pub(crate) name: String,
-    pub(crate) protocol: Protocol,
+    pub name: String,
+    /// The protection of the listener's connections.
+    pub protocol: Protocol,
+    /// The broker's settings as of the start, with the overrides for this listener.
+    pub config: BrokerConfig,
+    settings: BrokerSettings,
 }
 
 impl ClientListener {
-    /// Returns the default listener, which has no protection.
-    pub(crate) fn plaintext() -> Self {
-        ClientListener { name: Protocol::Plaintext.name().to_owned(), protocol: Protocol::Plaintext }
+    /// Returns the listeners that `settings` describe, in their order.
+    ///
+    /// # Panics
+    /// If [`BrokerSettings::check`] refuses the listeners.
+    pub fn all(settings: &BrokerSettings) -> Vec<ClientListener> {
+        let described = settings.config().client_listeners().expect("the settings were checked");
+        let listener = |(index, ListenerSetting { endpoint, protocol, .. })| ClientListener {
+            index,
+            protocol: Protocol::named(protocol).expect("the settings know the same protocols"),
+            config: settings.of_listener(&endpoint.listener).config(),
+            settings: settings.clone(),
+            name: endpoint.listener,
+        };
+        described.into_iter().enumerate().map(listener).collect()
     }
+
+    /// Returns the default listener, which has no protection.
+    pub fn plaintext() -> Self {
+        ClientListener::all(&BrokerSettings::default()).remove(0)
+    }
+
+    /// Returns the settings for one SASL mechanism of this listener. This evaluates all settings,
+    /// so it is too slow to be called for each connection.
+    pub fn mechanism_config(&self, mechanism: &str) -> BrokerConfig {
+        self.settings.of_mechanism(&self.name, mechanism).config()
+    }
+}
+
+/// A listener with its sockets. It has one socket, or in shard-direct mode one for each shard.
+pub struct BoundListener {
+    /// The listener.
+    pub listener: ClientListener,
+    /// The sockets, in the order of the shards.
+    pub sockets: Vec<rt::Listener>,
+    /// The address that clients are told for each socket.
+    pub advertised: Vec<Endpoint>,
+}
+
+/// Returns the advertised addresses as the broker registers them with the controller.
+pub fn registration(listeners: &[BoundListener], is_direct: bool) -> Vec<brokers::Endpoint> {
+    let mut endpoints = Vec::new();
+    for bound in listeners {
+        for (shard, Endpoint { host, port }) in (0..).zip(&bound.advertised) {
+            let listener = brokers::Listener::new(&bound.listener.name, is_direct.then_some(shard));
+            endpoints.push(brokers::Endpoint { listener, host: host.clone(), port: *port });
+        }
+    }
+    endpoints
 }

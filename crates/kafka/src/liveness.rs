@@ -130,6 +130,11 @@ impl Liveness {
         self.closer.shutdown();
     }
 
+    /// Returns the signal that ends the work in [`Liveness::unless_gone`].
+    pub(crate) fn end(&self) -> Abort {
+        self.gone.clone()
+    }
+
     /// Runs `work`. Returns `None` if the connection is shut down before `work` ends.
     ///
     /// The caller pins `work`, because a future that is passed by value takes its memory twice.

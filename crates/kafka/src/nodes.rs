@@ -32,13 +32,6 @@ pub struct Endpoint {
     pub port: u16,
 }
 
-impl Endpoint {
-    /// Returns the endpoint as a value of `advertised.listeners`.
-    pub fn listener(&self) -> String {
-        format!("PLAINTEXT://{self}")
-    }
-}
-
 impl fmt::Display for Endpoint {
     /// Writes `host:port`, with brackets around an IPv6 address.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -52,25 +45,23 @@ impl fmt::Display for Endpoint {
 pub struct Nodes {
     broker: NodeId,
     direct: bool,
-    /// One endpoint for the broker, or one per shard, in the order of the shards.
-    endpoints: Vec<Endpoint>,
+    /// The endpoints of each listener: one for the broker, or one per shard in the order of the
+    /// shards.
+    endpoints: Vec<Vec<Endpoint>>,
 }
 
 impl Nodes {
-    /// Returns a single node for the whole broker.
-    pub fn one(broker: NodeId, endpoint: Endpoint) -> Nodes {
-        Nodes { broker, direct: false, endpoints: vec![endpoint] }
-    }
-
-    /// Returns one node for each shard. `endpoints` has the order of the shards.
+    /// Returns one node for the whole broker, or with `direct` one for each shard. `endpoints` has
+    /// the addresses of these nodes for each listener.
     ///
     /// # Panics
-    /// If there are no endpoints, or if [`why_not_direct`] returns a reason why the shards cannot
-    /// have ids.
-    pub fn per_shard(broker: NodeId, endpoints: Vec<Endpoint>) -> Nodes {
-        assert!(!endpoints.is_empty(), "a broker has shards");
-        assert_eq!(why_not_direct(broker, endpoints.len()), None, "asked before the start");
-        Nodes { broker, direct: true, endpoints }
+    /// If a listener lacks the address of a node, or if [`why_not_direct`] returns a reason why the
+    /// shards cannot have ids.
+    pub(crate) fn new(broker: NodeId, direct: bool, endpoints: Vec<Vec<Endpoint>>) -> Nodes {
+        let count = if direct { endpoints[0].len() } else { 1 };
+        assert!(count > 0 && endpoints.iter().all(|it| it.len() == count), "each listener reaches each node");
+        assert!(!direct || why_not_direct(broker, count).is_none(), "asked before the start");
+        Nodes { broker, direct, endpoints }
     }
 
     /// Returns whether each shard is a node.
@@ -78,14 +69,19 @@ impl Nodes {
         self.direct
     }
 
-    /// Returns all nodes with their ids, in ascending order.
-    pub fn all(&self) -> impl Iterator<Item = (i32, &Endpoint)> {
-        (0..).map(|shard| self.id(ShardId(shard))).zip(&self.endpoints)
+    /// Returns the ids of all nodes in ascending order, with their addresses for the listener with
+    /// this index.
+    pub fn all(&self, listener: usize) -> impl Iterator<Item = (i32, &Endpoint)> {
+        self.ids().zip(&self.endpoints[listener])
     }
 
-    /// Returns the endpoint of the node `id`, or `None` if there is no such node.
-    pub(crate) fn endpoint(&self, id: i32) -> Option<&Endpoint> {
-        self.all().find(|(shown, _)| *shown == id).map(|(_, endpoint)| endpoint)
+    /// Returns the ids of all nodes in ascending order.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = i32> {
+        (0..).take(self.count()).map(|shard| self.id(ShardId(shard)))
+    }
+
+    fn count(&self) -> usize {
+        self.endpoints[0].len()
     }
 
     /// Returns the id of the node to which `shard` belongs.
@@ -101,7 +97,7 @@ impl Nodes {
     /// to a broker that is not known here.
     pub(crate) fn broker(&self, id: i32) -> Option<NodeId> {
         match self.direct {
-            true => self.all().any(|(shown, _)| shown == id).then_some(self.broker),
+            true => self.ids().any(|shown| shown == id).then_some(self.broker),
             false => Some(NodeId(id)),
         }
     }
@@ -113,7 +109,7 @@ impl Nodes {
     /// that it is refused.
     pub(crate) fn copies(&self, factor: i16, brokers: usize) -> i16 {
         match usize::try_from(factor) {
-            Ok(asked) if self.direct && asked > brokers && asked <= brokers * self.endpoints.len() => brokers as i16,
+            Ok(asked) if self.direct && asked > brokers && asked <= brokers * self.count() => brokers as i16,
             _ => factor,
         }
     }
@@ -138,14 +134,14 @@ pub fn why_not_direct(broker: NodeId, shards: usize) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn endpoints(count: u16) -> Vec<Endpoint> {
-        (0..count).map(|shard| Endpoint { host: "h".into(), port: 9092 + shard }).collect()
+    fn endpoints(count: u16) -> Vec<Vec<Endpoint>> {
+        vec![(0..count).map(|shard| Endpoint { host: "h".into(), port: 9092 + shard }).collect()]
     }
 
     #[test]
     fn each_shard_is_a_node_of_the_broker() {
-        let nodes = Nodes::per_shard(NodeId(7), endpoints(3));
-        let shown: Vec<(i32, u16)> = nodes.all().map(|(id, endpoint)| (id, endpoint.port)).collect();
+        let nodes = Nodes::new(NodeId(7), true, endpoints(3));
+        let shown: Vec<(i32, u16)> = nodes.all(0).map(|(id, endpoint)| (id, endpoint.port)).collect();
         assert_eq!(shown, [(7000, 9092), (7001, 9093), (7002, 9094)]);
         assert_eq!((nodes.id(ShardId(0)), nodes.id(ShardId(1))), (7000, 7001));
         let named = [7, 6999, 7000, 7002, 7003, -1].map(|id| nodes.broker(id));
@@ -155,8 +151,8 @@ mod tests {
 
     #[test]
     fn one_node_has_the_brokers_id() {
-        let nodes = Nodes::one(NodeId(7), endpoints(1).remove(0));
-        assert_eq!(nodes.all().map(|(id, _)| id).collect::<Vec<_>>(), [7]);
+        let nodes = Nodes::new(NodeId(7), false, endpoints(1));
+        assert_eq!(nodes.ids().collect::<Vec<_>>(), [7]);
         assert_eq!((nodes.id(ShardId(5)), nodes.broker(9)), (7, Some(NodeId(9))));
         assert_eq!([-1, 0, 1, 2].map(|factor| nodes.copies(factor, 1)), [-1, 0, 1, 2]);
     }
@@ -164,7 +160,7 @@ mod tests {
     #[test]
     fn ids_have_a_limit() {
         assert_eq!(why_not_direct(BROKER_MAX, usize::from(SHARDS_MAX)), None);
-        let last = Nodes::per_shard(BROKER_MAX, endpoints(SHARDS_MAX)).all().last().map(|(id, _)| id);
+        let last = Nodes::new(BROKER_MAX, true, endpoints(SHARDS_MAX)).ids().last();
         assert!(last.is_some_and(|id| id > i32::MAX - i32::from(SHARDS_MAX)), "{last:?}");
         assert!(why_not_direct(NodeId(BROKER_MAX.0 + 1), 1).is_some_and(|why| why.contains("node.id 2147483")));
         assert!(why_not_direct(NodeId(0), usize::from(SHARDS_MAX) + 1).is_some());

@@ -38,7 +38,7 @@ impl Refusals {
 pub(crate) fn why_too_large(length: [u8; LENGTH_BYTES]) -> &'static str {
     match &length {
         // The start of a TLS record: a handshake of protocol version 3.x.
-        [0x16, 0x03, ..] => "the client speaks TLS, and this listener is PLAINTEXT",
+        [0x16, 0x03, ..] => "the client speaks TLS, and this listener does not",
         b"GET " | b"POST" | b"HEAD" | b"PUT " => "the client speaks HTTP, and this is the port for Kafka clients",
         _ => "a request is larger than socket.request.max.bytes or than the memory of a shard allows",
     }

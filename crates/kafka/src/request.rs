@@ -25,6 +25,7 @@ use ailurus_wire::{Message, Reader, RequestHeader, Response, WireError, encode_r
 use bytes::Bytes;
 
 use crate::brokers::Brokers;
+use crate::listener::ClientListener;
 use crate::nodes::Nodes;
 use crate::origin::Origin;
 use crate::shard::KafkaShard;
@@ -138,6 +139,11 @@ impl Request {
     /// Returns the cluster's brokers, as responses describe them.
     pub(crate) fn brokers(&self) -> Brokers<'_> {
         self.shard.brokers()
+    }
+
+    /// Returns the listener through which the request has arrived.
+    pub(crate) fn listener(&self) -> &ClientListener {
+        self.origin.listener()
     }
 
     /// Returns the nodes of this broker.

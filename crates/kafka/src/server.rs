@@ -12,6 +12,7 @@ use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Lane, Listener, Sharded};
 
 use crate::connection;
+use crate::listener::{BoundListener, ClientListener};
 use crate::nodes::Nodes;
 use crate::shard::KafkaShard;
 use crate::sweeper;
@@ -26,38 +27,38 @@ pub struct KafkaServer {
 impl KafkaServer {
     /// Starts the server. Must be called on shard 0.
     ///
-    /// Responses to clients contain `nodes`, and each node has its own listener. With one node, its
-    /// connections are spread over the shards. In shard-direct mode there is one listener per
-    /// shard, and its connections stay on that shard.
+    /// With `is_direct`, each shard is a node with its own socket in each listener, and its
+    /// connections stay on it. Otherwise connections are spread over the shards.
     ///
     /// # Panics
-    /// If the number of listeners differs from the number of nodes.
+    /// If a listener lacks the socket or the address of a node, or the certificates for its TLS.
     pub async fn start(
         cluster: Sharded<Cluster>,
         groups: Groups,
-        listeners: Vec<Listener>,
-        nodes: Nodes,
+        bound: Vec<BoundListener>,
+        is_direct: bool,
     ) -> KafkaServer {
-        let nodes = Arc::new(nodes);
-        assert_eq!(listeners.len(), nodes.all().count(), "clients connect to every node");
-        let shards = start_shards(cluster, groups, nodes.clone()).await;
-        let local_addrs = listeners.iter().map(Listener::local_addr).collect();
-        for (shard, listener) in (0..).map(ShardId).zip(listeners) {
-            let stays = nodes.is_direct();
-            let accept = move |shard: &Rc<KafkaShard>| {
-                let serve = move |conn| connection::serve(shards.local(), conn);
-                match stays {
-                    true => shard.connections().accept(|stop| listener.serve_here(Lane::Kafka, stop, serve)),
-                    false => shard.connections().accept(|stop| listener.serve(Lane::Kafka, stop, serve)),
-                }
-            };
-            shards.on(shard, Lane::Kafka, accept).await;
+        let (mut listeners, mut sockets, mut endpoints) = (Vec::new(), Vec::new(), Vec::new());
+        for (index, BoundListener { listener, sockets: own, advertised }) in bound.into_iter().enumerate() {
+            assert_eq!((listener.index, own.len()), (index, advertised.len()), "clients connect to every node");
+            assert!(!listener.protocol.has_tls(), "TLS needs certificates");
+            listeners.push(Arc::new(listener));
+            sockets.push(own);
+            endpoints.push(advertised);
+        }
+        let nodes = Arc::new(Nodes::new(cluster.local().node(), is_direct, endpoints));
+        let shards = start_shards(cluster, groups, nodes.clone(), listeners.clone()).await;
+        let local_addrs = sockets.iter().map(|sockets| sockets[0].local_addr()).collect();
+        for (listener, sockets) in listeners.into_iter().zip(sockets) {
+            for (shard, socket) in (0..).map(ShardId).zip(sockets) {
+                let listener = listener.clone();
+                shards.on(shard, Lane::Kafka, move |shard: &Rc<KafkaShard>| accept(shard, listener, socket)).await;
+            }
         }
         KafkaServer { shards, nodes, local_addrs }
     }
 
-    /// Returns the addresses that the listeners are bound to, in the order of
-    /// [`KafkaServer::nodes`].
+    /// Returns the address of each listener's first socket.
     pub fn local_addrs(&self) -> &[SocketAddr] {
         &self.local_addrs
     }
@@ -92,10 +93,25 @@ impl KafkaServer {
     }
 }
 
-/// Starts the server's part and the transaction coordinator on each shard, without listeners.
-pub(crate) async fn start_shards(cluster: Sharded<Cluster>, groups: Groups, nodes: Arc<Nodes>) -> Sharded<KafkaShard> {
+/// Starts to accept the connections of one socket of a listener.
+fn accept(shard: &KafkaShard, listener: Arc<ClientListener>, socket: Listener) {
+    let shards = shard.sharded();
+    let serve = move |conn| connection::serve(shards.local(), listener.clone(), conn);
+    match shard.nodes().is_direct() {
+        true => shard.connections().accept(|stop| socket.serve_here(Lane::Kafka, stop, serve)),
+        false => shard.connections().accept(|stop| socket.serve(Lane::Kafka, stop, serve)),
+    }
+}
+
+/// Starts the server's part and the transaction coordinator on each shard, without sockets.
+pub(crate) async fn start_shards(
+    cluster: Sharded<Cluster>,
+    groups: Groups,
+    nodes: Arc<Nodes>,
+    listeners: Vec<Arc<ClientListener>>,
+) -> Sharded<KafkaShard> {
     let transactions = Transactions::start(groups).await;
-    let make = move |_| KafkaShard::new(cluster.local(), groups, transactions, nodes.clone());
+    let make = move |_| KafkaShard::new(cluster.local(), groups, transactions, nodes.clone(), listeners.clone());
     let shards = Sharded::start(make).await;
     let start = move |shard: &Rc<KafkaShard>| {
         shard.join(shards);

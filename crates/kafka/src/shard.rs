@@ -18,6 +18,7 @@ use crate::api::fetch::waits::Waits;
 use crate::api::share::table::SessionTable;
 use crate::brokers::Brokers;
 use crate::connections::Connections;
+use crate::listener::ClientListener;
 use crate::nodes::Nodes;
 use crate::quota::AddressQuota;
 use crate::refusals::Refusals;
@@ -30,6 +31,7 @@ pub struct KafkaShard {
     groups: Groups,
     transactions: Transactions,
     nodes: Arc<Nodes>,
+    listeners: Vec<Arc<ClientListener>>,
     handle: OnceCell<Sharded<KafkaShard>>,
     admission: Admission,
     connections: Rc<Connections>,
@@ -46,7 +48,13 @@ pub struct KafkaShard {
 }
 
 impl KafkaShard {
-    pub(crate) fn new(cluster: Rc<Cluster>, groups: Groups, transactions: Transactions, nodes: Arc<Nodes>) -> Self {
+    pub(crate) fn new(
+        cluster: Rc<Cluster>,
+        groups: Groups,
+        transactions: Transactions,
+        nodes: Arc<Nodes>,
+        listeners: Vec<Arc<ClientListener>>,
+    ) -> Self {
         let slots = cluster.settings().max_incremental_fetch_session_cache_slots as usize;
         let share_partitions = groups.new_share_partitions();
         KafkaShard {
@@ -64,6 +72,7 @@ impl KafkaShard {
             groups,
             transactions,
             nodes,
+            listeners,
             handle: OnceCell::new(),
             // All of the free memory can be taken, because nothing else uses the memory for
             // requests.
@@ -101,6 +110,11 @@ impl KafkaShard {
 
     pub(crate) fn nodes(&self) -> &Arc<Nodes> {
         &self.nodes
+    }
+
+    /// Returns the listeners of this broker, in the order of their indexes.
+    pub fn listeners(&self) -> &[Arc<ClientListener>] {
+        &self.listeners
     }
 
     /// Returns the cluster's brokers, as responses describe them.
@@ -170,6 +184,11 @@ impl KafkaShard {
     /// Returns the number of connections that this shard serves.
     pub fn connection_count(&self) -> usize {
         self.connections.count()
+    }
+
+    /// Returns the number of this shard's connections that are not authenticated yet.
+    pub fn unauthenticated_count(&self) -> usize {
+        self.connections.unauthenticated().count()
     }
 
     /// Returns the number of bytes that were read to load the groups that this shard serves now.

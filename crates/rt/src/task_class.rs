@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 /// yield to tasks.
 pub(crate) const QUOTA_NS: u64 = 200_000;
 
-/// The class of a task, which determines its share of the CPU. The last three classes are
+/// The class of a task, which determines its share of the CPU. The last four classes are
 /// background: after 50 us of background work, the driver is polled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
@@ -35,10 +35,13 @@ pub enum TaskClass {
     Compaction,
     /// Recovery after a crash or after a replica was moved. 50 shares, background.
     Recovery,
+    /// TLS handshakes, and requests of clients that are not authenticated yet. 200 shares,
+    /// background.
+    Handshake,
 }
 
 /// Number of task classes.
-pub(crate) const TASK_CLASSES: usize = 7;
+pub(crate) const TASK_CLASSES: usize = 8;
 
 impl TaskClass {
     /// All task classes, in the order of their numbers.
@@ -50,6 +53,7 @@ impl TaskClass {
         TaskClass::Admin,
         TaskClass::Compaction,
         TaskClass::Recovery,
+        TaskClass::Handshake,
     ];
 
     /// Returns the share of the CPU that this class gets while other classes are ready too.
@@ -57,6 +61,7 @@ impl TaskClass {
         match self {
             TaskClass::Kafka | TaskClass::Fetch | TaskClass::Raft => 1000,
             TaskClass::Cluster => 300,
+            TaskClass::Handshake => 200,
             TaskClass::Admin | TaskClass::Compaction => 100,
             TaskClass::Recovery => 50,
         }
@@ -77,6 +82,7 @@ impl TaskClass {
             TaskClass::Admin => "admin",
             TaskClass::Compaction => "compaction",
             TaskClass::Recovery => "recovery",
+            TaskClass::Handshake => "handshake",
         }
     }
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use thiserror::Error;
 
 use crate::broker::chain;
+use crate::overrides::{OVERRIDES_MAX, Override, row_of};
 use crate::registry::{self, nearest};
 use crate::setting::{Kind, Scope, Setting, excerpt};
 use crate::value::list;
@@ -133,22 +134,25 @@ pub fn alter_broker(
     };
     let mut altered = current.clone();
     for change in changes {
-        let row = registry::broker(&change.name)
+        let row = row_of(&change.name)
             .ok_or_else(|| AlterError::InvalidConfig(unknown(&change.name, "brokers", registry::broker_settings())))?;
         if row.scope != Scope::BrokerDynamic {
             return Err(AlterError::InvalidRequest(format!(
                 "{} cannot be changed while the broker runs: set it in the configuration file and restart the broker",
-                row.name
+                change.name
             )));
         }
-        let in_force = || match altered.get(row.name) {
+        let in_force = || match altered.get(&change.name) {
             Some(value) => Some(value.clone()),
             None => behind.candidates(&chain(row)).into_iter().next().map(|candidate| candidate.value),
         };
         match apply(row, change, in_force)? {
-            Some(value) => altered.insert(row.name.to_owned(), row.check(&value)?),
-            None => altered.remove(row.name),
+            Some(value) => altered.insert(change.name.clone(), row.check(&value)?),
+            None => altered.remove(&change.name),
         };
+    }
+    if altered.keys().filter_map(|name| Override::parse(name)).count() > OVERRIDES_MAX {
+        return Err(AlterError::InvalidConfig(format!("at most {OVERRIDES_MAX} settings of listeners can be set")));
     }
     let then = match brokers {
         Brokers::This => broker.with_own(altered.clone()),

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use crate::overrides::{Override, row_of};
 use crate::registry;
 use crate::setting::Setting;
 use crate::table::BrokerConfig;
-use crate::{ConfigSource as Source, ConfigSynonym, StartupError, Texts};
+use crate::{ConfigSource as Source, ConfigSynonym, Invalid, StartupError, Texts};
 
 /// A named set of defaults, selected with `--mode`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -95,8 +96,8 @@ impl BrokerSettings {
     /// Sets `name` in a layer that is fixed at startup. Sizes and times may have units (`64MiB`,
     /// `7d`).
     pub fn set(&mut self, layer: Layer, name: &str, value: &str) -> Result<(), StartupError> {
-        let row = registry::broker(name).ok_or_else(|| StartupError::unknown(name))?;
-        let value = row.check_human(value)?;
+        let row = row_of(name).ok_or_else(|| StartupError::unknown(name))?;
+        let value = row.check_human(value).map_err(|invalid| Invalid { name: name.to_owned(), ..invalid })?;
         self.fixed[layer as usize].insert(name.to_owned(), value);
         Ok(())
     }
@@ -107,7 +108,7 @@ impl BrokerSettings {
     pub fn set_dynamic(&mut self, cluster: &Texts, own: &Texts) -> Vec<String> {
         let mut refused = Vec::new();
         let mut checked = |texts: &Texts| {
-            let check = |(name, value): (&String, &String)| match registry::broker(name).map(|row| row.check(value)) {
+            let check = |(name, value): (&String, &String)| match row_of(name).map(|row| row.check(value)) {
                 Some(Ok(value)) => Some((name.clone(), value)),
                 _ => {
                     refused.push(name.clone());
@@ -140,6 +141,44 @@ impl BrokerSettings {
     /// environment or by a flag.
     pub fn chosen(&self, name: &str) -> Option<&str> {
         self.fixed[Layer::File as usize..].iter().rev().find_map(|layer| layer.get(name)).map(String::as_str)
+    }
+
+    /// Returns the settings as they apply to a listener. As in Kafka, an override for the listener
+    /// takes precedence over the plain setting, whatever their sources are.
+    pub fn of_listener(&self, listener: &str) -> BrokerSettings {
+        self.overridden(listener, None)
+    }
+
+    /// Returns the settings as they apply to one SASL mechanism of a listener.
+    pub fn of_mechanism(&self, listener: &str, mechanism: &str) -> BrokerSettings {
+        self.of_listener(listener).overridden(listener, Some(mechanism))
+    }
+
+    /// Returns the value of `listener.name.LISTENER.SETTING`, without regard to the plain setting.
+    pub fn listener_value(&self, listener: &str, setting: &str) -> Option<&str> {
+        let found = self.overrides().filter(|(it, ..)| it.row.name == setting && it.is_for(listener, None));
+        found.last().map(|(_, value, _)| value)
+    }
+
+    fn overridden(&self, listener: &str, mechanism: Option<&str>) -> BrokerSettings {
+        let mut own = self.own.clone();
+        let found = self.overrides().filter(|(it, ..)| it.is_for(listener, mechanism));
+        own.extend(found.map(|(it, value, _)| (it.row.name.to_owned(), value.to_owned())));
+        self.with_own(own)
+    }
+
+    /// Returns the overrides for listeners with their values. Later ones take precedence.
+    pub(crate) fn overrides(&self) -> impl Iterator<Item = (Override<'_>, &str, Source)> {
+        let fixed = self.fixed.iter().map(|layer| (layer, Source::StaticBroker));
+        let layers = fixed.chain([(&self.cluster, Source::DynamicDefaultBroker), (&self.own, Source::DynamicBroker)]);
+        layers.flat_map(|(layer, source)| {
+            layer.iter().filter_map(move |(name, value)| Some((Override::parse(name)?, &value[..], source)))
+        })
+    }
+
+    /// Returns the names of the settings that were configured for this start.
+    pub(crate) fn fixed_names(&self) -> impl Iterator<Item = &str> {
+        self.fixed.iter().flat_map(Texts::keys).map(String::as_str)
     }
 
     /// Returns a copy with other checked settings for this broker, to evaluate a change before it

@@ -1,6 +1,9 @@
 //! The answers to DescribeConfigs (KIP-133, KIP-226, KIP-569): each setting with its value, the
 //! source of the value, and the values that it overrides.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
 use crate::broker::chain;
 use crate::registry;
 use crate::setting::{Kind, Scope, Setting};
@@ -10,7 +13,7 @@ use crate::{BrokerSettings, ConfigSource, ConfigSynonym, Texts, TopicOverrides, 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ConfigEntry {
     /// The name of the setting.
-    pub name: &'static str,
+    pub name: Cow<'static, str>,
     /// The value in effect. `None` if the setting is unset and has no default, or if the value is
     /// secret.
     pub value: Option<String>,
@@ -58,7 +61,32 @@ pub fn describe_broker(broker: &BrokerSettings, names: Option<&[&str]>) -> Vec<C
         // applies.
         ConfigEntry { value: entry.value.filter(|_| !synonyms.is_empty()), synonyms, ..entry }
     };
-    registry::broker_settings().filter(|row| is_wanted(row, names)).map(describe).collect()
+    let plain = registry::broker_settings().filter(|row| is_wanted(row, names)).map(describe);
+    with_overrides(plain.collect(), broker, names, |_| true)
+}
+
+/// Adds the overrides for listeners whose source is `shown` to `entries`.
+fn with_overrides(
+    mut entries: Vec<ConfigEntry>,
+    broker: &BrokerSettings,
+    names: Option<&[&str]>,
+    shown: impl Fn(ConfigSource) -> bool,
+) -> Vec<ConfigEntry> {
+    let mut found = BTreeMap::new();
+    for (it, text, source) in broker.overrides().filter(|(.., source)| shown(*source)) {
+        let value = (!it.row.is_sensitive()).then(|| text.to_owned());
+        let (_, values) = found.entry(it.name).or_insert((it.row, Vec::new()));
+        values.insert(0, (ConfigSynonym { name: it.name.to_owned(), value, source }, text.to_owned()));
+    }
+    for (name, (row, mut values)) in found {
+        if names.is_none_or(|names| names.contains(&name)) {
+            // The layers that are fixed at startup are one source.
+            values.dedup_by_key(|(synonym, _)| synonym.source);
+            entries.push(ConfigEntry { name: name.to_owned().into(), ..entry(row, values) });
+        }
+    }
+    entries.sort_by(|one, other| one.name.cmp(&other.name));
+    entries
 }
 
 /// Returns the synonyms that clients see. As in Kafka, the default of a name other than `first`,
@@ -81,10 +109,10 @@ pub fn describe_cluster(broker: &BrokerSettings, names: Option<&[&str]>) -> Vec<
         let all = broker.candidates(&[(row, 1)]).into_iter();
         all.map(|c| (c.synonym, c.value)).filter(|(synonym, _)| is_cluster(synonym)).collect()
     };
-    registry::broker_settings()
+    let plain = registry::broker_settings()
         .filter(|row| broker.cluster().contains_key(row.name) && is_wanted(row, names))
-        .map(|row| entry(row, values(row)))
-        .collect()
+        .map(|row| entry(row, values(row)));
+    with_overrides(plain.collect(), broker, names, |source| source == ConfigSource::DynamicDefaultBroker)
 }
 
 /// Returns the settings of a group with the stored `overrides`, sorted by name. If `names` is
@@ -117,7 +145,7 @@ fn is_wanted(row: &Setting, names: Option<&[&str]>) -> bool {
 fn entry(row: &'static Setting, values: Vec<(ConfigSynonym, String)>) -> ConfigEntry {
     let first = values.first();
     ConfigEntry {
-        name: row.name,
+        name: row.name.into(),
         value: first.map(|(_, value)| value.clone()).filter(|_| !row.is_sensitive()),
         source: first.map_or(ConfigSource::Default, |(synonym, _)| synonym.source),
         read_only: row.scope == Scope::BrokerStatic,

@@ -3,6 +3,7 @@
 use thiserror::Error;
 
 use crate::Invalid;
+use crate::overrides;
 use crate::registry::{self, nearest};
 
 /// The reason why the broker cannot start with these settings.
@@ -65,6 +66,9 @@ impl StartupError {
         let hint = match registry::topic(name).map(|row| row.broker) {
             Some([]) => ": it belongs to topics, not to brokers".to_owned(),
             Some([(default, _), ..]) => format!(": it belongs to topics; the broker's default for them is {default}"),
+            None if name.starts_with(overrides::PREFIX) => {
+                ": after listener.name.NAME., write a setting of TLS or SASL, or a limit of connections".to_owned()
+            }
             None => match nearest(name, registry::broker_settings()) {
                 Some(near) => format!("; did you mean {near}?"),
                 None => String::new(),

@@ -24,7 +24,9 @@
 //!   settings.
 //! - `typed`: conversion of text to typed values.
 //! - `source`: the sources from which a setting can have its value.
+//! - `overrides`: the names of settings that apply to one listener.
 //! - `broker`: the layers of a broker's settings, from built-in defaults to AlterConfigs.
+//! - `listeners`: the listeners that the settings describe.
 //! - `error`: the errors of settings that are read at startup.
 //! - `startup`: reading the configuration file, the environment and flags into layers.
 //! - `properties`: reading a configuration file of Apache Kafka.
@@ -40,6 +42,8 @@ mod broker;
 mod describe;
 mod error;
 mod group;
+mod listeners;
+mod overrides;
 mod properties;
 pub mod reference;
 pub mod registry;
@@ -61,6 +65,8 @@ pub use describe::{
     ConfigEntry, describe_broker, describe_cluster, describe_group, describe_subscription, describe_topic,
 };
 pub use error::StartupError;
+pub use listeners::ListenerSetting;
+pub use properties::{Property, parse_properties};
 pub use setting::{Invalid, Kind, Scope, Setting, Unit, Valid};
 pub use source::{ConfigSource, ConfigSynonym};
 pub use subscription::{ClientProperty, Subscription};

@@ -1,15 +1,15 @@
 //! Reads the `server.properties` of Apache Kafka as a configuration file.
 //!
 //! The syntax is that of `java.util.Properties`. Every line of the file is either applied, reported
-//! as a line without effect, or refused with a reason. All refusals are reported together. Security
-//! settings are always refused, because a broker that ignored them would be open to everyone.
+//! as a line without effect, or refused with a reason. All refusals are reported together. An
+//! unknown security setting is always refused, because a broker that ignored it might be open.
 
 use std::iter::Peekable;
 use std::str::Chars;
 
-use crate::registry;
+use crate::overrides::row_of;
 use crate::value::list;
-use crate::{BrokerSettings, Endpoint, Layer, StartupError};
+use crate::{BrokerSettings, Layer, StartupError};
 
 /// Prefixes of settings that have no equivalent here and that a single broker does not need.
 const WITHOUT_EFFECT: &[&str] = &[
@@ -27,11 +27,10 @@ const WITHOUT_EFFECT: &[&str] = &[
     "group.coordinator.",
     "group.share.",
     "group.streams.",
+    "early.start.listeners",
     "initial.broker.registration.timeout.ms",
-    "inter.broker.listener.name",
     "kafka.metrics.",
     "leader.imbalance.",
-    "listener.security.protocol.map",
     "log.cleaner.io.",
     "log.dir.failure.timeout.ms",
     "log.flush.offset.",
@@ -55,6 +54,8 @@ const WITHOUT_EFFECT: &[&str] = &[
     "replication.quota.",
     "request.timeout.ms",
     "reserved.broker.max.id",
+    "sasl.mechanism.controller.protocol",
+    "sasl.mechanism.inter.broker.protocol",
     "share.coordinator.",
     "socket.connection.",
     "socket.listen.",
@@ -65,12 +66,11 @@ const WITHOUT_EFFECT: &[&str] = &[
     "zookeeper.",
 ];
 
-const OPEN: &str =
-    "Ailurus has no authentication, encryption or ACLs yet; remove the line if the network protects the broker";
+const OPEN: &str = "Ailurus lacks this security setting, and does not ignore it; remove the line if it is not needed";
 const JAVA: &str = "Ailurus cannot load Java classes; remove the line";
 
-/// Prefixes of settings that must not be ignored, because the broker would not do what the file
-/// says. Each has the advice for the error message.
+/// Prefixes of unknown settings that must not be ignored, because the broker would not do what the
+/// file says. Each has the advice for the error message.
 const REFUSED: &[(&str, &str)] = &[
     ("allow.everyone.", OPEN),
     ("authorizer.", OPEN),
@@ -88,11 +88,13 @@ const REFUSED: &[(&str, &str)] = &[
 ];
 
 /// A property of the file, with its continuation lines joined.
-#[derive(Debug, PartialEq, Eq)]
-struct Property {
-    line: usize,
-    name: String,
-    value: String,
+pub struct Property {
+    /// The number of the line on which the property begins.
+    pub line: usize,
+    /// The name.
+    pub name: String,
+    /// The value, which may be a secret.
+    pub value: String,
 }
 
 impl BrokerSettings {
@@ -102,14 +104,9 @@ impl BrokerSettings {
     /// # Errors
     /// All properties that cannot be applied, each with the reason.
     pub fn load_properties(&mut self, file: &str, bytes: &[u8]) -> Result<Vec<String>, StartupError> {
-        // Java reads such a file as Latin-1, in which each byte is a character.
-        let text =
-            String::from_utf8(bytes.to_vec()).unwrap_or_else(|_| bytes.iter().copied().map(char::from).collect());
-        let properties = parse(&text);
-        let listeners = Listeners::of(&properties);
         let (mut idle, mut errors) = (Vec::new(), Vec::new());
-        for property in &properties {
-            match self.apply(property, &listeners) {
+        for property in &parse_properties(bytes) {
+            match self.apply(property) {
                 Ok(true) => {}
                 Ok(false) => idle.push(property.name.clone()),
                 Err(error) => errors.push(error.at(format!("{file}:{}", property.line))),
@@ -123,90 +120,40 @@ impl BrokerSettings {
     }
 
     /// Applies one property. Returns false if it has no effect.
-    fn apply(&mut self, property: &Property, listeners: &Listeners) -> Result<bool, StartupError> {
+    fn apply(&mut self, property: &Property) -> Result<bool, StartupError> {
         let (name, value) = (&property.name[..], &property.value[..]);
-        let unsupported = |reason: String| StartupError::Unsupported { name: name.to_owned(), reason };
-        let refuse = |reason: &str| Err(unsupported(reason.to_owned()));
+        let refuse = |reason: &str| Err(StartupError::Unsupported { name: name.to_owned(), reason: reason.to_owned() });
         let begins = |beginning: &&str| name.starts_with(*beginning);
-        if let Some((_, reason)) = REFUSED.iter().find(|(beginning, _)| begins(beginning)) {
-            // A security setting without a value has no effect.
-            return if value.is_empty() { Ok(false) } else { refuse(reason) };
-        }
         match name {
-            "listeners" | "advertised.listeners" => {
-                let value = listeners.for_clients(value).map_err(unsupported)?;
-                return self.set(Layer::File, name, &value).map(|()| true);
-            }
             "process.roles" if !list(value).any(|role| role == "broker") => {
                 return refuse("this is the file of a controller; Ailurus needs none, use the file of the broker");
             }
             "controller.quorum.voters" | "controller.quorum.bootstrap.servers" if list(value).count() > 1 => {
                 return refuse(
-                    "this is the file of one of several brokers; Ailurus runs as a single broker, remove the line for that",
+                    "brokers find each other through cluster.listener and cluster.seeds; set them, and remove the line",
                 );
             }
-            "security.inter.broker.protocol" if value != "PLAINTEXT" => return refuse(OPEN),
             "remote.log.storage.system.enable" if value == "true" => {
                 return refuse("Ailurus has no tiered storage yet; remove the line to keep all data on the disk");
             }
             _ => {}
         }
-        match registry::broker(name) {
-            Some(row) => self.set(Layer::File, name, value).map(|()| row.active),
-            None if name == "security.inter.broker.protocol" || WITHOUT_EFFECT.iter().any(begins) => Ok(false),
-            None => Err(StartupError::unknown(name)),
+        let refused = REFUSED.iter().find(|(beginning, _)| begins(beginning));
+        match (row_of(name), refused) {
+            (Some(row), _) => self.set(Layer::File, name, value).map(|()| row.active),
+            _ if WITHOUT_EFFECT.iter().any(begins) => Ok(false),
+            // A security setting without a value has no effect.
+            (_, Some(_)) if value.is_empty() => Ok(false),
+            (_, Some((_, reason))) => refuse(reason),
+            (None, None) => Err(StartupError::unknown(name)),
         }
     }
 }
 
-/// The listener names that the file defines.
-struct Listeners {
-    /// Names of the controller listeners, which this broker does not need.
-    controller: Vec<String>,
-    /// Listener names with their security protocols.
-    protocols: Vec<(String, String)>,
-}
-
-impl Listeners {
-    fn of(properties: &[Property]) -> Listeners {
-        // If a name occurs more than once, the last value applies, as in Java.
-        let value = |name| properties.iter().rev().find(|property| property.name == name).map_or("", |p| &p.value[..]);
-        let pair = |pair: &str| pair.split_once(':').map(|(name, protocol)| (name.to_owned(), protocol.to_owned()));
-        Listeners {
-            controller: list(value("controller.listener.names")).map(str::to_owned).collect(),
-            protocols: list(value("listener.security.protocol.map")).filter_map(pair).collect(),
-        }
-    }
-
-    /// Returns the client listener among the listeners in `value`, under the name that Ailurus
-    /// uses.
-    ///
-    /// # Errors
-    /// Advice for the user, if there is no client listener, more than one, or one that is not
-    /// PLAINTEXT.
-    fn for_clients(&self, value: &str) -> Result<String, String> {
-        let mut endpoints = Endpoint::parse_all(value)?;
-        endpoints.retain(|endpoint| !self.controller.contains(&endpoint.listener));
-        let Some(endpoint) = endpoints.first() else {
-            return Err("there is no listener for clients; add one like PLAINTEXT://:9092".to_owned());
-        };
-        let protocol = self.protocols.iter().find(|(name, _)| *name == endpoint.listener);
-        let protocol = protocol.map_or(&endpoint.listener, |(_, protocol)| protocol);
-        if endpoints.len() > 1 {
-            let names: Vec<&str> = endpoints.iter().map(|endpoint| &endpoint.listener[..]).collect();
-            return Err(format!("Ailurus has one listener for clients; keep one of {}", names.join(", ")));
-        }
-        match &protocol[..] {
-            "PLAINTEXT" => Ok(Endpoint { listener: "PLAINTEXT".to_owned(), ..endpoint.clone() }.to_string()),
-            other => {
-                Err(format!("Ailurus has no {other} yet; write PLAINTEXT://... if the network protects the broker"))
-            }
-        }
-    }
-}
-
-/// Parses the properties of a file, in their order.
-fn parse(text: &str) -> Vec<Property> {
+/// Parses a file in the syntax of `java.util.Properties`. The properties keep their order.
+pub fn parse_properties(bytes: &[u8]) -> Vec<Property> {
+    // Java reads such a file as Latin-1, in which each byte is a character.
+    let text = String::from_utf8(bytes.to_vec()).unwrap_or_else(|_| bytes.iter().copied().map(char::from).collect());
     let mut properties = Vec::new();
     let mut lines = (1..).zip(text.lines());
     while let Some((line, text)) = lines.next() {
@@ -271,7 +218,7 @@ mod tests {
     #[test]
     fn the_syntax_is_that_of_java() {
         let text = "# a comment\n! another = one\n\n  a = 1 \nb:2\nc 3\n d\\ e\\=f = x\\ty\\u0041\\\\\ng = 1,\\\n    2,\\\n\t3\nh=\ni\nj = a = b\nk = \\";
-        let found: Vec<_> = parse(text).into_iter().map(|p| (p.line, p.name, p.value)).collect();
+        let found: Vec<_> = parse_properties(text.as_bytes()).into_iter().map(|p| (p.line, p.name, p.value)).collect();
         let expected = [
             (4, "a", "1"),
             (5, "b", "2"),

@@ -4,7 +4,7 @@
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::{BrokerSettings, Invalid, Layer, StartupError, TopicOverrides, group};
+use crate::{BrokerSettings, Invalid, Layer, StartupError, TopicOverrides, group, listeners, overrides};
 
 /// The prefix of environment variables that hold settings.
 const PREFIX: &str = "AILURUS_";
@@ -35,8 +35,11 @@ impl BrokerSettings {
         for (variable, value) in variables {
             if let Some(name) = variable.strip_prefix(PREFIX).filter(|_| !others.contains(&&*variable)) {
                 let name = name.to_ascii_lowercase().replace('_', ".");
+                let may_be_foreign = !name.starts_with(overrides::PREFIX);
                 match self.set(Layer::Environment, &name, &value) {
-                    Err(unknown @ StartupError::Unknown { .. }) => strangers.push(unknown.at(&variable)),
+                    Err(unknown @ StartupError::Unknown { .. }) if may_be_foreign => {
+                        strangers.push(unknown.at(&variable))
+                    }
                     set => set.map_err(|error| error.at(&variable))?,
                 }
             }
@@ -90,6 +93,7 @@ impl BrokerSettings {
             let reason = format!("is {sessions}, which is less than group.share.max.size ({size})");
             return Err(Invalid { name: "group.share.max.share.sessions".into(), reason }.into());
         }
+        listeners::check(self, &config)?;
         group::check_defaults(self)?;
         TopicOverrides::default().check_with(self).map_err(StartupError::from)
     }

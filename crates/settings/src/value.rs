@@ -109,7 +109,7 @@ fn digits(text: &str) -> Option<u64> {
 /// An address on which the broker listens, or which it advertises: `PLAINTEXT://127.0.0.1:9092`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Endpoint {
-    /// The listener's name.
+    /// The listener's name, in upper case.
     pub listener: String,
     /// A host name or an IP address, without the brackets of IPv6. Empty means all addresses of the
     /// machine.
@@ -149,7 +149,7 @@ impl Endpoint {
             true => format!("port {port} does not exist: the highest is 65535"),
             false => shape(),
         })?;
-        Ok(Endpoint { listener: listener.to_owned(), host: host.to_owned(), port })
+        Ok(Endpoint { listener: listener.to_ascii_uppercase(), host: host.to_owned(), port })
     }
 }
 

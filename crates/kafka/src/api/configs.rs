@@ -20,7 +20,6 @@ use ailurus_wire::{ErrorCode, Str};
 
 use crate::entries::{once, repeated};
 use crate::errors::{self, Explained};
-use crate::nodes::Nodes;
 use crate::request::Request;
 use crate::shard::KafkaShard;
 
@@ -152,7 +151,9 @@ pub(crate) async fn list_config_resources(
     for resource_type in types {
         let names: Vec<Str> = match resource_type {
             TOPIC => request.cluster().state().topics().map(|topic| Str::from(&*topic.name)).collect(),
-            BROKER => request.brokers().nodes().into_iter().map(|node| node.id.to_string().into()).collect(),
+            BROKER => {
+                request.brokers().nodes(request.listener()).into_iter().map(|node| node.id.to_string().into()).collect()
+            }
             CLIENT_METRICS => named(NamedKind::Subscription),
             GROUP => named(NamedKind::Group),
             BROKER_LOGGER => Vec::new(),
@@ -179,7 +180,7 @@ fn entries(shard: &KafkaShard, resource: &ConfigResource, name: &str, keys: &Opt
         }
         ConfigResource::Broker(Some(_)) => {
             let id = node_id(name).expect("a broker was found by this name");
-            ailurus_settings::describe_broker(&of_node(shard.nodes(), &layers, id), names)
+            ailurus_settings::describe_broker(&of_node(shard, &layers, id), names)
         }
         ConfigResource::Broker(None) => ailurus_settings::describe_cluster(&layers, names),
         ConfigResource::Named(kind, name) => {
@@ -194,18 +195,20 @@ fn entries(shard: &KafkaShard, resource: &ConfigResource, name: &str, keys: &Opt
 }
 
 /// Returns the broker's settings as they apply to one of its nodes. Each node has its own id, even
-/// if none was set, and in shard-direct mode its own port.
-fn of_node(nodes: &Nodes, layers: &BrokerSettings, id: i32) -> BrokerSettings {
+/// if none was set, and its own advertised addresses.
+fn of_node(shard: &KafkaShard, layers: &BrokerSettings, id: i32) -> BrokerSettings {
     let mut settings = layers.clone();
     // As in Kafka, the id is shown under both names, whichever was set.
     for name in ["node.id", "broker.id"] {
         let set = settings.set(Layer::Flags, name, &id.to_string());
         set.expect("ids of nodes are not negative");
     }
-    if let Some(endpoint) = nodes.endpoint(id).filter(|_| nodes.is_direct()) {
-        let set = settings.set(Layer::Flags, "advertised.listeners", &endpoint.listener());
-        set.expect("it is the first listener, which was checked at the start, with another port");
-    }
+    let advertised = shard.listeners().iter().flat_map(|listener| {
+        let of_node = shard.nodes().all(listener.index).filter(move |(node, _)| *node == id);
+        of_node.map(|(_, endpoint)| format!("{}://{endpoint}", listener.name))
+    });
+    let set = settings.set(Layer::Flags, "advertised.listeners", &advertised.collect::<Vec<_>>().join(","));
+    set.expect("the names and hosts were checked at the start");
     settings
 }
 
@@ -216,7 +219,7 @@ fn shown(entry: ConfigEntry, synonyms: bool, documentation: bool) -> DescribeCon
         source: synonym.source.code(),
     };
     DescribeConfigsResourceResult {
-        name: Str::from_static(entry.name),
+        name: (&*entry.name).into(),
         value: entry.value.map(Into::into),
         read_only: entry.read_only,
         config_source: entry.source.code(),

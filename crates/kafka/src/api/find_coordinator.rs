@@ -77,9 +77,9 @@ async fn find(request: &Request, key_type: i8, key: Str, deadline: rt::Instant) 
     let Ok(leader) = rt::timeout(deadline - rt::now(), cluster.changed().until(leader)).await else {
         return refused(ErrorCode::CoordinatorNotAvailable);
     };
-    match brokers.node(leader.node) {
+    match brokers.node(leader.node, request.listener()) {
         Some(node) => Coordinator { key, node_id: node.id, host: node.host, port: node.port, ..Default::default() },
-        // The broker that leads the partition has not registered an address yet.
+        // The broker that leads the partition has no address for this listener.
         None => refused(ErrorCode::CoordinatorNotAvailable),
     }
 }

@@ -60,12 +60,18 @@ enum Wanted {
 
 pub(crate) async fn metadata(request: &mut Request, body: MetadataRequest) -> MetadataResponse {
     let create = body.allow_auto_topic_creation || request.version() < 4;
-    let topics = match wanted(request.version(), &body) {
+    let mut topics = match wanted(request.version(), &body) {
         Err(error) => vec![MetadataResponseTopic { error_code: error, ..Default::default() }],
         Ok(wanted) => describe_topics(request, wanted.as_deref(), create).await,
     };
     let (cluster, brokers) = (request.cluster(), request.brokers());
-    let (mut nodes, mut controller_id) = (brokers.nodes(), brokers.controller());
+    let (mut nodes, mut controller_id) = (brokers.nodes(request.listener()), brokers.controller(request.listener()));
+    let lacking = brokers.lacking(request.listener());
+    if !lacking.is_empty() {
+        // Versions before 6 do not know LISTENER_NOT_FOUND.
+        let error = if request.version() >= 6 { ErrorCode::ListenerNotFound } else { ErrorCode::LeaderNotAvailable };
+        topics.iter_mut().flat_map(|topic| &mut topic.partitions).for_each(|it| hide_nodes(it, &lacking, error));
+    }
     if cluster.is_cut_off() {
         // The client may well reach the other brokers, and only they can have a controller.
         controller_id = nodes.iter().find(|node| !brokers.is_alive(node.broker)).map_or(controller_id, |node| node.id);
@@ -248,6 +254,19 @@ fn describe_partition(brokers: Brokers<'_>, id: TopicIdPartition, state: &Partit
     }
 }
 
+/// Marks the replicas on `nodes` as offline, because the client cannot reach them. If the leader is
+/// among them, the partition has `error`.
+fn hide_nodes(partition: &mut MetadataResponsePartition, nodes: &[i32], error: ErrorCode) {
+    if nodes.contains(&partition.leader_id) {
+        (partition.leader_id, partition.error_code) = (-1, error);
+    }
+    for node in partition.replica_nodes.iter().filter(|node| nodes.contains(node)) {
+        if !partition.offline_replicas.contains(node) {
+            partition.offline_replicas.push(*node);
+        }
+    }
+}
+
 fn broker(node: Node) -> MetadataResponseBroker {
     MetadataResponseBroker { node_id: node.id, host: node.host, port: node.port, rack: node.rack }
 }
@@ -257,6 +276,7 @@ pub(crate) async fn describe_topic_partitions(
     body: DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
     let brokers = request.brokers();
+    let lacking = brokers.lacking(request.listener());
     let state = request.cluster().state();
     let mut names: Vec<Str> = body.topics.iter().map(|topic| topic.name.clone()).collect();
     if names.is_empty() {
@@ -288,7 +308,7 @@ pub(crate) async fn describe_topic_partitions(
         let page: Vec<_> = topic.iter().skip(first as usize).take(left as usize).collect();
         let next = first + page.len() as i32;
         left -= page.len() as i32;
-        let partition = |(id, state): (_, &PartitionState)| paged(describe_partition(brokers, id, state));
+        let partition = |(id, state): (_, &PartitionState)| paged(describe_partition(brokers, id, state), &lacking);
         let partitions = page.into_iter().map(partition);
         response.topics.push(DescribeTopicPartitionsResponseTopic {
             name: Some(name.clone()),
@@ -306,7 +326,8 @@ pub(crate) async fn describe_topic_partitions(
     response
 }
 
-fn paged(partition: MetadataResponsePartition) -> DescribeTopicPartitionsResponsePartition {
+fn paged(mut partition: MetadataResponsePartition, lacking: &[i32]) -> DescribeTopicPartitionsResponsePartition {
+    hide_nodes(&mut partition, lacking, ErrorCode::ListenerNotFound);
     DescribeTopicPartitionsResponsePartition {
         error_code: partition.error_code,
         partition_index: partition.partition_index,
@@ -348,8 +369,8 @@ pub(crate) async fn describe_cluster(request: &mut Request, body: DescribeCluste
     };
     DescribeClusterResponse {
         cluster_id: cluster.cluster_id().into(),
-        controller_id: if cluster.is_cut_off() { -1 } else { brokers.controller() },
-        brokers: brokers.nodes().into_iter().map(broker).filter(is_listed).collect(),
+        controller_id: if cluster.is_cut_off() { -1 } else { brokers.controller(request.listener()) },
+        brokers: brokers.nodes(request.listener()).into_iter().map(broker).filter(is_listed).collect(),
         cluster_authorized_operations: match body.include_cluster_authorized_operations {
             true => CLUSTER_OPERATIONS,
             false => i32::MIN,

@@ -148,7 +148,7 @@ fn created_topic(cluster: &Cluster, name: &Str, wanted: &NewTopic, id: TopicId) 
         None => (wanted.assignments.len() as i32, wanted.assignments[0].1.len()),
     };
     let config = |entry: ailurus_settings::ConfigEntry| CreatableTopicConfigs {
-        name: entry.name.into(),
+        name: (&*entry.name).into(),
         value: entry.value.map(Into::into),
         read_only: entry.read_only,
         config_source: entry.source.code(),

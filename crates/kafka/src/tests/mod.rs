@@ -32,7 +32,7 @@ use std::time::Duration;
 use ailurus_client::ClientError;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::NewTopic;
-use ailurus_cluster::{Cluster, ClusterOptions, Peering, brokers as registry, node};
+use ailurus_cluster::{Cluster, ClusterOptions, Peering, node};
 use ailurus_coordinator::Groups;
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_record::BatchBuilder;
@@ -45,7 +45,8 @@ use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableCon
 use ailurus_wire::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
 use self::clients::Clients;
-use crate::nodes::{Endpoint, Nodes};
+use crate::listener::{BoundListener, ClientListener, registration};
+use crate::nodes::Endpoint;
 use crate::server::KafkaServer;
 use crate::shard::KafkaShard;
 
@@ -82,6 +83,22 @@ fn for_seeds<F: Future<Output = ()>>(
     }
 }
 
+/// Reserves the ports of all listeners. Their clients are told `host`.
+async fn bind(settings: &BrokerSettings, host: &str) -> Vec<BoundListener> {
+    let config = settings.config();
+    let count = if config.shard_direct { rt::shard_count() } else { 1 };
+    let mut all = Vec::new();
+    for (listener, setting) in ClientListener::all(settings).into_iter().zip(config.client_listeners().unwrap()) {
+        let mut bound = BoundListener { listener, sockets: Vec::new(), advertised: Vec::new() };
+        for port in (setting.endpoint.port..).take(count.into()) {
+            bound.sockets.push(Listener::reserve((Ipv4Addr::UNSPECIFIED, port).into()).await.unwrap());
+            bound.advertised.push(Endpoint { host: host.into(), port });
+        }
+        all.push(bound);
+    }
+    all
+}
+
 /// A broker with its clients.
 #[derive(Clone, Copy)]
 struct Broker {
@@ -104,30 +121,18 @@ impl Broker {
             layers.set(Layer::Flags, name, value).unwrap();
         }
         let is_direct = layers.config().shard_direct;
-        let nodes_count = if is_direct { rt::shard_count() } else { 1 };
-        let registered = |shard| registry::Endpoint {
-            listener: if is_direct { registry::Listener::Shard(shard) } else { registry::Listener::Broker },
-            host: host.into(),
-            port: PORT + shard,
-        };
+        let listeners = bind(&layers, host).await;
         let options = ClusterOptions {
             settings: Arc::new(layers),
             storage: StorageConfig::tiny("/data"),
             limits: Default::default(),
             peering,
-            endpoints: (0..nodes_count).map(registered).collect(),
+            endpoints: registration(&listeners, is_direct),
         };
         let cluster = node::start(options).await.unwrap();
         let groups = Groups::start(cluster).await;
-        let mut listeners = Vec::new();
-        let mut endpoints = Vec::new();
-        for port in PORT..PORT + nodes_count {
-            listeners.push(Listener::bind((Ipv4Addr::UNSPECIFIED, port).into()).await.unwrap());
-            endpoints.push(Endpoint { host: host.into(), port });
-        }
-        let id = cluster.local().node();
-        let nodes = if is_direct { Nodes::per_shard(id, endpoints) } else { Nodes::one(id, endpoints.remove(0)) };
-        let shards = KafkaServer::start(cluster, groups, listeners, nodes).await.shards();
+        listeners.iter().flat_map(|bound| &bound.sockets).for_each(|socket| socket.listen().unwrap());
+        let shards = KafkaServer::start(cluster, groups, listeners, is_direct).await.shards();
         Broker { cluster, shards, clients: Sharded::start(|_| Clients::default()).await }
     }
 

@@ -1,6 +1,6 @@
 //! Connections: a receiving and a sending half, and a handle to end both from another task.
 
-use crate::net::count::{Counted, take_place};
+use crate::net::count::Counted;
 use crate::net::frame::{Ahead, Frame, Parts};
 use crate::net::wire::{Connected, Wire};
 use crate::shard::Shard;
@@ -50,10 +50,7 @@ impl Conn {
     /// # Panics
     /// Panics if the connection was admitted before.
     pub fn admit(&self, most: usize) -> bool {
-        let counted = &self.wire.counted;
-        assert!(!counted.admitted.get(), "a connection is admitted once");
-        counted.admitted.set(take_place(&counted.hub.admitted, most));
-        counted.admitted.get()
+        self.wire.counted.admit(most)
     }
 
     /// Joins the two halves of a connection again.
@@ -109,6 +106,11 @@ impl ConnRx {
         let result = self.read_exactly(len).await;
         self.broken = result.is_err();
         result
+    }
+
+    /// See [`Conn::admit`].
+    pub fn admit(&self, most: usize) -> bool {
+        self.wire.counted.admit(most)
     }
 
     /// Returns the number of bytes that were read ahead. Reading up to this many bytes does not

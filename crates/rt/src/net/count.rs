@@ -49,11 +49,18 @@ impl Counted {
             Counted { inbox: inbox.clone(), hub: shard.hub.clone(), admitted: Cell::new(false) }
         })
     }
+
+    /// Admits the connection, unless all shards together already have `most` admitted connections.
+    pub(super) fn admit(&self, most: usize) -> bool {
+        assert!(!self.admitted.get(), "a connection is admitted once");
+        self.admitted.set(take_place(&self.hub.admitted, most));
+        self.admitted.get()
+    }
 }
 
 /// Increments `count`, unless it is `most` or more. This is one atomic step, so two shards cannot
 /// both take the last place.
-pub(super) fn take_place(count: &AtomicUsize, most: usize) -> bool {
+fn take_place(count: &AtomicUsize, most: usize) -> bool {
     count.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| (count < most).then_some(count + 1)).is_ok()
 }
 

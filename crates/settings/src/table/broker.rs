@@ -17,10 +17,18 @@ settings! {
     broker_rack: Option<String> = "broker.rack" { example: "eu-west-1a" }
     "If set, consumers whose `client.rack` is not the leader's rack are sent to an in-sync replica in their own rack. They see new records up to 150 ms later there."
     replica_selector_class: Option<String> = "replica.selector.class" { valid: OneOf(&["org.apache.kafka.common.replica.RackAwareReplicaSelector"]), example: "org.apache.kafka.common.replica.RackAwareReplicaSelector" }
-    "Address on which the broker listens for Kafka clients. An empty host means all addresses, IPv4 and IPv6. Port 0 selects a free port."
+    "Names and addresses of the listeners for Kafka clients. An empty host means all addresses, IPv4 and IPv6. Port 0 selects a free port."
     listeners: Vec<Endpoint> = "listeners" { default: Some("PLAINTEXT://:9092"), valid: Listeners, example: "PLAINTEXT://0.0.0.0:9092" }
-    "Address to which clients connect. If unset, the address in `listeners`."
+    "Addresses to which clients connect, by listener. A client is told the addresses of the listener through which it came. A listener without an entry is advertised with its address in `listeners`."
     advertised_listeners: Vec<Endpoint> = "advertised.listeners" { valid: Listeners, example: "PLAINTEXT://broker-1.example.net:9092" }
+    "The security protocol of each listener: `PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` or `SASL_SSL`. A listener that is named after its protocol needs no entry."
+    listener_security_protocol_map: Vec<String> = "listener.security.protocol.map" { default: Some("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"), example: "INTERNAL:PLAINTEXT,EXTERNAL:SASL_SSL" }
+    "Names in `listeners` that are not opened. In Kafka they belong to controllers; here the controller uses `cluster.listener`."
+    controller_listener_names: Vec<String> = "controller.listener.names" { example: "CONTROLLER" }
+    "The listener that Kafka's brokers use among themselves. Here it serves only clients, and brokers use `cluster.listener`. If its protocol is not `PLAINTEXT`, `cluster.listener` must use TLS."
+    inter_broker_listener_name: Option<String> = "inter.broker.listener.name" { example: "INTERNAL" }
+    "The protocol that Kafka's brokers use among themselves. If it is not `PLAINTEXT`, `cluster.listener` must use TLS."
+    security_inter_broker_protocol: String = "security.inter.broker.protocol" { default: Some("PLAINTEXT"), valid: OneOfAnyCase(&["plaintext", "ssl", "sasl_plaintext", "sasl_ssl"]), example: "SSL" }
     "Address on which the broker serves metrics and health checks over HTTP. If empty, they are not served."
     admin_listener: Option<String> = "admin.listener" { default: Some("127.0.0.1:9644"), example: "0.0.0.0:9644" }
     "The data directory. There is only one; to use several disks, join them in one file system."
@@ -106,12 +114,16 @@ settings! {
 
     "Maximum size of a request. If a request is larger, its connection is closed before the request is read."
     socket_request_max_bytes: i32 = "socket.request.max.bytes" { unit: Bytes, default: Some("104857600"), valid: AtLeast(1), example: "209715200" }
-    "Maximum number of connections of all listeners together."
+    "Maximum number of connections of all listeners together. `listener.name.NAME.max.connections` is a further limit for one listener."
     max_connections: i32 = "max.connections" { scope: LIVE, default: Some("2147483647"), valid: AtLeast(0), example: "20000" }
     "Maximum number of connections from one client address. Further connections are closed at once. 0 allows only the addresses in `max.connections.per.ip.overrides`."
     max_connections_per_ip: i32 = "max.connections.per.ip" { scope: LIVE, default: Some("2147483647"), valid: AtLeast(0), example: "1000" }
     "Limits for some client addresses, instead of `max.connections.per.ip`. Host names are not resolved."
     max_connections_per_ip_overrides: Vec<AddressLimit> = "max.connections.per.ip.overrides" { scope: LIVE, default: Some(""), valid: AddressLimits, example: "10.0.0.7:1000,10.0.0.8:10" }
+    "Maximum number of connections that are in the TLS handshake or have not completed SASL. Each shard has an equal part. To make space for a new one, the oldest of the address with the most such connections is closed. By default it depends on `memory.bytes`, and is at most the value shown here."
+    max_connections_unauthenticated: i32 = "max.connections.unauthenticated" { scope: LIVE, default: Some("16384"), valid: AtLeast(1), example: "1000" }
+    "Time within which a new connection must complete the TLS handshake and SASL."
+    connection_authentication_timeout_ms: i32 = "connection.authentication.timeout.ms" { unit: Milliseconds, default: Some("10000"), valid: AtLeast(100), example: "30000" }
     "Time without a sent or received byte after which a connection is closed. -1 means never."
     connections_max_idle_ms: i64 = "connections.max.idle.ms" { unit: Milliseconds, default: Some("600000"), valid: AtLeast(-1), example: "60000" }
 

@@ -2,6 +2,7 @@
 
 mod alter;
 mod describe;
+mod listeners;
 mod named;
 mod properties;
 mod rows;

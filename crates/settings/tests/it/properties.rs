@@ -35,28 +35,22 @@ fn the_file_of_a_single_broker_is_applied() {
     let (settings, idle) = load(SINGLE).unwrap();
     let config = settings.config();
     assert_eq!((config.node_id, config.num_partitions, &*config.log_dirs[0]), (1, 6, "/var/lib/data"));
-    assert_eq!(settings.get("listeners").as_deref(), Some("PLAINTEXT://:9092"));
-    assert_eq!(settings.get("advertised.listeners").as_deref(), Some("PLAINTEXT://broker.example.net:9092"));
+    let [listener] = &config.client_listeners().unwrap()[..] else { panic!("the controller needs no listener") };
+    assert_eq!(listener.endpoint.to_string(), "PLAINTEXT://:9092");
+    assert_eq!(listener.advertised.as_ref().unwrap().to_string(), "PLAINTEXT://broker.example.net:9092");
+    assert_eq!((settings.check(), config.protection_between_brokers()), (Ok(()), None));
     assert!(idle.contains(&"num.network.threads".to_owned()) && idle.contains(&"socket.send.buffer.bytes".to_owned()));
     assert!(!idle.contains(&"num.partitions".to_owned()), "{idle:?}");
 }
 
 #[test]
-fn a_listener_may_have_any_name_that_maps_to_plaintext() {
-    let text = "listener.security.protocol.map=LAN:PLAINTEXT\nlisteners=LAN://10.0.0.7:9092";
-    assert_eq!(load(text).unwrap().0.get("listeners").as_deref(), Some("PLAINTEXT://10.0.0.7:9092"));
-}
-
-#[test]
 fn settings_that_are_unsafe_to_ignore_are_refused() {
     let cases = [
-        ("ssl.keystore.location=/etc/keys", "server.properties:1: ssl.keystore.location: Ailurus has no"),
-        ("authorizer.class.name=a.b.C", "authentication, encryption or ACLs"),
-        ("listeners=SASL_SSL://:9092", "listeners: Ailurus has no SASL_SSL yet"),
-        ("listeners=PLAINTEXT://:9092,LAN://:9094", "keep one of PLAINTEXT, LAN"),
-        ("controller.listener.names=C\nlisteners=C://:9093", "no listener for clients"),
+        ("ssl.engine.unknown=x", "server.properties:1: ssl.engine.unknown: Ailurus lacks this security setting"),
+        ("delegation.token.secret.key=x", "does not ignore it"),
+        ("listener.name.lan.ssl.engine.unknown=x", "does not ignore it"),
         ("process.roles=controller", "the file of a controller"),
-        ("controller.quorum.voters=1@a:9093,2@b:9093", "single broker"),
+        ("controller.quorum.voters=1@a:9093,2@b:9093", "cluster.seeds"),
         ("num.partitons=3", "did you mean num.partitions?"),
         ("num.partitions=many", "num.partitions must be a whole number"),
         ("listeners=PLAINTEXT://localhost", "port missing: write localhost:9092"),

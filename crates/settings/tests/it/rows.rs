@@ -22,14 +22,14 @@ fn lines(text: &str) -> impl Iterator<Item = Vec<&str>> {
 #[test]
 fn topics_have_kafkas_names_types_and_defaults() {
     let described = describe_topic(&TopicOverrides::default(), &BrokerSettings::default(), None);
-    let names: Vec<_> = described.iter().map(|entry| entry.name).filter(|name| !OURS.contains(name)).collect();
+    let names: Vec<_> = described.iter().map(|entry| &*entry.name).filter(|name| !OURS.contains(name)).collect();
     assert_eq!(names, lines(TOPICS).map(|columns| columns[0]).collect::<Vec<_>>());
     for columns in lines(TOPICS) {
         let entry = described.iter().find(|entry| entry.name == columns[0]).unwrap();
         let default = if columns[2] == "-" { "" } else { columns[2] };
         assert_eq!(entry.kind.to_string(), columns[1], "{}", entry.name);
         assert_eq!(entry.value.as_deref(), Some(default), "{}", entry.name);
-        let behind: Vec<_> = topic(entry.name).unwrap().broker.iter().map(|(name, _)| *name).collect();
+        let behind: Vec<_> = topic(&entry.name).unwrap().broker.iter().map(|(name, _)| *name).collect();
         assert_eq!(behind, columns[3..], "{}", entry.name);
     }
 }

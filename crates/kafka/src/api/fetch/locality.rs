@@ -19,7 +19,7 @@ pub(crate) enum Locality {
 impl Locality {
     /// Returns the locality of a consumer that names `rack`. Only leaders look at
     /// `replica.selector.class`, so brokers with different settings send nobody back and forth.
-    pub(crate) fn of(cluster: &Cluster, rack: &str) -> Locality {
+    pub(crate) fn of(cluster: &Cluster, rack: &str, listener: &str) -> Locality {
         if rack.is_empty() {
             return Locality::Anywhere;
         }
@@ -32,7 +32,7 @@ impl Locality {
         }
         let serves =
             |broker: &NodeId| cluster.broker_status(*broker).is_some_and(|it| it.presence == Presence::Serving);
-        let in_rack = state.brokers().filter(|broker| broker.rack.as_deref() == Some(rack));
+        let in_rack = state.brokers().filter(|broker| broker.rack.as_deref() == Some(rack) && !broker.lacks(listener));
         Locality::Near(in_rack.map(|broker| broker.broker).filter(serves).collect())
     }
 

@@ -73,7 +73,7 @@ struct Item {
 pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<FetchResponse> {
     let shard = request.shard().clone();
     let limits = Limits::of(&body, shard.settings().fetch_max_bytes as usize);
-    let locality = Locality::of(shard.cluster(), &body.rack_id);
+    let locality = Locality::of(shard.cluster(), &body.rack_id, &request.listener().name);
     let begun = begin(&shard, request.version(), body);
     let fetchable = match begun {
         Ok(fetchable) => fetchable,
@@ -361,7 +361,7 @@ fn respond(
         sessions.served(fetchable.session, |key| got_records.contains(key));
     }
     let endpoint = |node: Node| NodeEndpoint { node_id: node.id, host: node.host, port: node.port, rack: node.rack };
-    response.node_endpoints = redirects.nodes(shard.brokers()).into_iter().map(endpoint).collect();
+    response.node_endpoints = redirects.nodes(shard.brokers(), request.listener()).into_iter().map(endpoint).collect();
     response
 }
 

@@ -109,7 +109,7 @@ async fn name_leaders(request: &Request, response: &mut ProduceResponse) {
         }
     }
     let endpoint = |node: Node| NodeEndpoint { node_id: node.id, host: node.host, port: node.port, rack: node.rack };
-    response.node_endpoints = redirects.nodes(brokers).into_iter().map(endpoint).collect();
+    response.node_endpoints = redirects.nodes(brokers, request.listener()).into_iter().map(endpoint).collect();
 }
 
 /// Makes one call to each shard that owns some of the partitions. The batches of a call keep the

@@ -157,7 +157,7 @@ async fn acknowledge(
     if epoch == CLOSE {
         session.close().await;
     }
-    let hints = Hints::find(request.shard(), failures(&outcomes)).await;
+    let hints = Hints::find(request, failures(&outcomes)).await;
     let lock_ms = request.cluster().group_config(session.group_id()).share_record_lock_duration_ms;
     Ok(ShareAcknowledgeResponse { acquisition_lock_timeout_ms: lock_ms, ..response(outcomes, hints) })
 }

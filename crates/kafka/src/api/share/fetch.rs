@@ -119,7 +119,7 @@ async fn fetch(request: &mut Request, body: ShareFetchRequest) -> Result<ShareFe
         session.close().await;
     }
     let errors = deliveries.iter().filter_map(|(id, delivery)| Some((*id, delivery.as_ref().err()?.0)));
-    let hints = Hints::find(&shard, errors.chain(failures(&outcomes))).await;
+    let hints = Hints::find(request, errors.chain(failures(&outcomes))).await;
     let lock_ms = shard.cluster().group_config(session.group_id()).share_record_lock_duration_ms;
     Ok(ShareFetchResponse { acquisition_lock_timeout_ms: lock_ms, ..response(deliveries, outcomes, hints) })
 }

@@ -8,7 +8,7 @@ use ailurus_wire::ErrorCode;
 
 use crate::brokers::{Node, Redirects};
 use crate::errors::Explained;
-use crate::shard::KafkaShard;
+use crate::request::Request;
 use crate::succession::until_succeeded;
 
 /// Number of partitions that a request or a session may have beyond those of the cluster. Their
@@ -53,13 +53,17 @@ pub(super) struct Hints {
 impl Hints {
     /// Looks up the leaders of the partitions with the error NOT_LEADER_OR_FOLLOWER. Waits a moment
     /// for those that are being elected.
-    pub(super) async fn find(shard: &KafkaShard, errors: impl Iterator<Item = (TopicIdPartition, ErrorCode)>) -> Self {
+    pub(super) async fn find(request: &Request, errors: impl Iterator<Item = (TopicIdPartition, ErrorCode)>) -> Self {
+        let shard = request.shard();
         let refused = errors.filter(|(_, code)| *code == ErrorCode::NotLeaderOrFollower);
         let refused: Vec<_> = refused.map(|(id, _)| id).collect();
         until_succeeded(shard.cluster(), refused.clone()).await;
         let mut redirects = Redirects::from(shard.cluster().node());
         let hint = |id| redirects.add(shard.brokers().leader(id)).map(|leader| (id, (leader.node, leader.epoch)));
-        Hints { leaders: refused.into_iter().filter_map(hint).collect(), nodes: redirects.nodes(shard.brokers()) }
+        Hints {
+            leaders: refused.into_iter().filter_map(hint).collect(),
+            nodes: redirects.nodes(shard.brokers(), request.listener()),
+        }
     }
 
     /// Returns the leader's node id and epoch, or -1 for both.

@@ -1,0 +1,143 @@
+//! Opens the listeners for Kafka clients: binds their sockets, and finds the addresses that their
+//! clients are told.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+
+use ailurus_kafka::{BoundListener, ClientListener, Endpoint};
+use ailurus_rt as rt;
+use ailurus_settings::{BrokerConfig, BrokerSettings, ListenerSetting};
+
+use crate::addresses::{
+    PORT_WAIT, bind, everywhere, everywhere_without_ipv6, first_address, is_nowhere, outward_address, until_resolved,
+};
+use crate::banner::Mode;
+use crate::broken::{Broken, cannot_listen};
+
+/// Binds all listeners, which accept no connections yet. Together they will have at most
+/// `connections_max` connections.
+pub(crate) async fn open(
+    settings: &BrokerSettings,
+    mode: Mode,
+    connections_max: usize,
+) -> Result<Vec<BoundListener>, Broken> {
+    let config = settings.config();
+    let described = config.client_listeners().map_err(Broken::settings)?;
+    let count = if config.shard_direct { rt::shard_count() } else { 1 };
+    check_ranges(&described, count, "shard.direct")?;
+    let mut all = Vec::new();
+    for (listener, setting) in ClientListener::all(settings).into_iter().zip(&described) {
+        if listener.protocol.has_tls() {
+            return Err(Broken::settings(format!(
+                "listeners: {} needs TLS, which is not supported yet",
+                listener.name
+            )));
+        }
+        let sockets = bind_sockets(&config, &setting.endpoint, count).await?;
+        let advertised = advertised(setting, mode, &sockets)?;
+        let sockets = sockets.into_iter().map(|socket| socket.at_most(connections_max)).collect();
+        all.push(BoundListener { listener, sockets, advertised });
+    }
+    Ok(all)
+}
+
+/// Checks that the ports of the listeners do not overlap, if each listener has `count` of them
+/// because of `cause`.
+pub(crate) fn check_ranges(listeners: &[ListenerSetting], count: u16, cause: &str) -> Result<(), Broken> {
+    let endpoints = || listeners.iter().map(|listener| &listener.endpoint).filter(|endpoint| endpoint.port != 0);
+    for one in endpoints() {
+        let follows = |port: u16| port > one.port && port - one.port < count;
+        if let Some(other) = endpoints().find(|other| other.host == one.host && follows(other.port)) {
+            return Err(Broken::settings(format!(
+                "listeners: with {cause}, {} needs {count} ports from {} on, but {} has port {}",
+                one.listener, one.port, other.listener, other.port
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Binds `count` sockets for one listener, in the order of the shards.
+async fn bind_sockets(
+    config: &BrokerConfig,
+    endpoint: &ailurus_settings::Endpoint,
+    count: u16,
+) -> Result<Vec<rt::Listener>, Broken> {
+    let addr = match &endpoint.host[..] {
+        "" => everywhere(endpoint.port),
+        host if config.cluster_listener.is_some() => until_resolved("listeners", host, endpoint.port).await,
+        host => first_address("listeners", host, endpoint.port).await?,
+    };
+    let bound = match bind(addr, PORT_WAIT).await {
+        Err(error) if endpoint.host.is_empty() && error.kind() != io::ErrorKind::AddrInUse => {
+            bind(everywhere_without_ipv6(endpoint.port), PORT_WAIT).await
+        }
+        bound => bound,
+    };
+    let first = bound.map_err(|error| cannot_listen(addr, &error, "--kafka-addr"))?;
+    let host = first.local_addr().ip();
+    let mut sockets = vec![first];
+    for shard in 1..count {
+        let addr = SocketAddr::new(host, port_of("listeners", endpoint.port, shard)?);
+        let bound = bind(addr, PORT_WAIT).await.map_err(|error| {
+            let broken = cannot_listen(addr, &error, "--kafka-addr");
+            broken.hint(format!(
+                "with shard.direct, each shard has its own port, starting with that of --kafka-addr; this is the port \
+                 of shard {shard}"
+            ))
+        });
+        sockets.push(bound?);
+    }
+    Ok(sockets)
+}
+
+/// Returns the port of a shard in a range that begins at `first`. If `first` is 0, every shard uses
+/// port 0, which means any free port.
+fn port_of(setting: &str, first: u16, shard: u16) -> Result<u16, Broken> {
+    let port = if first == 0 { Some(0) } else { first.checked_add(shard) };
+    port.ok_or_else(|| {
+        let port = u32::from(first) + u32::from(shard);
+        Broken::settings(format!(
+            "{setting}: with shard.direct shard {shard} would need port {port}; the highest port is 65535"
+        ))
+    })
+}
+
+/// Returns the advertised address of each socket. The default is the listening address. If that
+/// stands for all addresses, it is replaced by one that clients can connect to: localhost in dev
+/// mode, otherwise the address from which this machine reaches others.
+fn advertised(setting: &ListenerSetting, mode: Mode, sockets: &[rt::Listener]) -> Result<Vec<Endpoint>, Broken> {
+    let (host, first) = match &setting.advertised {
+        None => (host_of(&setting.endpoint.host, mode, sockets[0].local_addr()), 0),
+        Some(one) if one.host.is_empty() => return Err(Broken::settings("advertised.listeners: the host is missing")),
+        Some(one) if is_nowhere(&one.host) => {
+            return Err(Broken::settings(format!(
+                "advertised.listeners: clients cannot connect to {}, which means all addresses",
+                one.host
+            ))
+            .hint("--advertise-kafka-addr must be an address at which clients reach this machine"));
+        }
+        Some(one) => (one.host.clone(), one.port),
+    };
+    let endpoint = |(shard, socket): (u16, &rt::Listener)| {
+        let port = match port_of("advertised.listeners", first, shard)? {
+            0 => socket.local_addr().port(),
+            port => port,
+        };
+        Ok(Endpoint { host: host.clone(), port })
+    };
+    (0..).zip(sockets).map(endpoint).collect()
+}
+
+/// Returns the host to advertise for the listening address `local`, whose host in the settings is
+/// `named`.
+fn host_of(named: &str, mode: Mode, local: SocketAddr) -> String {
+    match local.ip() {
+        ip if ip.is_unspecified() && mode == Mode::Dev => Ipv4Addr::LOCALHOST.to_string(),
+        ip if ip.is_unspecified() => outward_address().to_string(),
+        // Keep a host name: clients on other machines may resolve it to an address that reaches
+        // this broker.
+        _ if !named.is_empty() => named.to_owned(),
+        ip => ip.to_string(),
+    }
+}

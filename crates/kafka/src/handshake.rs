@@ -1,0 +1,77 @@
+//! The beginning of a connection to a listener with TLS or SASL: the TLS handshake, then SASL.
+//!
+//! Invariants:
+//! - No request is served before both have succeeded and the connection's principal is set.
+//! - Both together take at most `connection.authentication.timeout.ms`.
+//! - Meanwhile the connection counts towards `max.connections.unauthenticated`, and not towards
+//!   `max.connections`. So strangers cannot take the places of authenticated clients.
+//! - The work runs in a background task class, so that it delays connected clients very little.
+
+use std::borrow::Cow;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_rt::{self as rt, Conn, ConnRx, ConnTx};
+
+use crate::liveness::Liveness;
+use crate::origin::Origin;
+use crate::shard::KafkaShard;
+use crate::stats::Handshake;
+
+/// A connection whose client is known.
+pub(crate) type Authenticated = (ConnRx, ConnTx, Origin);
+
+/// The kind of a failed handshake, and the reason if it is to be logged here.
+type Failure = (Handshake, Option<Cow<'static, str>>);
+
+/// Authenticates the client of a new connection. Returns `None` if the connection was closed.
+pub(crate) async fn perform(shard: &Rc<KafkaShard>, conn: Conn, origin: Origin) -> Option<Authenticated> {
+    let (host, listener) = (origin.address().ip(), origin.listener().index);
+    let time_max = Duration::from_millis(origin.listener().config.connection_authentication_timeout_ms as u64);
+    let (rx, tx) = conn.split();
+    let liveness = Rc::new(Liveness::new(rx.closer()));
+    let _registered = shard.connections().register(&liveness)?;
+    let most = shard.settings().max_connections_unauthenticated as usize / usize::from(rt::active_shards());
+    let newcomer = shard.connections().unauthenticated().enter(host, liveness.end(), most);
+    let mut steps = rt::spawn(rt::TaskClass::Handshake, steps(shard.clone(), rx, tx, origin));
+    let ended = rt::timeout(time_max, liveness.unless_gone(Pin::new(&mut steps))).await;
+    let kept_place = newcomer.leave();
+    let (outcome, reason) = match ended {
+        Ok(Some(Ok(authenticated))) => {
+            shard.stats().count_handshake(listener, Handshake::Succeeded);
+            return Some(authenticated);
+        }
+        Ok(Some(Err(failure))) => failure,
+        Ok(None) if kept_place => (Handshake::Abandoned, None),
+        Ok(None) => (Handshake::Displaced, Some(DISPLACED.into())),
+        Err(_) => (Handshake::TimedOut, Some(TIMED_OUT.into())),
+    };
+    liveness.shut_down();
+    shard.stats().count_handshake(listener, outcome);
+    if let Some(reason) = reason {
+        shard.refusals().note(host, None, format!("listener {}: {reason}", shard.listeners()[listener].name));
+    }
+    None
+}
+
+const DISPLACED: &str = "a newer connection took its place among max.connections.unauthenticated";
+const TIMED_OUT: &str = "it did not authenticate within connection.authentication.timeout.ms";
+
+async fn steps(
+    shard: Rc<KafkaShard>,
+    mut rx: ConnRx,
+    mut tx: ConnTx,
+    origin: Origin,
+) -> Result<Authenticated, Failure> {
+    let listener = origin.listener();
+    if listener.protocol.has_sasl() && !authenticate(&shard, &origin, &mut rx, &mut tx).await {
+        return Err((Handshake::SaslFailed, None));
+    }
+    Ok((rx, tx, origin))
+}
+
+async fn authenticate(shard: &Rc<KafkaShard>, origin: &Origin, _: &mut ConnRx, _: &mut ConnTx) -> bool {
+    shard.refusals().note(origin.address().ip(), None, "no SASL mechanism is enabled");
+    false
+}

@@ -1,5 +1,6 @@
 //! The layers of a broker's settings, from built-in defaults to AlterConfigs.
 
+use std::fmt;
 use std::time::Duration;
 
 use crate::overrides::{Override, row_of};
@@ -68,11 +69,18 @@ impl BrokerConfig {
 const LAYERS: usize = 4;
 
 /// All settings of a broker, in layers. Every value in them has been checked.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Default)]
 pub struct BrokerSettings {
     fixed: [Texts; LAYERS],
     cluster: Texts,
     own: Texts,
+}
+
+/// Shows only the names of the settings that are set, because values may be secret.
+impl fmt::Debug for BrokerSettings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.fixed.iter().chain([&self.cluster, &self.own]).flat_map(Texts::keys)).finish()
+    }
 }
 
 /// A configured value of a setting or of one of its synonyms.

@@ -22,7 +22,7 @@
 //! - [`table`]: the rows.
 //! - [`registry`]: finding rows by name, and the broker settings that are the defaults of topic
 //!   settings.
-//! - `typed`: conversion of text to typed values.
+//! - `typed`: conversion of text to typed values; `secret`: values that are never shown.
 //! - `source`: the sources from which a setting can have its value.
 //! - `overrides`: the names of settings that apply to one listener.
 //! - `broker`: the layers of a broker's settings, from built-in defaults to AlterConfigs.
@@ -47,6 +47,7 @@ mod overrides;
 mod properties;
 pub mod reference;
 pub mod registry;
+mod secret;
 mod setting;
 mod source;
 mod startup;
@@ -67,6 +68,7 @@ pub use describe::{
 pub use error::StartupError;
 pub use listeners::ListenerSetting;
 pub use properties::{Property, parse_properties};
+pub use secret::Secret;
 pub use setting::{Invalid, Kind, Scope, Setting, Unit, Valid};
 pub use source::{ConfigSource, ConfigSynonym};
 pub use subscription::{ClientProperty, Subscription};

@@ -1,8 +1,15 @@
 //! Settings of a broker that are not defaults of topic settings.
 
 use super::settings;
+use crate::secret::Secret;
 use crate::setting::{Scope, Unit::*, Valid::*};
 use crate::value::{AddressLimit, Endpoint, IoBackend, MigrationPolicy};
+
+/// The names of Kafka's own class that checks tokens against a key set.
+const JWKS_VALIDATORS: &[&str] = &[
+    "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
+    "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+];
 
 const LIVE: Scope = Scope::BrokerDynamic;
 
@@ -46,6 +53,43 @@ settings! {
     raft_heartbeat_interval_ms: i32 = "raft.heartbeat.interval.ms" { unit: Milliseconds, default: Some("150"), valid: AtLeast(10), example: "50" }
     "Bytes per second that this broker copies from the segments of other brokers, for replicas that are new or far behind. Each shard has an equal part."
     raft_catch_up_bytes_per_second: i64 = "raft.catch.up.bytes.per.second" { unit: Bytes, default: Some("209715200"), valid: AtLeast(1 << 20), example: "52428800" }
+
+    "Mechanisms with which clients authenticate on listeners with SASL. Kafka's default, GSSAPI, is not supported."
+    sasl_enabled_mechanisms: Vec<String> = "sasl.enabled.mechanisms" { default: Some("SCRAM-SHA-256,SCRAM-SHA-512"), valid: OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]), example: "PLAIN,OAUTHBEARER" }
+    "As `listener.name.NAME.plain.sasl.jaas.config`: the users of PLAIN, each as `user_NAME=\"PASSWORD\"`. Without them, PLAIN accepts the users that are stored in the cluster. Other mechanisms do not need this setting."
+    sasl_jaas_config: Option<Secret> = "sasl.jaas.config" { example: "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"secret\";" }
+    "Name of a user that the broker creates at its start if the cluster has no users."
+    sasl_bootstrap_user: Option<String> = "sasl.bootstrap.user" { example: "admin" }
+    "Password of `sasl.bootstrap.user`."
+    sasl_bootstrap_password: Option<Secret> = "sasl.bootstrap.password" { example: "change-me" }
+    "Maximum size of a request with a bearer token before authentication. All other requests before authentication have at most 16 KiB."
+    sasl_server_max_receive_size: i32 = "sasl.server.max.receive.size" { unit: Bytes, default: Some("524288"), valid: Between(1, 1 << 20), example: "65536" }
+    "Time within which a client must authenticate again on its connection (KIP-368). 0 means never. The expiry of a bearer token ends a session in any case."
+    connections_max_reauth_ms: i64 = "connections.max.reauth.ms" { unit: Milliseconds, default: Some("0"), valid: AtLeast(0), example: "3600000" }
+    "Delay before a client is told that its authentication has failed."
+    connection_failed_authentication_delay_ms: i32 = "connection.failed.authentication.delay.ms" { unit: Milliseconds, default: Some("100"), valid: AtLeast(0), example: "1000" }
+    "Kafka needs this setting to check bearer tokens against a key set. Ailurus always does so, and cannot load other classes."
+    sasl_server_callback_handler_class: Option<String> = "sasl.server.callback.handler.class" { valid: OneOf(JWKS_VALIDATORS), active: false }
+    "Location of the public keys (JWKS) with which bearer tokens are signed: an `https:`, `http:` or `file:` URL. OAUTHBEARER requires it."
+    sasl_oauthbearer_jwks_endpoint_url: Option<String> = "sasl.oauthbearer.jwks.endpoint.url" { example: "https://login.example.net/jwks" }
+    "Interval at which the public keys are loaded again. A token with an unknown key causes an earlier refresh."
+    sasl_oauthbearer_jwks_endpoint_refresh_ms: i64 = "sasl.oauthbearer.jwks.endpoint.refresh.ms" { unit: Milliseconds, default: Some("3600000"), valid: Between(100, i32::MAX as i64), example: "300000" }
+    "Delay after the first failure to load the public keys. It doubles with each further failure."
+    sasl_oauthbearer_jwks_endpoint_retry_backoff_ms: i64 = "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms" { unit: Milliseconds, default: Some("100"), valid: Between(1, i32::MAX as i64), example: "1000" }
+    "Longest delay after a failure to load the public keys."
+    sasl_oauthbearer_jwks_endpoint_retry_backoff_max_ms: i64 = "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms" { unit: Milliseconds, default: Some("10000"), valid: Between(1, i32::MAX as i64), example: "60000" }
+    "A bearer token must name one of these audiences. If unset, tokens that name an audience are refused."
+    sasl_oauthbearer_expected_audience: Vec<String> = "sasl.oauthbearer.expected.audience" { example: "kafka" }
+    "If set, a bearer token must name this issuer."
+    sasl_oauthbearer_expected_issuer: Option<String> = "sasl.oauthbearer.expected.issuer" { example: "https://login.example.net" }
+    "Seconds by which the clocks of the broker and of the issuer of bearer tokens may differ."
+    sasl_oauthbearer_clock_skew_seconds: i32 = "sasl.oauthbearer.clock.skew.seconds" { default: Some("30"), valid: AtLeast(0), example: "5" }
+    "The claim of a bearer token that contains the name of the user."
+    sasl_oauthbearer_sub_claim_name: String = "sasl.oauthbearer.sub.claim.name" { default: Some("sub"), valid: NotEmpty, example: "preferred_username" }
+    "The claim of a bearer token that contains its scopes. Rights come from ACLs, not from scopes."
+    sasl_oauthbearer_scope_claim_name: String = "sasl.oauthbearer.scope.claim.name" { default: Some("scope"), active: false, example: "scp" }
+    "Whether a broker that holds secrets may write core dumps and be inspected by debuggers. Both reveal passwords, keys and credentials."
+    security_core_dumps_enable: bool = "security.core.dumps.enable" { default: Some("false"), example: "true" }
 
     "Whether partitions move by themselves. If false, they move only for a command of an operator, such as `ailurus cluster balance` or `decommission`."
     balance_enable: bool = "balance.enable" { scope: LIVE, default: Some("true"), example: "false" }

@@ -102,7 +102,7 @@ pub use memory::{DecompressionMemory, Memory, Permit, decompression_memory, memo
 pub use net::{Closer, Conn, ConnRx, ConnTx, Listener, connection_count, resolve};
 pub use outside::{LocalBoxFuture, Outside, OutsideCall, Refused, start_thread};
 pub use owners::{Share, by_owner};
-pub use random::{random_below, random_u64, random_u128};
+pub use random::{random_below, random_u64, random_u128, secret_bytes};
 pub use shard::{shard_count, this_shard};
 pub use sharded::{Call, Lane, Overloaded, Sharded};
 pub use signal::{Signal, catch_shutdown_signals, shutdown_signal};

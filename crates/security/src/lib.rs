@@ -8,7 +8,7 @@
 //!
 //! Reading order:
 //! - `principal`: the identity of a client; `protocol`: the protection of a listener.
-//! - [`users`]: credentials; [`acl`]: rights; [`quota`]: limits.
+//! - [`users`]: credentials; [`sasl`]: authentication; [`acl`]: rights; [`quota`]: limits.
 //! - `state`: all stored rules, and the commands that change them; `refusal`: why a command fails.
 
 pub mod acl;
@@ -16,6 +16,7 @@ mod principal;
 mod protocol;
 pub mod quota;
 mod refusal;
+pub mod sasl;
 mod state;
 pub mod users;
 

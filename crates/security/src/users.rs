@@ -1,45 +1,215 @@
-//! The users of the cluster, and their credentials.
+//! The users of the cluster, and their SCRAM credentials.
+//!
+//! Invariant: a user has one or two credentials, with different hash functions and in their order.
+
+mod credential;
+mod decoy;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use self::decoy::Decoys;
 use crate::refusal::Refusal;
 
-/// The parameters of a SCRAM credential.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Credential {
-    /// Number of iterations of the hash function.
-    pub iterations: u32,
+pub use self::credential::{Credential, ITERATIONS, ScramHash};
+pub use self::decoy::DecoyKey;
+
+/// Maximum number of users. Each shard has a copy of all of them, about 400 bytes for each.
+pub const USERS_MAX: usize = 10_000;
+
+/// Maximum length of a user's name in bytes. Connections, ACLs and audit records repeat it.
+pub const NAME_BYTES_MAX: usize = 255;
+
+/// Maximum length of a salt in bytes. The longest one that a known client makes has 64.
+const SALT_BYTES_MAX: usize = 256;
+
+/// A request to change the credentials of one user.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Command {
+    /// The name of the user.
+    pub user: String,
+    /// Credentials to add, or to replace those with the same hash function.
+    pub set: Vec<Credential>,
+    /// Credentials to remove. They must exist.
+    pub remove: Vec<ScramHash>,
+    /// If true, the command has an effect only while the cluster has no users.
+    pub only_as_first: bool,
+    /// Secret random bytes. They become the cluster's key if it has none yet.
+    pub decoy_key: DecoyKey,
 }
 
-/// A request to replace the credentials of one user.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Command(pub Change);
-
-/// The new credentials of one user. An empty list removes the user.
+/// A change of the users, as the controller's log stores it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Change(pub String, pub Vec<Credential>);
+pub enum Change {
+    /// The credentials of a user were replaced. An empty list removes the user.
+    Credentials(String, Vec<Credential>),
+    /// The cluster has got its key for decoys. It never changes.
+    DecoyKey(DecoyKey),
+}
 
 /// All credentials of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Users {
     all: BTreeMap<String, Vec<Credential>>,
+    decoys: Decoys,
 }
 
 impl Users {
-    pub(crate) fn decide(&self, Command(change): Command) -> Result<Vec<Change>, Refusal> {
-        Ok(if self.all.get(&change.0) == Some(&change.1) { Vec::new() } else { vec![change] })
+    /// Returns the number of users.
+    pub fn count(&self) -> usize {
+        self.all.len()
     }
 
-    pub(crate) fn apply(&mut self, Change(key, values): &Change) {
-        match values.is_empty() {
-            true => self.all.remove(key),
-            false => self.all.insert(key.clone(), values.clone()),
-        };
+    /// Returns the names of all users in their order.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.all.keys().map(String::as_str)
+    }
+
+    /// Returns the credentials of a user. An unknown user has none.
+    pub fn credentials(&self, user: &str) -> &[Credential] {
+        self.all.get(user).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the credential against which a client is verified, and whether it is real. The decoy
+    /// is computed in both cases, so that both take the same time.
+    pub(crate) fn credential_or_decoy(&self, user: &str, hash: ScramHash) -> (Credential, bool) {
+        let decoy = std::hint::black_box(self.decoys.of(user, hash));
+        let real = self.credentials(user).iter().find(|credential| credential.hash == hash);
+        (real.unwrap_or(&decoy).clone(), real.is_some())
+    }
+
+    /// Returns the hash functions for which any user has a credential.
+    pub(crate) fn hashes_in_use(&self) -> impl Iterator<Item = ScramHash> {
+        ScramHash::ALL.into_iter().filter(|hash| self.decoys.is_used(*hash))
+    }
+
+    pub(crate) fn decide(&self, command: Command) -> Result<Vec<Change>, Refusal> {
+        let Command { user, set, remove, only_as_first, decoy_key } = command;
+        check_name(&user)?;
+        set.iter().try_for_each(check_credential)?;
+        let before = self.credentials(&user);
+        let mut after: BTreeMap<_, _> = before.iter().map(|credential| (credential.hash, credential.clone())).collect();
+        if let Some(hash) = remove.into_iter().find(|hash| after.remove(hash).is_none()) {
+            return Err(Refusal::NotFound(format!("user '{user}' has no credential for {}", hash.name())));
+        }
+        after.extend(set.into_iter().map(|credential| (credential.hash, credential)));
+        let after: Vec<Credential> = after.into_values().collect();
+        if after == before || (only_as_first && !self.all.is_empty()) {
+            return Ok(Vec::new());
+        }
+        if before.is_empty() && self.all.len() >= USERS_MAX {
+            return Err(Refusal::Full(format!("the cluster has {USERS_MAX} users, which is the limit")));
+        }
+        let key = self.decoys.key.is_none().then_some(Change::DecoyKey(decoy_key));
+        Ok(key.into_iter().chain([Change::Credentials(user, after)]).collect())
+    }
+
+    pub(crate) fn apply(&mut self, change: &Change) {
+        match change {
+            Change::DecoyKey(key) => self.decoys.key = Some(*key),
+            Change::Credentials(user, credentials) => {
+                let before = match credentials.is_empty() {
+                    true => self.all.remove(user),
+                    false => self.all.insert(user.clone(), credentials.clone()),
+                };
+                before.iter().flatten().for_each(|credential| self.decoys.uncount(credential));
+                credentials.iter().for_each(|credential| self.decoys.count(credential));
+            }
+        }
     }
 
     pub(crate) fn snapshot(&self) -> impl Iterator<Item = Change> {
-        self.all.iter().map(|(key, values)| Change(key.clone(), values.clone()))
+        let users = self.all.iter().map(|(user, credentials)| Change::Credentials(user.clone(), credentials.clone()));
+        self.decoys.key.map(Change::DecoyKey).into_iter().chain(users)
+    }
+}
+
+/// Checks that a text can be the name of a user.
+///
+/// # Errors
+/// The name is empty or too long, or contains a control character.
+pub fn check_name(user: &str) -> Result<(), Refusal> {
+    match user.is_empty() || user.len() > NAME_BYTES_MAX || user.contains(char::is_control) {
+        true => Err(Refusal::Invalid(format!("a user name has 1 to {NAME_BYTES_MAX} bytes and no control characters"))),
+        false => Ok(()),
+    }
+}
+
+fn check_credential(credential: &Credential) -> Result<(), Refusal> {
+    if !ITERATIONS.contains(&credential.iterations) {
+        let (least, most) = ITERATIONS.into_inner();
+        return Err(Refusal::Invalid(format!("the iterations must be from {least} to {most}")));
+    }
+    match credential.salt.len() > SALT_BYTES_MAX {
+        true => Err(Refusal::Invalid(format!("a salt has at most {SALT_BYTES_MAX} bytes"))),
+        false => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ScramHash::{Sha256, Sha512};
+    use super::*;
+
+    fn command(user: &str, set: &[(ScramHash, u32, &[u8])], remove: &[ScramHash]) -> Command {
+        let set = set.iter().map(|(hash, iterations, salt)| Credential::new(*hash, *iterations, salt, b"x")).collect();
+        Command { user: user.into(), set, remove: remove.into(), only_as_first: false, decoy_key: DecoyKey([7; 32]) }
+    }
+
+    fn run(users: &mut Users, command: Command) -> Result<(), Refusal> {
+        users.decide(command).map(|changes| changes.iter().for_each(|change| users.apply(change)))
+    }
+
+    #[test]
+    fn credentials_are_set_and_removed_by_mechanism() {
+        let mut users = Users::default();
+        run(&mut users, command("a", &[(Sha512, 4096, b"s"), (Sha256, 4096, b"s")], &[])).unwrap();
+        run(&mut users, command("a", &[(Sha256, 8192, b"s")], &[Sha512])).unwrap();
+        assert_eq!(users.credentials("a"), [Credential::new(Sha256, 8192, b"s", b"x")]);
+        assert!(matches!(run(&mut users, command("a", &[], &[Sha256, Sha512])), Err(Refusal::NotFound(_))));
+        run(&mut users, Command { only_as_first: true, ..command("b", &[(Sha256, 4096, b"s")], &[]) }).unwrap();
+        run(&mut users, command("a", &[], &[Sha256])).unwrap();
+        assert_eq!((users.count(), users.hashes_in_use().count()), (0, 0));
+    }
+
+    #[test]
+    fn names_iterations_salts_and_the_number_of_users_are_limited() {
+        let mut users = Users::default();
+        let long = "a".repeat(NAME_BYTES_MAX + 1);
+        let cases =
+            [("", 4096, 1), (&long, 4096, 1), ("a\n", 4096, 1), ("a", 4095, 1), ("a", 16385, 1), ("a", 4096, 257)];
+        for (user, iterations, salt) in cases {
+            let refused = run(&mut users, command(user, &[(Sha256, iterations, &vec![0; salt])], &[]));
+            assert!(matches!(refused, Err(Refusal::Invalid(_))), "{user} {iterations} {salt}");
+        }
+        let one = command("", &[(Sha256, 4096, b"s")], &[]);
+        let mut create = |user: usize| run(&mut users, Command { user: user.to_string(), ..one.clone() });
+        (0..USERS_MAX).try_for_each(&mut create).unwrap();
+        assert!(matches!(create(USERS_MAX), Err(Refusal::Full(_))));
+        run(&mut users, command("0", &[(Sha512, 4096, b"s")], &[])).unwrap();
+    }
+
+    #[test]
+    fn decoys_look_real_and_depend_only_on_the_stored_state() {
+        let mut users = Users::default();
+        let decoy = |users: &Users, name: &str| users.credential_or_decoy(name, Sha256).0;
+        run(&mut users, command("java", &[(Sha256, 8192, b"1x3v0q9zk2m4c8b7n5l6j0h1gf")], &[])).unwrap();
+        let first = decoy(&users, "nobody");
+        assert_eq!((first.iterations, first.salt.len()), (8192, 26));
+        assert!(first.salt.iter().all(u8::is_ascii_alphanumeric));
+        assert_ne!(first.salt, decoy(&users, "nobody2").salt);
+
+        let same_shape = command("other", &[(Sha256, 8192, b"00000000000000000000000000")], &[]);
+        run(&mut users, Command { decoy_key: DecoyKey([8; 32]), ..same_shape }).unwrap();
+        let mut restored = Users::default();
+        users.snapshot().for_each(|change| restored.apply(&change));
+        assert_eq!((&restored, decoy(&restored, "nobody")), (&users, first.clone()));
+        restored.apply(&Change::DecoyKey(DecoyKey([8; 32])));
+        assert_ne!(decoy(&restored, "nobody").salt, first.salt);
+
+        run(&mut users, command("c", &[(Sha256, 4096, &[0xff; 64])], &[])).unwrap();
+        let long = (0..100).filter(|name| decoy(&users, &name.to_string()).salt.len() == 64).count();
+        assert!((25..75).contains(&long), "{long} of 100 decoys have the second shape");
     }
 }

@@ -1,0 +1,91 @@
+//! The client's side of all mechanisms.
+
+use std::fmt;
+
+use zeroize::Zeroizing;
+
+use super::failure::ClientFailure;
+use super::mechanism::Mechanism;
+use super::scram::{self, ScramClient};
+use super::{bearer, plain};
+
+/// The mechanism and the secret with which a client authenticates.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Login {
+    mechanism: Mechanism,
+    user: String,
+    /// The password or the token.
+    secret: Zeroizing<String>,
+}
+
+impl Login {
+    /// Creates a login with a password. With OAUTHBEARER, the password is the token.
+    pub fn password(mechanism: Mechanism, user: &str, password: &str) -> Login {
+        Login { mechanism, user: user.to_owned(), secret: Zeroizing::new(password.to_owned()) }
+    }
+
+    /// Creates a login with OAUTHBEARER.
+    pub fn token(token: &str) -> Login {
+        Login::password(Mechanism::OAuthBearer, "", token)
+    }
+
+    /// Returns the mechanism.
+    pub fn mechanism(&self) -> Mechanism {
+        self.mechanism
+    }
+}
+
+impl fmt::Debug for Login {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Login").field("mechanism", &self.mechanism).field("user", &self.user).finish_non_exhaustive()
+    }
+}
+
+/// The client's side of one exchange.
+pub struct ClientExchange(Awaiting);
+
+/// The message of the broker that the client waits for.
+enum Awaiting {
+    PlainOutcome,
+    BearerOutcome,
+    ScramFirst(ScramClient, Zeroizing<String>),
+    /// The final message, which must be this one.
+    ScramFinal(Vec<u8>),
+    Nothing,
+}
+
+impl ClientExchange {
+    /// Begins an exchange, and returns the first message. `random` must be unpredictable.
+    pub fn start(login: &Login, random: [u8; 24]) -> (ClientExchange, Vec<u8>) {
+        let (awaiting, message) = match login.mechanism.scram_hash() {
+            Some(hash) => {
+                let (client, message) = ScramClient::start(hash, &login.user, &scram::nonce(random));
+                (Awaiting::ScramFirst(client, login.secret.clone()), message)
+            }
+            None if login.mechanism == Mechanism::Plain => {
+                (Awaiting::PlainOutcome, plain::message(&login.user, &login.secret))
+            }
+            None => (Awaiting::BearerOutcome, bearer::message(&login.secret)),
+        };
+        (ClientExchange(awaiting), message)
+    }
+
+    /// Takes the broker's next message. Returns the answer, or `None` if the client is
+    /// authenticated. One step of SCRAM takes milliseconds.
+    ///
+    /// # Errors
+    /// [`ClientFailure`].
+    pub fn step(&mut self, message: &[u8]) -> Result<Option<Vec<u8>>, ClientFailure> {
+        match std::mem::replace(&mut self.0, Awaiting::Nothing) {
+            Awaiting::PlainOutcome | Awaiting::BearerOutcome if message.is_empty() => Ok(None),
+            Awaiting::BearerOutcome => Ok(Some(bearer::ACKNOWLEDGEMENT.to_vec())),
+            Awaiting::ScramFirst(client, password) => {
+                let (answer, expected) = client.prove(message, &password)?;
+                self.0 = Awaiting::ScramFinal(expected);
+                Ok(Some(answer))
+            }
+            Awaiting::ScramFinal(expected) => scram::check_final(message, &expected).map(|()| None),
+            Awaiting::PlainOutcome | Awaiting::Nothing => Err(ClientFailure::Malformed),
+        }
+    }
+}

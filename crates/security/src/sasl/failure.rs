@@ -1,0 +1,57 @@
+//! The reasons why an authentication fails.
+
+/// The reason why the broker refuses a client. The text is for the operator, and never quotes the
+/// client. The client is told only [`Failure::for_client`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Failure {
+    /// The request is not allowed in the state of the connection.
+    #[error("{0}")]
+    OutOfOrder(&'static str),
+    /// The listener does not offer the mechanism.
+    #[error("the mechanism is not in sasl.enabled.mechanisms")]
+    MechanismNotEnabled,
+    /// A message violates the mechanism, or asks for an option that is not supported.
+    #[error("{0}")]
+    Protocol(&'static str),
+    /// The user has no credential for the mechanism.
+    #[error("the user is unknown, or has no credential for the mechanism")]
+    UnknownUser,
+    /// The user exists, and the client does not know the password.
+    #[error("the password is wrong")]
+    WrongPassword,
+    /// The token names a key that the broker does not have.
+    #[error("the token is signed with an unknown key")]
+    UnknownKey,
+    /// The token is invalid for another reason.
+    #[error("{0}")]
+    Token(&'static str),
+    /// A re-authentication would change the principal or the mechanism.
+    #[error("a re-authentication must keep the {0}")]
+    Changed(&'static str),
+}
+
+impl Failure {
+    /// Returns the message for the client. It does not say whether the user exists.
+    pub fn for_client(self) -> String {
+        match self {
+            Failure::UnknownUser | Failure::WrongPassword | Failure::UnknownKey | Failure::Token(_) => {
+                "Authentication failed: invalid credentials".to_owned()
+            }
+            other => format!("Authentication failed: {other}"),
+        }
+    }
+}
+
+/// The reason why a client ends an exchange.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ClientFailure {
+    /// A message of the broker violates the mechanism.
+    #[error("the broker's SASL message is malformed")]
+    Malformed,
+    /// Too few iterations would make the password easy to guess from the exchange.
+    #[error("the broker asks for {0} SCRAM iterations, which is outside the allowed range")]
+    Iterations(u32),
+    /// The broker does not have the user's credential, so it may be an impostor.
+    #[error("the broker could not prove that it knows the user's credential")]
+    WrongSignature,
+}

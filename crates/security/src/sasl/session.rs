@@ -1,0 +1,271 @@
+//! The authentication of one connection, on the broker's side.
+//!
+//! ```text
+//!  ApiVersions              token
+//!    +---+                  +---+
+//!    v   |   SaslHandshake  v   |    last token             succeed
+//!    Opening -------------> Exchange ----------> Verifying ---------> Authenticated
+//!                              ^                                            |
+//!                              +-------- SaslHandshake (KIP-368) -----------+
+//! ```
+//!
+//! Every failure leads to `Failed`, which admits nothing. Times are read from a monotonic clock with
+//! any origin.
+//!
+//! Invariants:
+//! - Other requests are admitted only in the state `Authenticated`, and before the session expires.
+//! - The principal and the mechanism never change after the first success.
+
+use std::time::Duration;
+
+use zeroize::Zeroizing;
+
+use super::failure::Failure;
+use super::gs2::OTHER_IDENTITY;
+use super::mechanism::Mechanism;
+use super::scram::{self, ScramServer};
+use super::{bearer, plain};
+use crate::principal::Principal;
+use crate::users::{NAME_BYTES_MAX, Users};
+
+/// Number of ApiVersions requests before the handshake. Clients send one, and another if the broker
+/// does not know their version.
+const VERSION_REQUESTS_MAX: u8 = 4;
+
+/// The longest lifetime of a session that expires. Clients convert it to nanoseconds in 64 bits.
+const LIFETIME_MAX: Duration = Duration::from_secs(50 * 365 * 86_400);
+
+/// The kinds of requests that a session distinguishes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequestKind {
+    /// ApiVersions.
+    Versions,
+    /// SaslHandshake or SaslAuthenticate. The session checks their order when it takes them.
+    Sasl,
+    /// Any other request.
+    Other,
+}
+
+/// The result of a message of the client.
+pub enum Step {
+    /// Send this message, and wait for the next one.
+    Challenge(Vec<u8>),
+    /// Verify the proof, then call [`Session::succeed`] or [`Session::fail`].
+    Verify(Proof),
+    /// The client has acknowledged this earlier failure. Send the error, and close the connection.
+    Acknowledged(Failure),
+}
+
+/// The evidence of a client for its identity.
+pub enum Proof {
+    /// A password.
+    Password {
+        /// The name of the user.
+        user: String,
+        /// The password.
+        password: Zeroizing<String>,
+    },
+    /// A bearer token.
+    Token(Zeroizing<String>),
+    /// A SCRAM proof, which is verified already.
+    Verified(Grant),
+}
+
+/// A verified identity.
+#[derive(Default)]
+pub struct Grant {
+    /// The name of the user.
+    pub user: String,
+    /// The time until the proof expires, if it does.
+    pub valid_for: Option<Duration>,
+    /// The broker's last message.
+    pub message: Vec<u8>,
+}
+
+#[derive(Clone)]
+enum State {
+    Opening {
+        version_requests: u8,
+    },
+    FirstMessage(Mechanism),
+    ScramFinal(Box<ScramServer>),
+    Verifying(Mechanism),
+    /// A token was refused, and the client must acknowledge that.
+    Refusing(Failure),
+    Authenticated {
+        expires_at: Option<Duration>,
+    },
+    Failed,
+}
+
+/// The state of a connection on a listener with SASL.
+#[derive(Clone)]
+pub struct Session {
+    state: State,
+    mechanism: Option<Mechanism>,
+    /// The user that the client has named in the current exchange.
+    claimed: Option<String>,
+    /// Set by the first success.
+    principal: Option<Principal>,
+}
+
+impl Default for Session {
+    fn default() -> Self {
+        Session { state: State::Opening { version_requests: 0 }, mechanism: None, claimed: None, principal: None }
+    }
+}
+
+impl Session {
+    /// Decides whether a request may be handled. Must be called for every request, in their order.
+    ///
+    /// # Errors
+    /// The reason to close the connection.
+    pub fn admit(&mut self, kind: RequestKind, now: Duration) -> Result<(), Failure> {
+        let reason = match (&mut self.state, kind) {
+            (State::Failed, _) => "the client sends a request after its authentication has failed",
+            (_, RequestKind::Sasl) => return Ok(()),
+            (State::Authenticated { expires_at }, _) if expires_at.is_none_or(|end| now < end) => return Ok(()),
+            (State::Authenticated { .. }, _) => "the session has expired, and the client has not authenticated again",
+            (State::Opening { version_requests }, RequestKind::Versions)
+                if *version_requests < VERSION_REQUESTS_MAX =>
+            {
+                *version_requests += 1;
+                return Ok(());
+            }
+            (State::Opening { .. }, _) => "the client does not authenticate, and this listener requires SASL",
+            _ => "the client sends another request in the middle of its authentication",
+        };
+        self.state = State::Failed;
+        Err(Failure::OutOfOrder(reason))
+    }
+
+    /// Begins an exchange. `enabled` are the mechanisms of the listener.
+    ///
+    /// # Errors
+    /// The reason for [`Session::fail`].
+    pub fn handshake(&mut self, name: &str, enabled: &[Mechanism]) -> Result<(), Failure> {
+        let state = std::mem::replace(&mut self.state, State::Failed);
+        self.claimed = None;
+        if !matches!(state, State::Opening { .. } | State::Authenticated { .. }) {
+            return Err(Failure::OutOfOrder("a SaslHandshake request arrives in the middle of an exchange"));
+        }
+        let mechanism = *enabled.iter().find(|enabled| enabled.name() == name).ok_or(Failure::MechanismNotEnabled)?;
+        if *self.mechanism.get_or_insert(mechanism) != mechanism {
+            return Err(Failure::Changed("mechanism"));
+        }
+        self.state = State::FirstMessage(mechanism);
+        Ok(())
+    }
+
+    /// Takes the next message of the exchange. `random` must be unpredictable.
+    ///
+    /// # Errors
+    /// The reason for [`Session::fail`].
+    pub fn step(&mut self, message: &[u8], users: &Users, random: [u8; 24]) -> Result<Step, Failure> {
+        match std::mem::replace(&mut self.state, State::Failed) {
+            State::FirstMessage(mechanism) => self.first_step(mechanism, message, users, random),
+            State::ScramFinal(server) => {
+                let message = server.finish(message, users)?;
+                self.state = State::Verifying(self.mechanism.expect("an exchange has a mechanism"));
+                Ok(Step::Verify(Proof::Verified(Grant { user: server.user().to_owned(), valid_for: None, message })))
+            }
+            State::Refusing(failure) => Ok(Step::Acknowledged(failure)),
+            _ => Err(Failure::OutOfOrder("a SaslAuthenticate request arrives without a SaslHandshake request")),
+        }
+    }
+
+    fn first_step(
+        &mut self,
+        mechanism: Mechanism,
+        message: &[u8],
+        users: &Users,
+        random: [u8; 24],
+    ) -> Result<Step, Failure> {
+        if let Some(hash) = mechanism.scram_hash() {
+            let (server, challenge) = ScramServer::start(hash, message, users, &scram::nonce(random))?;
+            self.claim(server.user())?;
+            self.state = State::ScramFinal(Box::new(server));
+            return Ok(Step::Challenge(challenge));
+        }
+        let proof = if mechanism == Mechanism::Plain {
+            let (user, password) = plain::parse(message)?;
+            self.claim(user)?;
+            Proof::Password { user: user.to_owned(), password: Zeroizing::new(password.to_owned()) }
+        } else {
+            let (token, acts_as) = bearer::parse(message)?;
+            acts_as.map_or(Ok(()), |user| self.claim(&user))?;
+            Proof::Token(Zeroizing::new(token.to_owned()))
+        };
+        self.state = State::Verifying(mechanism);
+        Ok(Step::Verify(proof))
+    }
+
+    fn claim(&mut self, user: &str) -> Result<(), Failure> {
+        if user.len() > NAME_BYTES_MAX {
+            return Err(Failure::Protocol("the user name is too long"));
+        }
+        self.claimed = Some(user.to_owned());
+        Ok(())
+    }
+
+    /// Ends the exchange with a verified identity. Returns the principal, and the time within which
+    /// the client must authenticate again: the shorter of `lifetime_max` and that of the proof.
+    ///
+    /// # Errors
+    /// The reason for [`Session::fail`].
+    ///
+    /// # Panics
+    /// If the latest step was not [`Step::Verify`].
+    pub fn succeed(
+        &mut self,
+        grant: &Grant,
+        lifetime_max: Option<Duration>,
+        now: Duration,
+    ) -> Result<(Principal, Option<Duration>), Failure> {
+        assert!(matches!(self.state, State::Verifying(_)), "only a proof can be granted");
+        if *self.claimed.get_or_insert_with(|| grant.user.clone()) != grant.user {
+            return Err(OTHER_IDENTITY);
+        }
+        let principal = Principal::user(&grant.user);
+        if *self.principal.get_or_insert_with(|| principal.clone()) != principal {
+            return Err(Failure::Changed("principal"));
+        }
+        let lifetime = lifetime_max.into_iter().chain(grant.valid_for).min().map(|time| time.min(LIFETIME_MAX));
+        self.state = State::Authenticated { expires_at: lifetime.map(|lifetime| now + lifetime) };
+        Ok((principal, lifetime))
+    }
+
+    /// Ends the exchange with a failure. Returns a message that must be sent in place of the error,
+    /// if the mechanism has one. The client's answer to it yields [`Step::Acknowledged`].
+    pub fn fail(&mut self, failure: Failure) -> Option<Vec<u8>> {
+        let is_token = matches!(self.state, State::Verifying(Mechanism::OAuthBearer));
+        self.state = if is_token { State::Refusing(failure) } else { State::Failed };
+        is_token.then(|| bearer::REFUSAL.to_vec())
+    }
+
+    /// Returns whether the latest exchange has succeeded.
+    pub fn is_authenticated(&self) -> bool {
+        matches!(self.state, State::Authenticated { .. })
+    }
+
+    /// Returns whether the connection must be closed.
+    pub fn has_failed(&self) -> bool {
+        matches!(self.state, State::Failed)
+    }
+
+    /// Returns whether the next message should contain a bearer token, which may be large.
+    pub fn awaits_token(&self) -> bool {
+        matches!(self.state, State::FirstMessage(Mechanism::OAuthBearer))
+    }
+
+    /// Returns the mechanism, once a handshake has succeeded.
+    pub fn mechanism(&self) -> Option<Mechanism> {
+        self.mechanism
+    }
+
+    /// Returns the user that the client has named in the latest exchange. After a failure, this is
+    /// any text that the client has chosen.
+    pub fn claimed_user(&self) -> Option<&str> {
+        self.claimed.as_deref()
+    }
+}

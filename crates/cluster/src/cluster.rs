@@ -17,6 +17,7 @@ use ailurus_partition::Partition;
 use ailurus_replica::{Host, Replica, Role};
 use ailurus_rpc::{Peer, Rpc};
 use ailurus_rt::{self as rt, Lane, Sharded};
+use ailurus_security::acl::{Authorizer, Caller, Operation, ResourceType};
 use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Subscription, TopicConfig};
 use ailurus_storage::{DataDir, Storage};
 
@@ -57,6 +58,7 @@ pub struct Cluster {
     storage: Rc<Storage>,
     reconciler: Rc<Reconciler>,
     balancing: Balancing,
+    authorizer: Option<Authorizer>,
     /// Held by the append that waits for memory, so that appends keep their order.
     append_turn: Rc<Semaphore>,
     /// Held while the controller is asked for its latest state.
@@ -84,7 +86,10 @@ impl Cluster {
     pub(crate) fn new(identity: Identity, options: ClusterOptions, parts: Parts, storage: Rc<Storage>) -> Self {
         let Parts { views, hosts, rpcs } = parts;
         let found = storage.logs().into_iter().filter(|log| log.id().replica != identity.controller_replica).collect();
+        let settings = views.local().settings();
+        let authorizer = || Authorizer::new(&settings.super_users, settings.allow_everyone_if_no_acl_found);
         Cluster {
+            authorizer: (!settings.authorizer_class_name.is_empty()).then(authorizer),
             reconciler: Reconciler::new(views, hosts.local(), storage.clone(), found, options.limits.producer_bytes),
             identity,
             options,
@@ -142,6 +147,25 @@ impl Cluster {
     /// Borrows the state of the cluster. The borrow must not be held across an await.
     pub fn state(&self) -> Ref<'_, ClusterState> {
         self.view.state()
+    }
+
+    /// Returns the authorizer, if `authorizer.class.name` is set.
+    #[inline]
+    pub fn authorizer(&self) -> Option<&Authorizer> {
+        self.authorizer.as_ref()
+    }
+
+    /// Returns whether operations that the authorizer denies are refused, and not only reported.
+    pub fn enforces_acls(&self) -> bool {
+        self.settings().authorizer_mode != "observe"
+    }
+
+    /// Returns whether this broker lets `caller` perform `operation` on a resource.
+    pub fn allows(&self, caller: Caller<'_>, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+        self.authorizer().is_none_or(|authorizer| {
+            authorizer.allows(self.state().security().acls(), caller, operation, resource_type, name)
+                || !self.enforces_acls()
+        })
     }
 
     /// Returns the topics that were deleted since the last call, with their names, as far as this

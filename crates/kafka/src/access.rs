@@ -1,19 +1,89 @@
-//! Checks the rights of a request's principal.
+//! Checks the rights of a request's principal. Without an authorizer, every client has all rights.
+//!
+//! Handlers check a right before they look at the resource, so that a refusal does not reveal
+//! whether the resource exists. `docs/reference/rights.md` lists the rights that each API needs.
 
-use ailurus_security::acl::{Operation, ResourceType};
+use ailurus_security::acl::{CLUSTER_NAME, Caller, Operation, ResourceType, WILDCARD};
 
+use crate::denials::Denial;
 use crate::request::Request;
 
 impl Request {
-    /// Returns whether the client may perform `operation` on a resource. Without an authorizer,
-    /// every client has all rights.
-    pub(crate) fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
-        self.allows_quietly(operation, resource_type, name)
+    /// Returns whether rights are checked at all.
+    #[inline]
+    pub(crate) fn has_authorizer(&self) -> bool {
+        self.cluster().authorizer().is_some()
     }
 
-    /// Like [`Request::allows`], but a refusal is not logged or audited. Use this to filter a list
+    /// Returns whether the client may perform `operation` on a resource. A denial is logged and
+    /// counted.
+    #[inline]
+    pub(crate) fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+        !self.has_authorizer() || self.check(operation, resource_type, Some(name))
+    }
+
+    /// Like [`Request::allows`], for an operation on the cluster.
+    pub(crate) fn allows_cluster(&self, operation: Operation) -> bool {
+        self.allows(operation, ResourceType::Cluster, CLUSTER_NAME)
+    }
+
+    /// Like [`Request::allows`], but any one resource of the type is sufficient.
+    pub(crate) fn allows_any(&self, operation: Operation, resource_type: ResourceType) -> bool {
+        self.check(operation, resource_type, None)
+    }
+
+    /// Like [`Request::allows`], but a denial is not logged or audited. Use this to filter a list
     /// of resources that the client has not named.
-    pub(crate) fn allows_quietly(&self, _operation: Operation, _resource_type: ResourceType, _name: &str) -> bool {
-        true
+    pub(crate) fn allows_quietly(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+        !self.has_authorizer() || self.as_caller(|caller| self.cluster().allows(caller, operation, resource_type, name))
+    }
+
+    /// Like [`Request::allows_quietly`], but whatever `authorizer.mode` is. Use this for a right
+    /// that another one can replace, so that the lack of both is reported in either mode.
+    pub(crate) fn is_granted(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+        self.cluster().authorizer().is_none_or(|authorizer| {
+            let state = self.cluster().state();
+            self.as_caller(|caller| authorizer.allows(state.security().acls(), caller, operation, resource_type, name))
+        })
+    }
+
+    /// Returns the operations that the client may perform on a resource, as the bit field of
+    /// responses.
+    pub(crate) fn authorized_operations(&self, resource_type: ResourceType, name: &str) -> i32 {
+        let cluster = self.cluster();
+        let operations = match cluster.authorizer().filter(|_| cluster.enforces_acls()) {
+            Some(authorizer) => self.as_caller(|caller| {
+                authorizer.operations(cluster.state().security().acls(), caller, resource_type, name)
+            }),
+            None => resource_type.operations(),
+        };
+        operations.bit_field()
+    }
+
+    /// Checks the right on the resource `name`, or on any resource if it is `None`.
+    fn check(&self, operation: Operation, resource_type: ResourceType, name: Option<&str>) -> bool {
+        let Some(authorizer) = self.cluster().authorizer() else { return true };
+        let state = self.cluster().state();
+        let acls = state.security().acls();
+        self.as_caller(|caller| {
+            let is_granted = match name {
+                Some(name) => authorizer.allows(acls, caller, operation, resource_type, name),
+                None => authorizer.allows_any(acls, caller, operation, resource_type),
+            };
+            if is_granted {
+                return true;
+            }
+            let is_enforced = self.cluster().enforces_acls();
+            let denial = Denial { caller, operation, resource_type, name: name.unwrap_or(WILDCARD), is_enforced };
+            self.shard().denials().note(&denial, self.header(), || match name {
+                Some(name) => authorizer.explain(acls, caller, operation, resource_type, name).to_string(),
+                None => "no ACL allows this operation on any resource of the type".to_owned(),
+            });
+            !is_enforced
+        })
+    }
+
+    fn as_caller<R>(&self, ask: impl FnOnce(Caller<'_>) -> R) -> R {
+        ask(Caller { principal: self.origin().principal().as_str(), host: self.client_host() })
     }
 }

@@ -35,6 +35,7 @@ mod api;
 mod brokers;
 mod connection;
 mod connections;
+mod denials;
 mod dispatch;
 mod entries;
 mod errors;
@@ -59,6 +60,7 @@ pub mod telemetry;
 mod tests;
 mod unauthenticated;
 
+pub use denials::DenialCounts;
 pub use listener::{BoundListener, ClientListener};
 pub use nodes::{Endpoint, Nodes};
 pub use server::KafkaServer;

@@ -18,6 +18,7 @@ use crate::api::fetch::waits::Waits;
 use crate::api::share::table::SessionTable;
 use crate::brokers::Brokers;
 use crate::connections::Connections;
+use crate::denials::{DenialCounts, Denials};
 use crate::listener::ClientListener;
 use crate::nodes::Nodes;
 use crate::quota::AddressQuota;
@@ -41,6 +42,7 @@ pub struct KafkaShard {
     share_partitions: SharePartitions,
     share_sessions: RefCell<SessionTable>,
     share_session_places: Rc<Semaphore>,
+    denials: Denials,
     stats: KafkaStats,
     refusals: Refusals,
     /// Used only on the shard [`telemetry::OWNER`].
@@ -80,6 +82,7 @@ impl KafkaShard {
             connections: Rc::default(),
             address_quota: Rc::default(),
             waits: Waits::default(),
+            denials: Denials::new(),
             stats: KafkaStats::default(),
             refusals: Refusals::new(),
         }
@@ -138,6 +141,15 @@ impl KafkaShard {
     /// Borrows the fetch sessions. The borrow must not be held across an await.
     pub(crate) fn sessions(&self) -> RefMut<'_, Sessions> {
         self.sessions.borrow_mut()
+    }
+
+    pub(crate) fn denials(&self) -> &Denials {
+        &self.denials
+    }
+
+    /// Returns the numbers of operations for which clients lacked the right.
+    pub fn denial_counts(&self) -> DenialCounts {
+        self.denials.counts()
     }
 
     pub(crate) fn waits(&self) -> &Waits {

@@ -358,6 +358,8 @@ pub enum Valid {
     /// Connection limits of the form `ADDRESS:COUNT`, separated by commas. See
     /// [`crate::AddressLimit`].
     AddressLimits,
+    /// Principals of the form `TYPE:NAME`, separated by semicolons.
+    Principals,
     /// All values except the empty text.
     NotEmpty,
     /// One of these texts, in upper or lower case.
@@ -398,6 +400,9 @@ impl Valid {
             Valid::OffsetReset if OffsetReset::parse(text).is_none() => {
                 Err("must be earliest, latest, or by_duration: and a duration like P1DT2H30M".into())
             }
+            Valid::Principals if !text.split(';').all(|part| part.trim().is_empty() || part.contains(':')) => {
+                Err("must be principals with their type, like User:alice;User:bob".into())
+            }
             Valid::NotEmpty if text.is_empty() => Err("must have a value".into()),
             Valid::AddressLimits if AddressLimit::parse_all(text).is_none() => {
                 Err("must be addresses with a count each, like 10.0.0.7:100,10.0.0.8:10".into())
@@ -414,10 +419,12 @@ impl fmt::Display for Valid {
             Valid::AtLeast(min) => write!(f, "at least {min}"),
             Valid::Between(min, max) => write!(f, "{min} to {max}"),
             Valid::ExactlyOrBetween(only, min, max) => write!(f, "{only}, or {min} to {max}"),
+            Valid::OneOf(["", others @ ..]) if !others.is_empty() => write!(f, "empty, {}", others.join(", ")),
             Valid::OneOf(allowed) | Valid::OneOfAnyCase(allowed) => f.write_str(&allowed.join(", ")),
             Valid::OffsetReset => f.write_str("earliest, latest, by_duration:PnDTnHnMnS"),
             Valid::Listeners => f.write_str("NAME://host:port, ..."),
             Valid::AddressLimits => f.write_str("ADDRESS:COUNT, ..."),
+            Valid::Principals => f.write_str("User:NAME; ..."),
             Valid::NotEmpty => f.write_str("not empty"),
         }
     }
@@ -427,6 +434,7 @@ impl fmt::Display for Valid {
 fn one_of(allowed: &[&str]) -> String {
     match allowed {
         [""] => "empty".to_owned(),
+        ["", others @ ..] => format!("empty, {}", one_of(others)),
         [all @ .., last] if !all.is_empty() => format!("{} or {last}", all.join(", ")),
         all => all.concat(),
     }

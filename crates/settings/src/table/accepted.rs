@@ -272,15 +272,6 @@ pub const BROKER_ACCEPTED: &[Setting] = &[
         ..FIXED_ROW
     },
     Setting {
-        name: "authorizer.class.name",
-        kind: String,
-        default: Some(""),
-        valid: OneOf(&[""]),
-        example: "",
-        doc: "ACLs are not supported yet. Tools read this setting, which is always empty.",
-        ..FIXED_ROW
-    },
-    Setting {
         name: "transaction.state.log.min.isr",
         kind: Int,
         default: Some("2"),

@@ -91,6 +91,15 @@ settings! {
     "Whether a broker that holds secrets may write core dumps and be inspected by debuggers. Both reveal passwords, keys and credentials."
     security_core_dumps_enable: bool = "security.core.dumps.enable" { default: Some("false"), example: "true" }
 
+    "If set, each request needs the rights that ACLs give. Both of Kafka's names select the same built-in authorizer. If empty, every client has all rights."
+    authorizer_class_name: String = "authorizer.class.name" { default: Some(""), valid: OneOf(&["", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer"]), example: "org.apache.kafka.metadata.authorizer.StandardAuthorizer" }
+    "With `observe`, operations that the ACLs deny are logged and counted, but carried out. Use this to test the ACLs of a running cluster. Kafka has no such setting."
+    authorizer_mode: String = "authorizer.mode" { scope: LIVE, default: Some("enforce"), valid: OneOf(&["enforce", "observe"]), example: "observe" }
+    "Principals that have all rights, whatever the ACLs say. They are separated by semicolons. Brokers need no entry."
+    super_users: String = "super.users" { default: Some(""), valid: Principals, example: "User:admin;User:CN=ops,O=Example" }
+    "Whether every client has all rights on the resources for which no ACL exists."
+    allow_everyone_if_no_acl_found: bool = "allow.everyone.if.no.acl.found" { default: Some("false"), example: "true" }
+
     "Whether partitions move by themselves. If false, they move only for a command of an operator, such as `ailurus cluster balance` or `decommission`."
     balance_enable: bool = "balance.enable" { scope: LIVE, default: Some("true"), example: "false" }
     "Time after which the replicas of an unreachable broker are replaced by replicas on other brokers."

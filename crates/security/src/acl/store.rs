@@ -1,0 +1,143 @@
+//! All ACLs and roles of the cluster, and the commands that change them.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::index::Index;
+use super::rule::{Acl, Membership};
+use crate::refusal::Refusal;
+
+/// Maximum number of ACLs and memberships together. Every shard holds all of them, each with up to
+/// a kilobyte besides its texts.
+pub(super) const RULES_MAX: usize = 50_000;
+/// Maximum length of all their texts. A snapshot of the controller's log has them in one record.
+pub(super) const TEXT_BYTES_MAX: usize = 4 << 20;
+/// Maximum number of roles of one principal. A check makes one lookup for each.
+pub(super) const ROLES_PER_MEMBER_MAX: usize = 32;
+
+/// A request to change the ACLs or roles. A command whose result exists already changes nothing.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Command {
+    /// Add an ACL.
+    Create(Acl),
+    /// Remove an ACL.
+    Delete(Acl),
+    /// Add a member to a role.
+    Join(Membership),
+    /// Remove a member from a role.
+    Leave(Membership),
+}
+
+/// One change of the ACLs or roles. New variants are only added at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Change {
+    /// An ACL was added.
+    Added(Acl),
+    /// An ACL was removed.
+    Removed(Acl),
+    /// A member was added to a role.
+    Joined(Membership),
+    /// A member was removed from a role.
+    Left(Membership),
+}
+
+/// All ACLs and roles of the cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Acls {
+    all: BTreeSet<Acl>,
+    memberships: BTreeSet<Membership>,
+    text_bytes: usize,
+    index: Index,
+}
+
+/// The other fields follow from the ACLs and memberships.
+impl PartialEq for Acls {
+    fn eq(&self, other: &Acls) -> bool {
+        self.all == other.all && self.memberships == other.memberships
+    }
+}
+
+impl Eq for Acls {}
+
+impl Acls {
+    /// Returns all ACLs. Those with the same resource type, name and kind of pattern are adjacent.
+    pub fn all(&self) -> &BTreeSet<Acl> {
+        &self.all
+    }
+
+    /// Returns the members of all roles, ordered by role.
+    pub fn memberships(&self) -> &BTreeSet<Membership> {
+        &self.memberships
+    }
+
+    /// Returns the names of the roles of `principal`, in no particular order.
+    pub fn roles_of(&self, principal: &str) -> &[String] {
+        self.index.roles_of(principal)
+    }
+
+    pub(super) fn index(&self) -> &Index {
+        &self.index
+    }
+
+    pub(crate) fn decide(&self, command: Command) -> Result<Vec<Change>, Refusal> {
+        let change = match command {
+            Command::Create(acl) if !self.all.contains(&acl) => {
+                acl.validate().map_err(Refusal::Invalid)?;
+                self.check_room(acl.text_bytes())?;
+                Change::Added(acl)
+            }
+            Command::Join(membership) if !self.memberships.contains(&membership) => {
+                membership.validate().map_err(Refusal::Invalid)?;
+                self.check_room(membership.text_bytes())?;
+                if self.roles_of(&membership.member).len() >= ROLES_PER_MEMBER_MAX {
+                    return Err(Refusal::Full(format!("a principal may have at most {ROLES_PER_MEMBER_MAX} roles")));
+                }
+                Change::Joined(membership)
+            }
+            Command::Delete(acl) if self.all.contains(&acl) => Change::Removed(acl),
+            Command::Leave(membership) if self.memberships.contains(&membership) => Change::Left(membership),
+            Command::Create(_) | Command::Join(_) | Command::Delete(_) | Command::Leave(_) => return Ok(Vec::new()),
+        };
+        Ok(vec![change])
+    }
+
+    fn check_room(&self, text_bytes: usize) -> Result<(), Refusal> {
+        if self.all.len() + self.memberships.len() < RULES_MAX && self.text_bytes + text_bytes <= TEXT_BYTES_MAX {
+            return Ok(());
+        }
+        Err(Refusal::Full(format!(
+            "a cluster may have {RULES_MAX} ACLs and members of roles, with {TEXT_BYTES_MAX} bytes of names; \
+             prefixes and roles can replace many ACLs"
+        )))
+    }
+
+    pub(crate) fn apply(&mut self, change: &Change) {
+        match change {
+            Change::Added(acl) => {
+                assert!(self.all.insert(acl.clone()), "the ACL was added twice");
+                self.text_bytes += acl.text_bytes();
+                self.index.insert(acl);
+            }
+            Change::Removed(acl) => {
+                assert!(self.all.remove(acl), "the removed ACL does not exist");
+                self.text_bytes -= acl.text_bytes();
+                self.index.remove(acl);
+            }
+            Change::Joined(membership) => {
+                assert!(self.memberships.insert(membership.clone()), "the member was added twice");
+                self.text_bytes += membership.text_bytes();
+                self.index.join(membership);
+            }
+            Change::Left(membership) => {
+                assert!(self.memberships.remove(membership), "the removed member does not exist");
+                self.text_bytes -= membership.text_bytes();
+                self.index.leave(membership);
+            }
+        }
+    }
+
+    pub(crate) fn snapshot(&self) -> impl Iterator<Item = Change> {
+        self.all.iter().cloned().map(Change::Added).chain(self.memberships.iter().cloned().map(Change::Joined))
+    }
+}

@@ -11,6 +11,7 @@ use std::rc::Rc;
 use ailurus_cluster::Cluster;
 use ailurus_cluster::state::Topic;
 use ailurus_model::{PartitionId, Revision, TopicId, TopicIdPartition};
+use ailurus_security::acl::{Caller, Operation, ResourceType};
 use ailurus_settings::GroupConfig;
 
 /// The facts about a topic that an assignment depends on.
@@ -35,7 +36,8 @@ impl TopicFacts {
     }
 }
 
-/// The topics of the cluster and the settings of groups; see the [module documentation](self).
+/// The topics of the cluster, the rights on them, and the settings of groups; see
+/// the [module documentation](self).
 pub trait Catalog {
     /// Returns a number that increases whenever the catalog changes.
     fn revision(&self) -> Revision;
@@ -48,6 +50,9 @@ pub trait Catalog {
 
     /// Returns the first `count` topics whose names sort after `name`, ordered by name.
     fn topics_after(&self, name: &str, count: usize) -> Vec<TopicFacts>;
+
+    /// Returns whether a client may describe a topic.
+    fn may_describe(&self, caller: Caller<'_>, topic: &str) -> bool;
 
     /// Returns the settings of a group, whether the group exists or not.
     fn group_config(&self, group_id: &str) -> Rc<GroupConfig>;
@@ -70,6 +75,10 @@ impl Catalog for Cluster {
         self.state().topics_after(name).take(count).map(facts).collect()
     }
 
+    fn may_describe(&self, caller: Caller<'_>, topic: &str) -> bool {
+        self.allows(caller, Operation::Describe, ResourceType::Topic, topic)
+    }
+
     fn group_config(&self, group_id: &str) -> Rc<GroupConfig> {
         Cluster::group_config(self, group_id)
     }
@@ -84,7 +93,7 @@ fn facts(topic: &Topic) -> TopicFacts {
     }
 }
 
-/// A catalog without a cluster, for tests and measurements.
+/// A catalog without a cluster and without an authorizer, for tests and measurements.
 #[derive(Default, Debug)]
 pub struct MemoryCatalog {
     revision: Cell<Revision>,
@@ -133,6 +142,10 @@ impl Catalog for MemoryCatalog {
         let topics = self.topics.borrow();
         let after = topics.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
         after.take(count).map(|(_, topic)| topic.clone()).collect()
+    }
+
+    fn may_describe(&self, _: Caller<'_>, _: &str) -> bool {
+        true
     }
 
     fn group_config(&self, _: &str) -> Rc<GroupConfig> {

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use ailurus_model::{TopicId, TopicIdPartition};
+use ailurus_security::Principal;
 
 use crate::error::CoordinatorError;
 use crate::request::{GroupState, Refuse};
@@ -40,6 +41,8 @@ pub struct ConsumerHeartbeat {
     pub topics: Option<BTreeSet<String>>,
     /// The subscribed regular expression (v1+). An empty one ends that subscription.
     pub regex: Option<String>,
+    /// The client's principal, if the broker has an authorizer.
+    pub principal: Option<Principal>,
     /// The assignor that the member prefers.
     pub assignor: Option<String>,
     /// The partitions that the member owns.

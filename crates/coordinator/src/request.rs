@@ -11,6 +11,7 @@ use ailurus_model::TopicId;
 use bytes::Bytes;
 
 use crate::error::CoordinatorError;
+use crate::subscription;
 
 /// Identifies a parked request. The driver chooses the token and waits for its answer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -133,12 +134,29 @@ pub struct SyncReply {
     pub protocol_name: Option<String>,
     /// The assignment of this member. Empty if the leader assigned nothing to it.
     pub assignment: Bytes,
+    /// Whether the broker has computed the assignment, and not the leader of the group.
+    pub is_computed: bool,
 }
 
 impl SyncReply {
     /// Creates a refusal.
     pub fn refused(error: CoordinatorError) -> Self {
-        SyncReply { error: Some(error), protocol_type: None, protocol_name: None, assignment: Bytes::new() }
+        SyncReply {
+            error: Some(error),
+            protocol_type: None,
+            protocol_name: None,
+            assignment: Bytes::new(),
+            is_computed: false,
+        }
+    }
+
+    /// Keeps only these topics in an assignment that the broker has computed.
+    pub fn retain_computed(&mut self, keeps: impl Fn(&str) -> bool) {
+        if self.is_computed {
+            let mut topics = subscription::assignment(&self.assignment).unwrap_or_default();
+            topics.retain(|(name, _)| keeps(name));
+            self.assignment = subscription::encode_assignment(&self.assignment, &topics);
+        }
     }
 }
 
@@ -379,6 +397,16 @@ pub struct DescribedGroup {
 }
 
 impl DescribedGroup {
+    /// Removes the subscription and the assignment of each consumer that has a topic which is not
+    /// visible. They are removed as a whole, because their user data may repeat the name.
+    pub fn hide_topics(&mut self, is_visible: impl Fn(&str) -> bool) {
+        for member in self.members.iter_mut().filter(|_| self.protocol_type == subscription::CONSUMER) {
+            if !subscription::named_topics(&member.metadata, &member.assignment).all(|topic| is_visible(&topic)) {
+                (member.metadata, member.assignment) = (Bytes::new(), Bytes::new());
+            }
+        }
+    }
+
     /// Creates the description of a group that cannot be shown.
     pub fn refused(group_id: impl Into<String>, error: CoordinatorError) -> Self {
         DescribedGroup {

@@ -59,7 +59,15 @@ pub(crate) fn assignment(bytes: &[u8]) -> Option<ByTopic> {
     read_user_data(&mut from).ok()?.is_empty().then_some(partitions)
 }
 
-/// Encodes a ConsumerProtocolAssignment in the version of the subscription `metadata`.
+/// Returns the topics that a member's subscription and assignment name, as far as they can be read.
+pub(crate) fn named_topics(metadata: &[u8], assignment: &[u8]) -> impl Iterator<Item = String> + use<> {
+    let owned = ClassicSubscription::parse(metadata).map(|subscription| subscription.owned).unwrap_or_default();
+    let mut from = Reader::new(assignment);
+    let assigned = read_version(&mut from).and_then(|_| read_partitions(&mut from)).unwrap_or_default();
+    topics(metadata).into_iter().flatten().chain(owned.into_iter().chain(assigned).map(|(name, _)| name))
+}
+
+/// Encodes a ConsumerProtocolAssignment in the version with which `metadata` begins.
 pub(crate) fn encode_assignment(metadata: &[u8], topics: &ByTopic) -> Bytes {
     let mut out = Vec::new();
     out.put_i16(read_version(&mut Reader::new(metadata)).unwrap_or(0).min(VERSION_MAX));

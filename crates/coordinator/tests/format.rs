@@ -166,14 +166,14 @@ fn records_of_consumer_groups_equal_those_of_kafka() {
         instance_id: Some("i".to_owned()),
         client_id: "c1".to_owned(),
         client_host: "/10.0.0.1".to_owned(),
-        subscription: Subscription { names: names(), regex: Some("o.*".to_owned()) }.into(),
+        subscription: Subscription { names: names(), regex: Some("o.*".to_owned()), principal: None }.into(),
         rebalance_timeout_ms: 300_000,
         assignor: Some("range".to_owned()),
         ..Profile::default()
     };
     let protocols = vec![Protocol { name: "range".to_owned(), metadata: Bytes::from_static(&[1, 2]) }];
     let classic = Profile {
-        subscription: Subscription { names: names(), regex: None }.into(),
+        subscription: Subscription { names: names(), ..Subscription::default() }.into(),
         assignor: None,
         classic: Some(ClassicProfile { session_timeout_ms: 45_000, protocols }),
         ..profile.clone()
@@ -194,6 +194,15 @@ fn records_of_consumer_groups_equal_those_of_kafka() {
         assert_written(name, &record);
         assert_eq!(decode(name), record, "{name}");
     }
+}
+
+#[test]
+fn the_principal_of_a_subscription_is_stored() {
+    let (regex, principal) = (Some("o.*".to_owned()), Some("User:alice".to_owned()));
+    let subscription = Subscription { regex, principal, ..Subscription::default() }.into();
+    let record = consumer(ConsumerRecord::Profile("m".into(), Some(Profile { subscription, ..Profile::default() })));
+    let (key, value) = record.encode();
+    assert_eq!(Record::decode(&key, value.as_deref()), Ok(Some(record)));
 }
 
 #[test]

@@ -85,6 +85,7 @@ fn any_consumer_record() -> impl Strategy<Value = ConsumerRecord> {
         subscription: Rc::new(Subscription {
             names: ["t".to_owned()].into(),
             regex: has_regex.then(|| "[".to_owned()),
+            principal: (has_regex && !is_classic).then(|| "User:a".to_owned()),
         }),
         rebalance_timeout_ms: member.rebalance_timeout_ms,
         classic: is_classic.then(|| ClassicProfile {

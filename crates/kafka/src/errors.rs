@@ -16,6 +16,11 @@ use ailurus_wire::{ErrorCode, Str};
 /// An error code, and its reason as a text for users.
 pub(crate) type Explained = (ErrorCode, String);
 
+/// Returns `code` with its standard reason.
+pub(crate) fn explained(code: ErrorCode) -> Explained {
+    (code, code.message().to_owned())
+}
+
 /// Returns the code for the result of an operation on a consumer group. `None` stands for success.
 pub(crate) fn of_group(error: Option<CoordinatorError>) -> ErrorCode {
     error.map_or(ErrorCode::None, ErrorCode::from)

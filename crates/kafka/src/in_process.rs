@@ -40,11 +40,16 @@ pub async fn start(cluster: Sharded<Cluster>, groups: Groups) -> Sharded<KafkaSh
 ///
 /// # Panics
 /// If the frame has no valid request header.
-pub async fn answer(shard: Rc<KafkaShard>, frame: Bytes) -> Option<Vec<Bytes>> {
+pub fn answer(shard: Rc<KafkaShard>, frame: Bytes) -> impl Future<Output = Option<Vec<Bytes>>> {
+    answer_for(ORIGIN.with(Rc::clone), shard, frame)
+}
+
+/// Like [`answer`], for a request of this client.
+pub(crate) async fn answer_for(origin: Rc<Origin>, shard: Rc<KafkaShard>, frame: Bytes) -> Option<Vec<Bytes>> {
     let length = frame.len() - LENGTH_BYTES;
     let memory = shard.admission().for_frame(length as u64).all().clone();
     let permit = memory.acquire((rt::net::footprint(length) as u64).min(memory.largest())).await;
-    let request = Request::new(shard, frame.slice(LENGTH_BYTES..), permit, ORIGIN.with(Rc::clone));
+    let request = Request::new(shard, frame.slice(LENGTH_BYTES..), permit, origin);
     let (request, order) = request.expect("the caller made a valid frame");
     // No earlier response has to be sent first.
     drop(order);

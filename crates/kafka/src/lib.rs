@@ -22,6 +22,7 @@
 //!   connections; `liveness` and `sweeper`: close connections that are idle or too slow.
 //! - `request`: a request that is being handled; `dispatch`: the handler of each API; `api`: the
 //!   handlers, one module for each family of APIs.
+//! - `checks`: the forms in which handlers check rights.
 //! - `brokers`: the nodes and leaders that responses name; `partitions`: finds partitions and asks
 //!   their leaders; `entries`: requests that name an item more than once; `errors`: Kafka's code
 //!   for each refusal; `succession`: responses wait for the next leader of a partition.
@@ -33,6 +34,7 @@ mod access;
 mod admission;
 mod api;
 mod brokers;
+mod checks;
 mod connection;
 mod connections;
 mod denials;

@@ -99,12 +99,18 @@ pub(crate) fn put_compact_list<T>(
 
 /// Writes the tagged fields at the end of a structure: none, or one with tag 0.
 pub(crate) fn put_tags(out: &mut Vec<u8>, field: Option<&[u8]>) {
-    put_uvarint(out, u32::from(field.is_some()));
-    if let Some(field) = field {
-        put_uvarint(out, 0);
-        put_uvarint(out, u32::try_from(field.len()).expect("a record is below 2 GiB"));
-        out.put_slice(field);
+    match field {
+        Some(field) => put_tag(out, 0, field),
+        None => put_uvarint(out, 0),
     }
+}
+
+/// Writes the tagged fields at the end of a structure that has exactly one.
+pub(crate) fn put_tag(out: &mut Vec<u8>, tag: u32, field: &[u8]) {
+    put_uvarint(out, 1);
+    put_uvarint(out, tag);
+    put_uvarint(out, u32::try_from(field.len()).expect("a record is below 2 GiB"));
+    out.put_slice(field);
 }
 
 pub(crate) fn put_uvarint(out: &mut Vec<u8>, mut value: u32) {

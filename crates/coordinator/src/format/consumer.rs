@@ -20,7 +20,7 @@ use bytes::{BufMut, Bytes};
 
 use crate::format::codec::{FormatError, Reader};
 use crate::format::codec::{
-    put_compact_list, put_compact_nullable, put_compact_string, put_string, put_tags, put_uvarint,
+    put_compact_list, put_compact_nullable, put_compact_string, put_string, put_tag, put_tags, put_uvarint,
 };
 use crate::request::Protocol;
 
@@ -94,6 +94,9 @@ pub struct Subscription {
     pub names: BTreeSet<String>,
     /// A regular expression for further topics. It is never empty.
     pub regex: Option<String>,
+    /// The principal of the member. The expression yields only topics that it may describe. `None`
+    /// without an expression, and without an authorizer.
+    pub principal: Option<String>,
 }
 
 /// The part of a JoinGroup request that a consumer group keeps.
@@ -264,6 +267,10 @@ fn read_names(from: &mut Reader<'_>) -> Result<BTreeSet<String>, FormatError> {
     Ok(from.list("topics", |from| from.string("topic"))?.into_iter().collect())
 }
 
+/// The tag of the principal in a profile. Only Ailurus has this field, so the number is far from
+/// those of Kafka.
+const PRINCIPAL_TAG: u32 = 10_000;
+
 fn put_profile(out: &mut Vec<u8>, profile: &Profile) {
     put_compact_nullable(out, profile.instance_id.as_deref());
     put_compact_nullable(out, profile.rack_id.as_deref());
@@ -273,23 +280,34 @@ fn put_profile(out: &mut Vec<u8>, profile: &Profile) {
     put_compact_string(out, profile.subscription.regex.as_deref().unwrap_or_default());
     out.put_i32(profile.rebalance_timeout_ms);
     put_compact_nullable(out, profile.assignor.as_deref());
-    put_tags(out, profile.classic.as_ref().map(classic_field).as_deref());
+    // A classic member has no expression, so it has no principal either.
+    match (&profile.classic, &profile.subscription.principal) {
+        (None, Some(principal)) => {
+            let mut field = Vec::new();
+            put_compact_string(&mut field, principal);
+            put_tag(out, PRINCIPAL_TAG, &field);
+        }
+        (classic, _) => put_tags(out, classic.as_ref().map(classic_field).as_deref()),
+    }
 }
 
 fn read_profile(from: &mut Reader<'_>) -> Result<Profile, FormatError> {
-    Ok(Profile {
-        instance_id: from.nullable("instance id")?,
-        rack_id: from.nullable("rack")?,
-        client_id: from.string("client id")?,
-        client_host: from.string("client host")?,
-        subscription: Rc::new(Subscription {
-            names: read_names(from)?,
-            regex: from.nullable("regular expression")?.filter(|regex| !regex.is_empty()),
-        }),
-        rebalance_timeout_ms: from.i32("rebalance timeout")?,
-        assignor: from.nullable("assignor")?,
-        classic: read_tag(from, read_classic)?,
-    })
+    let (instance_id, rack_id) = (from.nullable("instance id")?, from.nullable("rack")?);
+    let (client_id, client_host) = (from.string("client id")?, from.string("client host")?);
+    let names = read_names(from)?;
+    let regex = from.nullable("regular expression")?.filter(|regex| !regex.is_empty());
+    let (rebalance_timeout_ms, assignor) = (from.i32("rebalance timeout")?, from.nullable("assignor")?);
+    let (mut classic, mut principal) = (None, None);
+    from.tags(|tag, mut field| {
+        match tag {
+            0 => classic = read_classic(&mut field)?,
+            PRINCIPAL_TAG => principal = Some(field.string("principal")?),
+            _ => {}
+        }
+        Ok(())
+    })?;
+    let subscription = Rc::new(Subscription { names, regex, principal: principal.filter(|_| classic.is_none()) });
+    Ok(Profile { instance_id, rack_id, client_id, client_host, subscription, rebalance_timeout_ms, assignor, classic })
 }
 
 fn classic_field(classic: &ClassicProfile) -> Vec<u8> {

@@ -107,6 +107,7 @@ impl World {
             rebalance_timeout_ms: args.number("rebalance").or(joins.then_some(30_000)),
             topics: topics.map(|names| names.split_terminator('+').map(str::to_owned).collect()),
             regex: args.text("regex"),
+            principal: None,
             assignor: args.text("assignor"),
             owned,
             rack_id: None,

@@ -11,6 +11,7 @@ use ailurus_cluster::plan::TopicRefusal;
 use ailurus_cluster::planner::{BrokerFacts, PartitionFacts, Restraint, Step};
 use ailurus_model::{NodeId, TopicIdPartition};
 use ailurus_rt as rt;
+use ailurus_security::acl;
 use ailurus_settings::{Alteration, Operation};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::alter_balance::{AlterBalanceRequest, AlterBalanceResponse};
@@ -24,6 +25,9 @@ use crate::{errors, partitions};
 pub(crate) async fn describe_balance(request: &mut Request, body: DescribeBalanceRequest) -> DescribeBalanceResponse {
     let cluster = request.cluster();
     let refused = |error_code| DescribeBalanceResponse { error_code, ..Default::default() };
+    if let Err(denial) = request.check_cluster(acl::Operation::Describe) {
+        return refused(denial);
+    }
     let topic = match body.topic.map(|name| partitions::find(cluster, &name, 0)).transpose() {
         Ok(first) => first.map(|first| first.topic),
         Err(error_code) => return refused(error_code),
@@ -145,6 +149,9 @@ fn replicas(cluster: &Cluster, outlook: &Outlook, id: TopicIdPartition) -> Vec<R
 }
 
 pub(crate) async fn alter_balance(request: &mut Request, body: AlterBalanceRequest) -> AlterBalanceResponse {
+    if let Err(error_code) = request.check_cluster(acl::Operation::Alter) {
+        return AlterBalanceResponse { error_code, ..Default::default() };
+    }
     let (error_code, text) =
         alter(request, &body).await.map_or_else(|it| errors::of_topic(&it), |()| (ErrorCode::None, None));
     AlterBalanceResponse { error_code, error_message: text.map(Into::into), ..Default::default() }

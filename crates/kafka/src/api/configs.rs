@@ -6,6 +6,7 @@ use ailurus_cluster::named::NamedKind;
 use ailurus_cluster::plan::check_name;
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
+use ailurus_security::acl;
 use ailurus_settings::{Alteration, BrokerSettings, ConfigEntry, ConfigSynonym, Layer, Operation};
 use ailurus_wire::alter_configs::{self, AlterConfigsRequest, AlterConfigsResponse};
 use ailurus_wire::describe_configs::{
@@ -54,6 +55,35 @@ impl NamedCount {
         }
         Ok(resource)
     }
+}
+
+/// The broker setting that switches the enforcement of ACLs on and off.
+const AUTHORIZER_MODE: &str = "authorizer.mode";
+
+/// Checks the right to describe or alter the settings of a resource. An unknown type needs none,
+/// because it is refused anyway.
+fn check(request: &Request, operation: acl::Operation, kind: i8, name: &str) -> Result<(), Explained> {
+    let right = match kind {
+        TOPIC => request.check_topic(operation, name),
+        GROUP => request.check_group(operation, name),
+        BROKER | BROKER_LOGGER | CLIENT_METRICS => request.check_cluster(operation),
+        _ => Ok(()),
+    };
+    right.map_err(errors::explained)
+}
+
+/// Checks that a client that may change [`AUTHORIZER_MODE`] has the right to change ACLs.
+fn check_authorizer_mode(request: &Request, change: &ConfigChange) -> Result<(), Explained> {
+    let ConfigResource::Broker(broker) = change.resource else { return Ok(()) };
+    let is_changed = match &change.how {
+        HowToAlter::Incremental(alterations) => alterations.iter().any(|it| it.name == AUTHORIZER_MODE),
+        // A setting that is left out loses its value.
+        HowToAlter::Replace(settings) => {
+            settings.iter().any(|(name, _)| name == AUTHORIZER_MODE)
+                || request.cluster().state().broker_configs(broker).contains_key(AUTHORIZER_MODE)
+        }
+    };
+    if is_changed { request.check_cluster(acl::Operation::Alter).map_err(errors::explained) } else { Ok(()) }
 }
 
 /// Returns the resource to which a request refers.
@@ -105,13 +135,14 @@ fn node_id(name: &str) -> Option<i32> {
 pub(crate) async fn describe_configs(request: &mut Request, body: DescribeConfigsRequest) -> DescribeConfigsResponse {
     let (shard, mut named) = (request.shard().clone(), NamedCount::default());
     let mut describe = |wanted: DescribeConfigsResource| {
-        let described = match wanted.resource_type {
+        let right = check(request, acl::Operation::DescribeConfigs, wanted.resource_type, &wanted.resource_name);
+        let described = right.and_then(|()| match wanted.resource_type {
             // As in Kafka, a logger is described whether it exists or not.
             BROKER_LOGGER if !wanted.resource_name.is_empty() => Ok(Vec::new()),
             kind => describable(&shard, kind, &wanted.resource_name)
                 .and_then(|resource| named.admit(resource))
                 .map(|resource| entries(&shard, &resource, &wanted.resource_name, &wanted.configuration_keys)),
-        };
+        });
         let mut result = DescribeConfigsResult {
             resource_type: wanted.resource_type,
             resource_name: wanted.resource_name,
@@ -141,6 +172,9 @@ pub(crate) async fn list_config_resources(
     request: &mut Request,
     body: ListConfigResourcesRequest,
 ) -> ListConfigResourcesResponse {
+    if let Err(error_code) = request.check_cluster(acl::Operation::DescribeConfigs) {
+        return ListConfigResourcesResponse { error_code, ..Default::default() };
+    }
     let types = match request.version() {
         0 => vec![CLIENT_METRICS],
         _ if body.resource_types.is_empty() => vec![TOPIC, BROKER, CLIENT_METRICS, GROUP],
@@ -239,16 +273,13 @@ struct Wanted {
 }
 
 impl Wanted {
-    fn new(
-        shard: &KafkaShard,
-        named: &mut NamedCount,
-        kind: i8,
-        name: Str,
-        how: Result<HowToAlter, Explained>,
-    ) -> Self {
-        let resource = resource(shard, kind, &name).and_then(|resource| named.admit(resource));
-        let change = resource.and_then(|resource| Ok(ConfigChange { resource, how: how? }));
-        Wanted { kind, name, change }
+    fn new(request: &Request, named: &mut NamedCount, kind: i8, name: Str, how: Result<HowToAlter, Explained>) -> Self {
+        let change = || {
+            check(request, acl::Operation::AlterConfigs, kind, &name)?;
+            let change = ConfigChange { resource: named.admit(resource(request.shard(), kind, &name)?)?, how: how? };
+            check_authorizer_mode(request, &change).map(|()| change)
+        };
+        Wanted { change: change(), kind, name }
     }
 }
 
@@ -296,13 +327,13 @@ fn told(result: Result<(), Explained>) -> (ErrorCode, Option<Str>) {
 }
 
 pub(crate) async fn alter_configs(request: &mut Request, body: AlterConfigsRequest) -> AlterConfigsResponse {
-    let (shard, mut named) = (request.shard().clone(), NamedCount::default());
+    let mut named = NamedCount::default();
     let wanted = |resource: alter_configs::AlterConfigsResource| {
         let pair = |config: alter_configs::AlterableConfig| {
             (config.name.to_string(), config.value.map(|value| value.to_string()))
         };
         let how = HowToAlter::Replace(resource.configs.into_iter().map(pair).collect());
-        Wanted::new(&shard, &mut named, resource.resource_type, resource.resource_name, Ok(how))
+        Wanted::new(request, &mut named, resource.resource_type, resource.resource_name, Ok(how))
     };
     let wanted: Vec<Wanted> = body.resources.into_iter().map(wanted).collect();
     let results = alter(request, &wanted, body.validate_only).await;
@@ -322,11 +353,11 @@ pub(crate) async fn incremental_alter_configs(
     request: &mut Request,
     body: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
-    let (shard, mut named) = (request.shard().clone(), NamedCount::default());
+    let mut named = NamedCount::default();
     let wanted = |resource: incremental_alter_configs::AlterConfigsResource| {
         let alterations = resource.configs.into_iter().map(alteration).collect::<Result<_, _>>();
         let how = alterations.map(HowToAlter::Incremental);
-        Wanted::new(&shard, &mut named, resource.resource_type, resource.resource_name, how)
+        Wanted::new(request, &mut named, resource.resource_type, resource.resource_name, how)
     };
     let wanted: Vec<Wanted> = body.resources.into_iter().map(wanted).collect();
     let results = alter(request, &wanted, body.validate_only).await;

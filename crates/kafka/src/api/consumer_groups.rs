@@ -1,4 +1,5 @@
-//! Handles ConsumerGroupHeartbeat and ConsumerGroupDescribe (KIP-848). This module only translates.
+//! Handles ConsumerGroupHeartbeat and ConsumerGroupDescribe (KIP-848). This module only checks
+//! rights and translates.
 
 use ailurus_coordinator::{
     ConsumerHeartbeat, CoordinatorError, DescribedConsumer, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,
@@ -6,6 +7,7 @@ use ailurus_coordinator::{
 };
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
+use ailurus_security::acl::{Operation, ResourceType};
 use ailurus_wire::consumer_group_describe::{
     self as describe, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse,
 };
@@ -14,8 +16,8 @@ use ailurus_wire::consumer_group_heartbeat::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::api::groups::GROUP_OPERATIONS;
 use crate::entries::once;
+use crate::errors::{self, Explained};
 use crate::request::{Request, enqueued};
 
 /// Maximum number of topics and partitions that a heartbeat may name. No member has nearly as many,
@@ -26,10 +28,17 @@ pub(crate) async fn consumer_group_heartbeat(
     request: &mut Request,
     body: ConsumerGroupHeartbeatRequest,
 ) -> ConsumerGroupHeartbeatResponse {
+    let denied = |error_code| ConsumerGroupHeartbeatResponse { error_code, ..Default::default() };
+    if let Err(denial) = request.check_group(Operation::Read, &body.group_id) {
+        return denied(denial);
+    }
     let owned_count: usize = body.topic_partitions.iter().flatten().map(|topic| topic.partitions.len()).sum();
     if owned_count + body.subscribed_topic_names.as_ref().map_or(0, Vec::len) > ENTRIES_MAX {
         let message = Some(format!("the request names more than {ENTRIES_MAX} topics and partitions").into());
         return refused(request, &body.group_id, GroupRefusal { error: CoordinatorError::InvalidRequest, message });
+    }
+    if let Err(denial) = check_subscription(request, body.subscribed_topic_names.as_deref()) {
+        return denied(denial);
     }
     let heartbeat = translated(request, body);
     request.let_go_of_decoded();
@@ -52,6 +61,25 @@ pub(crate) async fn consumer_group_heartbeat(
     }
 }
 
+/// Checks that the client may describe all topics to which a heartbeat subscribes by name.
+pub(crate) fn check_subscription(request: &Request, names: Option<&[Str]>) -> Result<(), ErrorCode> {
+    names.into_iter().flatten().try_for_each(|name| request.check_topic(Operation::Describe, name))
+}
+
+/// Refuses the description of a group whose members have `topics`, unless the client may describe
+/// all of them.
+pub(crate) fn check_visible<'a>(
+    request: &Request,
+    mut topics: impl Iterator<Item = &'a String>,
+) -> Result<(), Explained> {
+    match !request.has_authorizer() || topics.all(|topic| request.may_see(ResourceType::Topic, topic)) {
+        true => Ok(()),
+        false => {
+            Err((ErrorCode::TopicAuthorizationFailed, "the group has topics that the client may not describe".into()))
+        }
+    }
+}
+
 fn translated(request: &Request, body: ConsumerGroupHeartbeatRequest) -> ConsumerHeartbeat {
     let text = |text: Str| text.to_string();
     let partitions = |TopicPartitions { topic_id: topic, partitions }| {
@@ -70,6 +98,7 @@ fn translated(request: &Request, body: ConsumerGroupHeartbeatRequest) -> Consume
         rebalance_timeout_ms: Some(body.rebalance_timeout_ms).filter(|timeout| *timeout >= 0),
         topics: body.subscribed_topic_names.map(|names| names.into_iter().map(text).collect()),
         regex: body.subscribed_topic_regex.map(text),
+        principal: request.has_authorizer().then(|| request.origin().principal().clone()),
         assignor: body.server_assignor.map(text),
         owned: body.topic_partitions.map(|topics| topics.into_iter().flat_map(partitions).collect()),
     }
@@ -89,19 +118,44 @@ pub(crate) async fn consumer_group_describe(
     request: &mut Request,
     body: ConsumerGroupDescribeRequest,
 ) -> ConsumerGroupDescribeResponse {
-    let ids = once(body.group_ids, Str::clone);
+    let mut ids = once(body.group_ids, Str::clone);
+    let denied = request.take_denied(Operation::Describe, ResourceType::Group, &mut ids, Str::as_str);
     let found = request.groups().describe_consumers(ids.iter().map(Str::to_string).collect()).await;
-    let operations = if body.include_authorized_operations { GROUP_OPERATIONS } else { i32::MIN };
-    let group = |(group_id, found): (Str, Result<_, CoordinatorError>)| match found {
-        Ok(group) => described_group(group_id, group, operations),
-        Err(error) => {
-            let error_code = ErrorCode::from(error);
-            let why = || format!("consumer group {} not found", rt::log_excerpt(&group_id)).into();
-            let error_message = (error == CoordinatorError::GroupIdNotFound).then(why);
-            describe::DescribedGroup { error_code, error_message, group_id, ..Default::default() }
+    let group = |(group_id, found): (Str, Result<DescribedConsumerGroup, CoordinatorError>)| {
+        let found = found.map_err(|error| why_not_described(&group_id, error));
+        match found.and_then(|group| check_visible(request, topics_of(&group)).map(|()| group)) {
+            Ok(group) => {
+                let operations =
+                    request.operations_if(body.include_authorized_operations, ResourceType::Group, &group_id);
+                described_group(group_id, group, operations)
+            }
+            Err(refusal) => not_described(group_id, refusal),
         }
     };
-    ConsumerGroupDescribeResponse { groups: ids.into_iter().zip(found).map(group).collect(), ..Default::default() }
+    let denied = denied.into_iter().map(|id| not_described(id, errors::explained(ErrorCode::GroupAuthorizationFailed)));
+    let groups = ids.into_iter().zip(found).map(group).chain(denied).collect();
+    ConsumerGroupDescribeResponse { groups, ..Default::default() }
+}
+
+fn why_not_described(group_id: &str, error: CoordinatorError) -> Explained {
+    match error {
+        CoordinatorError::GroupIdNotFound => {
+            (error.into(), format!("consumer group {} not found", rt::log_excerpt(group_id)))
+        }
+        _ => errors::explained(error.into()),
+    }
+}
+
+fn not_described(group_id: Str, (error_code, reason): Explained) -> describe::DescribedGroup {
+    describe::DescribedGroup { error_code, error_message: Some(reason.into()), group_id, ..Default::default() }
+}
+
+/// Returns the names of all topics that the description of a group contains.
+fn topics_of(group: &DescribedConsumerGroup) -> impl Iterator<Item = &String> {
+    group.members.iter().flat_map(|member| {
+        let assigned = member.assignment.iter().chain(&member.target).map(|topic| &topic.name);
+        member.topics.iter().chain(assigned)
+    })
 }
 
 fn described_group(group_id: Str, group: DescribedConsumerGroup, operations: i32) -> describe::DescribedGroup {

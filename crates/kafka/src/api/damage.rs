@@ -7,6 +7,7 @@ use std::rc::Rc;
 
 use ailurus_model::Offset;
 use ailurus_partition::{Damage, Partition};
+use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::skip_damage::{Damage as DamageAnswer, SkipDamageRequest, SkipDamageResponse};
 
@@ -17,6 +18,9 @@ use crate::request::{Request, enqueued};
 type Outcome = Result<Vec<Damage>, String>;
 
 pub(crate) async fn skip_damage(request: &mut Request, body: SkipDamageRequest) -> SkipDamageResponse {
+    if let Err(error_code) = request.check_cluster(Operation::Alter) {
+        return SkipDamageResponse { error_code, ..Default::default() };
+    }
     let cluster = request.cluster().clone();
     let at = (body.offset >= 0).then_some(Offset(body.offset));
     let wanted =

@@ -7,6 +7,7 @@ use ailurus_cluster::Cluster;
 use ailurus_model::{Offset, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::Partition;
 use ailurus_rt as rt;
+use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::delete_records::{
     DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
@@ -26,7 +27,7 @@ pub(crate) async fn delete_records(request: &mut Request, body: DeleteRecordsReq
     let deadline = request.deadline(body.timeout_ms).max(rt::now() + FLUSH_TIME);
     let mut wanted = Vec::new();
     for topic in &body.topics {
-        let found = deletable(&cluster, &topic.name);
+        let found = request.check_topic(Operation::Delete, &topic.name).and_then(|()| deletable(&cluster, &topic.name));
         for partition in &topic.partitions {
             let index = PartitionId(partition.partition_index);
             let target = found.map(|topic| TopicIdPartition { topic, partition: index });

@@ -7,6 +7,7 @@ use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::{NewTopic, TopicRefusal};
 use ailurus_model::TopicIdPartition;
 use ailurus_rt as rt;
+use ailurus_security::acl::Operation;
 use ailurus_wire::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 use ailurus_wire::{ErrorCode, Str};
 
@@ -28,15 +29,19 @@ pub(crate) async fn find_coordinator(request: &mut Request, body: FindCoordinato
     let keys = if batched { body.coordinator_keys } else { vec![body.key] };
     let there = partition_of(request, body.key_type, "").is_some();
     let deadline = rt::now() + if there { FIND_TIME_THERE } else { FIND_TIME };
-    let mut found = Vec::new();
+    let rights: Vec<_> = keys.iter().map(|key| check(request, body.key_type, key)).collect();
     match body.key_type {
-        _ if there || keys.is_empty() => {}
+        _ if there || rights.iter().all(Result::is_err) => {}
         GROUP => create_internal(request, request.cluster().offsets_topic()).await,
         TRANSACTION => create_internal(request, request.cluster().transactions_topic()).await,
         _ => {}
     }
-    for key in keys {
-        found.push(find(request, body.key_type, key, deadline).await);
+    let mut found = Vec::new();
+    for (key, right) in keys.into_iter().zip(rights) {
+        found.push(match right {
+            Ok(()) => find(request, body.key_type, key, deadline).await,
+            Err(error_code) => not_found(key, error_code),
+        });
     }
     if batched {
         return FindCoordinatorResponse { coordinators: found, ..Default::default() };
@@ -52,18 +57,22 @@ pub(crate) async fn find_coordinator(request: &mut Request, body: FindCoordinato
     }
 }
 
-async fn find(request: &Request, key_type: i8, key: Str, deadline: rt::Instant) -> Coordinator {
-    let refused = |error_code: ErrorCode| Coordinator {
-        key: key.clone(),
-        node_id: -1,
-        port: -1,
-        error_code,
-        error_message: Some(Str::from_static(error_code.message())),
-        ..Default::default()
-    };
-    if !matches!(key_type, GROUP | TRANSACTION) {
-        return refused(ErrorCode::InvalidRequest);
+/// Checks the type of a key, and the client's right to describe it.
+fn check(request: &Request, key_type: i8, key: &str) -> Result<(), ErrorCode> {
+    match key_type {
+        GROUP => request.check_group(Operation::Describe, key),
+        TRANSACTION => request.check_transactional_id(Operation::Describe, key),
+        _ => Err(ErrorCode::InvalidRequest),
     }
+}
+
+fn not_found(key: Str, error_code: ErrorCode) -> Coordinator {
+    let error_message = Some(Str::from_static(error_code.message()));
+    Coordinator { key, node_id: -1, port: -1, error_code, error_message, ..Default::default() }
+}
+
+async fn find(request: &Request, key_type: i8, key: Str, deadline: rt::Instant) -> Coordinator {
+    let refused = |error_code| not_found(key.clone(), error_code);
     let Some(partition) = partition_of(request, key_type, &key) else {
         return refused(ErrorCode::CoordinatorNotAvailable);
     };

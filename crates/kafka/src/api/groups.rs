@@ -10,17 +10,14 @@ use ailurus_coordinator::{
     ListFilter, Protocol, SyncRequest,
 };
 use ailurus_rt as rt;
-use ailurus_wire::Str;
+use ailurus_security::acl::{Operation, ResourceType};
+use ailurus_wire::{ErrorCode, Str};
 use ailurus_wire::{delete_groups, describe_groups, heartbeat, join_group, leave_group, list_groups, sync_group};
 use bytes::Bytes;
 
 use crate::entries::once;
 use crate::errors;
 use crate::request::{Request, enqueued};
-
-/// The operations that Kafka 4 defines for groups: read, delete, describe, describe configs and
-/// alter configs, as one bit per AclOperation code.
-pub(crate) const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// Copies bytes, so that they do not keep the request's frame in memory.
 fn owned(bytes: &Bytes) -> Bytes {
@@ -40,6 +37,11 @@ pub(crate) async fn join_group(
     body: join_group::JoinGroupRequest,
 ) -> join_group::JoinGroupResponse {
     let version = request.version();
+    // Before version 7, an empty name stands for "no protocol".
+    let no_name = (version < 7).then(Str::new);
+    if let Err(error_code) = request.check_group(Operation::Read, &body.group_id) {
+        return join_group::JoinGroupResponse { error_code, protocol_name: no_name, ..Default::default() };
+    }
     let protocol = |protocol: &join_group::JoinGroupRequestProtocol| Protocol {
         name: text(&protocol.name),
         metadata: owned(&protocol.metadata),
@@ -70,8 +72,6 @@ pub(crate) async fn join_group(
         group_instance_id: member.instance_id.map(Into::into),
         metadata: member.metadata,
     };
-    // Before version 7, an empty name stands for "no protocol".
-    let no_name = (version < 7).then(Str::new);
     join_group::JoinGroupResponse {
         error_code: errors::of_group(reply.error),
         generation_id: reply.generation,
@@ -105,6 +105,9 @@ pub(crate) async fn sync_group(
     request: &mut Request,
     body: sync_group::SyncGroupRequest,
 ) -> sync_group::SyncGroupResponse {
+    if let Err(error_code) = request.check_group(Operation::Read, &body.group_id) {
+        return sync_group::SyncGroupResponse { error_code, ..Default::default() };
+    }
     let assignment = |assignment: &sync_group::SyncGroupRequestAssignment| {
         (text(&assignment.member_id), owned(&assignment.assignment))
     };
@@ -120,7 +123,12 @@ pub(crate) async fn sync_group(
     drop(body);
     request.let_go_of_frame();
     let groups = request.groups();
-    let reply = enqueued(request, groups.sync(sync)).await;
+    let mut reply = enqueued(request, groups.sync(sync)).await;
+    // The subscription of a classic member is not checked, so it must not find out which of its
+    // topics exist.
+    if request.has_authorizer() {
+        reply.retain_computed(|topic| request.may_see(ResourceType::Topic, topic));
+    }
     sync_group::SyncGroupResponse {
         error_code: errors::of_group(reply.error),
         protocol_type: reply.protocol_type.map(Into::into),
@@ -134,6 +142,9 @@ pub(crate) async fn heartbeat(
     request: &mut Request,
     body: heartbeat::HeartbeatRequest,
 ) -> heartbeat::HeartbeatResponse {
+    if let Err(error_code) = request.check_group(Operation::Read, &body.group_id) {
+        return heartbeat::HeartbeatResponse { error_code, ..Default::default() };
+    }
     let beat = HeartbeatRequest {
         group_id: text(&body.group_id),
         generation: body.generation_id,
@@ -148,6 +159,9 @@ pub(crate) async fn leave_group(
     request: &mut Request,
     body: leave_group::LeaveGroupRequest,
 ) -> leave_group::LeaveGroupResponse {
+    if let Err(error_code) = request.check_group(Operation::Read, &body.group_id) {
+        return leave_group::LeaveGroupResponse { error_code, ..Default::default() };
+    }
     let one_by_id = request.version() < 3;
     let leaving = |member: &leave_group::MemberIdentity| LeavingMember {
         member_id: text(&member.member_id),
@@ -178,14 +192,29 @@ pub(crate) async fn describe_groups(
     request: &mut Request,
     body: describe_groups::DescribeGroupsRequest,
 ) -> describe_groups::DescribeGroupsResponse {
-    let version = request.version();
-    let described = request.groups().describe(once(body.groups, Str::clone).iter().map(text).collect()).await;
-    let operations = if body.include_authorized_operations { GROUP_OPERATIONS } else { i32::MIN };
-    let groups = described.into_iter().map(|group| described_group(group, version, operations)).collect();
-    describe_groups::DescribeGroupsResponse { groups, ..Default::default() }
+    let mut ids = once(body.groups, Str::clone);
+    let denied = request.take_denied(Operation::Describe, ResourceType::Group, &mut ids, Str::as_str);
+    let described = request.groups().describe(ids.iter().map(text).collect()).await;
+    let described = described.into_iter().map(|it| described_group(request, it, body.include_authorized_operations));
+    let error_code = ErrorCode::GroupAuthorizationFailed;
+    let denied = denied.into_iter().map(|group_id| describe_groups::DescribedGroup {
+        error_code,
+        group_id,
+        ..Default::default()
+    });
+    describe_groups::DescribeGroupsResponse { groups: described.chain(denied).collect(), ..Default::default() }
 }
 
-fn described_group(group: DescribedGroup, version: i16, operations: i32) -> describe_groups::DescribedGroup {
+fn described_group(
+    request: &Request,
+    mut group: DescribedGroup,
+    with_operations: bool,
+) -> describe_groups::DescribedGroup {
+    let version = request.version();
+    if request.has_authorizer() {
+        group.hide_topics(|topic| request.may_see(ResourceType::Topic, topic));
+    }
+    let authorized_operations = request.operations_if(with_operations, ResourceType::Group, &group.group_id);
     // A missing group is an error from version 6 on (KIP-1043). Earlier versions report it by the
     // state Dead.
     let error = group.error.filter(|error| version >= 6 || *error != CoordinatorError::GroupIdNotFound);
@@ -206,7 +235,7 @@ fn described_group(group: DescribedGroup, version: i16, operations: i32) -> desc
         protocol_type: group.protocol_type.into(),
         protocol_data: group.protocol.into(),
         members: group.members.into_iter().map(member).collect(),
-        authorized_operations: if version >= 3 { operations } else { i32::MIN },
+        authorized_operations,
     }
 }
 
@@ -220,10 +249,13 @@ pub(crate) async fn list_groups(
     };
     // Clients ask every node and combine the responses. If each shard is a node, a node therefore
     // returns only its own groups.
-    let listed = match request.nodes().is_direct() {
+    let mut listed = match request.nodes().is_direct() {
         true => request.groups().list_here(&filter),
         false => request.groups().list(filter).await,
     };
+    if !request.has_cluster_right(Operation::Describe) {
+        request.retain_visible(ResourceType::Group, &mut listed.groups, |group| &group.group_id);
+    }
     let group = |group: ailurus_coordinator::ListedGroup| list_groups::ListedGroup {
         group_id: group.group_id.into(),
         protocol_type: group.protocol_type.into(),
@@ -241,13 +273,17 @@ pub(crate) async fn delete_groups(
     request: &mut Request,
     body: delete_groups::DeleteGroupsRequest,
 ) -> delete_groups::DeleteGroupsResponse {
-    let results = request.groups().delete(body.groups_names.iter().map(text).collect()).await;
+    let mut ids = body.groups_names;
+    let denied = request.take_denied(Operation::Delete, ResourceType::Group, &mut ids, Str::as_str);
+    let results = request.groups().delete(ids.iter().map(text).collect()).await;
     let result = |(group_id, result): (Str, Result<(), CoordinatorError>)| delete_groups::DeletableGroupResult {
         group_id,
         error_code: errors::of_group(result.err()),
     };
+    let error_code = ErrorCode::GroupAuthorizationFailed;
+    let denied = denied.into_iter().map(|group_id| delete_groups::DeletableGroupResult { group_id, error_code });
     delete_groups::DeleteGroupsResponse {
-        results: body.groups_names.into_iter().zip(results).map(result).collect(),
+        results: ids.into_iter().zip(results).map(result).chain(denied).collect(),
         ..Default::default()
     }
 }

@@ -8,6 +8,7 @@ use ailurus_cluster::health::{Finding, Health};
 use ailurus_cluster::status::Presence;
 use ailurus_cluster::{Cluster, survey};
 use ailurus_model::NodeId;
+use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::describe_health::{
     BrokerHealth, DescribeHealthRequest, DescribeHealthResponse, Finding as FindingAnswer, ReplicaHealth,
@@ -18,6 +19,9 @@ use crate::request::Request;
 use crate::{errors, partitions};
 
 pub(crate) async fn describe_health(request: &mut Request, body: DescribeHealthRequest) -> DescribeHealthResponse {
+    if let Err(error_code) = request.check_cluster(Operation::Describe) {
+        return DescribeHealthResponse { error_code, ..Default::default() };
+    }
     let cluster = request.cluster();
     let Ok(health) = survey::health(cluster).await else {
         return DescribeHealthResponse { error_code: ErrorCode::BrokerNotAvailable, ..Default::default() };
@@ -87,6 +91,9 @@ pub(crate) async fn recover_partition(
     request: &mut Request,
     body: RecoverPartitionRequest,
 ) -> RecoverPartitionResponse {
+    if let Err(error_code) = request.check_cluster(Operation::Alter) {
+        return RecoverPartitionResponse { error_code, ..Default::default() };
+    }
     recover(request.cluster(), &body).await.unwrap_or_else(|(error_code, message)| RecoverPartitionResponse {
         error_code,
         error_message: message.map(Into::into),

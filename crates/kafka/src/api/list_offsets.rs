@@ -6,6 +6,7 @@ use std::rc::Rc;
 use ailurus_model::{Offset, Term};
 use ailurus_partition::{OffsetAt, Partition};
 use ailurus_rt as rt;
+use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::list_offsets::{
     ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopicResponse,
@@ -56,12 +57,13 @@ pub(crate) async fn list_offsets(request: &mut Request, body: ListOffsetsRequest
     }));
     let mut wanted = Vec::new();
     for topic in &body.topics {
+        let right = request.check_topic(Operation::Describe, &topic.name);
         for partition in &topic.partitions {
             let once = !twice.contains(&(&*topic.name, partition.partition_index));
-            let target = match once {
+            let target = right.and_then(|()| match once {
                 true => partitions::find(&cluster, &topic.name, partition.partition_index),
                 false => Err(ErrorCode::InvalidRequest),
-            };
+            });
             let known = target.and_then(|target| check_time(partition.timestamp, version).map(|()| target));
             let query = Query { timestamp: partition.timestamp, epoch: partition.current_leader_epoch, read_committed };
             wanted.push(known.map(|target| (target, query)));
@@ -160,9 +162,11 @@ pub(crate) async fn offset_for_leader_epoch(
 ) -> OffsetForLeaderEpochResponse {
     let cluster = request.cluster().clone();
     let mut wanted = Vec::new();
+    let is_broker = request.has_cluster_right(Operation::ClusterAction);
     for topic in &body.topics {
+        let right = if is_broker { Ok(()) } else { request.check_topic(Operation::Describe, &topic.topic) };
         for partition in &topic.partitions {
-            let target = partitions::find(&cluster, &topic.topic, partition.partition);
+            let target = right.and_then(|()| partitions::find(&cluster, &topic.topic, partition.partition));
             wanted.push(target.map(|target| (target, (partition.current_leader_epoch, partition.leader_epoch))));
             rt::yield_if_needed().await;
         }

@@ -9,6 +9,7 @@ use ailurus_base::{HashMap, HashSet};
 use ailurus_cluster::Cluster;
 use ailurus_model::TopicIdPartition;
 use ailurus_rt::{self as rt, Lane};
+use ailurus_security::acl::Operation;
 use ailurus_wire::alter_replica_log_dirs::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
     AlterReplicaLogDirsResponse,
@@ -23,6 +24,9 @@ use crate::partitions;
 use crate::request::Request;
 
 pub(crate) async fn describe_log_dirs(request: &mut Request, body: DescribeLogDirsRequest) -> DescribeLogDirsResponse {
+    if let Err(error_code) = request.check_cluster(Operation::Describe) {
+        return DescribeLogDirsResponse { error_code, ..Default::default() };
+    }
     let cluster = request.cluster().clone();
     // If a node is a shard, clients expect only the partitions of that shard.
     let sizes = match request.nodes().is_direct() {
@@ -93,7 +97,7 @@ pub(crate) async fn alter_replica_log_dirs(
     request: &mut Request,
     body: AlterReplicaLogDirsRequest,
 ) -> AlterReplicaLogDirsResponse {
-    let cluster = request.cluster();
+    let (cluster, right) = (request.cluster(), request.check_cluster(Operation::Alter));
     // As in Kafka, there is one entry per topic, whichever directories were named.
     let mut results: BTreeMap<Str, BTreeMap<i32, ErrorCode>> = BTreeMap::new();
     for dir in body.dirs {
@@ -101,7 +105,7 @@ pub(crate) async fn alter_replica_log_dirs(
         for topic in dir.topics {
             let results = results.entry(topic.name.clone()).or_default();
             for partition in topic.partitions {
-                let error_code = match partitions::find(cluster, &topic.name, partition) {
+                let error_code = match right.and_then(|()| partitions::find(cluster, &topic.name, partition)) {
                     Err(error) => error,
                     Ok(target) if cluster.shard_of(target).is_none() => ErrorCode::ReplicaNotAvailable,
                     Ok(_) if is_ours => ErrorCode::None,

@@ -7,8 +7,9 @@ use ailurus_base::HashMap;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::{NewTopic, TopicRefusal, bound_partitions, check_name};
 use ailurus_cluster::state::{PartitionState, Topic};
-use ailurus_cluster::{Cluster, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use ailurus_cluster::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use ailurus_model::{PartitionId, TopicIdPartition};
+use ailurus_security::acl::{CLUSTER_NAME, Operation, ResourceType};
 use ailurus_wire::describe_cluster::{DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse};
 use ailurus_wire::describe_topic_partitions::{
     Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, DescribeTopicPartitionsResponsePartition,
@@ -35,22 +36,6 @@ const AUTO_CREATE_TIME: Duration = Duration::from_secs(5);
 /// (`max.request.partition.size.limit`).
 const PARTITIONS_PER_PAGE_MAX: i32 = 2000;
 
-/// The operations that Kafka defines for topics. All are allowed, because there is no authorizer.
-const TOPIC_OPERATIONS: i32 = operations(&[3, 4, 5, 6, 7, 8, 10, 11]);
-
-/// The operations that Kafka defines for the cluster. All are allowed.
-const CLUSTER_OPERATIONS: i32 = operations(&[5, 7, 8, 9, 10, 11, 12]);
-
-/// Returns a bit set with one bit per AclOperation code.
-const fn operations(codes: &[u32]) -> i32 {
-    let (mut bits, mut place) = (0, 0);
-    while place < codes.len() {
-        bits |= 1 << codes[place];
-        place += 1;
-    }
-    bits
-}
-
 /// A topic as the request names it.
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Wanted {
@@ -62,7 +47,12 @@ pub(crate) async fn metadata(request: &mut Request, body: MetadataRequest) -> Me
     let create = body.allow_auto_topic_creation || request.version() < 4;
     let mut topics = match wanted(request.version(), &body) {
         Err(error) => vec![MetadataResponseTopic { error_code: error, ..Default::default() }],
-        Ok(wanted) => describe_topics(request, wanted.as_deref(), create).await,
+        Ok(mut wanted) => {
+            let denied = wanted.as_mut().map(|wanted| take_denied(request, wanted)).unwrap_or_default();
+            let mut topics = describe_topics(request, wanted.as_deref(), create).await;
+            topics.extend(denied);
+            topics
+        }
     };
     let (cluster, brokers) = (request.cluster(), request.brokers());
     let (mut nodes, mut controller_id) = (brokers.nodes(request.listener()), brokers.controller(request.listener()));
@@ -78,22 +68,54 @@ pub(crate) async fn metadata(request: &mut Request, body: MetadataRequest) -> Me
     } else {
         nodes.retain(|node| brokers.is_alive(node.broker));
     }
-    let operations = |asked: bool, all: i32| if asked { all } else { i32::MIN };
     let mut response = MetadataResponse {
         brokers: nodes.into_iter().map(broker).collect(),
         cluster_id: Some(cluster.cluster_id().into()),
         controller_id,
         topics,
-        cluster_authorized_operations: operations(body.include_cluster_authorized_operations, CLUSTER_OPERATIONS),
+        cluster_authorized_operations: cluster_operations(request, body.include_cluster_authorized_operations),
         ..Default::default()
     };
-    for topic in &mut response.topics {
-        topic.topic_authorized_operations = operations(body.include_topic_authorized_operations, TOPIC_OPERATIONS);
+    if body.include_topic_authorized_operations {
+        for topic in response.topics.iter_mut().filter(|it| it.error_code != ErrorCode::TopicAuthorizationFailed) {
+            let operations = topic.name.as_ref().map(|name| request.authorized_operations(ResourceType::Topic, name));
+            topic.topic_authorized_operations = operations.unwrap_or(i32::MIN);
+        }
     }
     response
 }
 
-/// Describes the `wanted` topics, or all topics.
+/// Returns the value of a field `cluster_authorized_operations`. As in Kafka, it is empty for a
+/// client that may not describe the cluster.
+fn cluster_operations(request: &Request, is_asked: bool) -> i32 {
+    match is_asked && !request.may_see(ResourceType::Cluster, CLUSTER_NAME) {
+        true => 0,
+        false => request.operations_if(is_asked, ResourceType::Cluster, CLUSTER_NAME),
+    }
+}
+
+/// Removes the names that the client may not describe, and returns their answers. This happens
+/// first, so that not even the time of the response shows whether these topics exist.
+fn take_denied(request: &Request, wanted: &mut Vec<Wanted>) -> Vec<MetadataResponseTopic> {
+    let mut denied = Vec::new();
+    wanted.retain(|wanted| {
+        let Wanted::Name(name) = wanted else { return true };
+        let right = request.check_topic(Operation::Describe, name);
+        right.map_err(|denial| denied.push(refused(wanted, denial))).is_ok()
+    });
+    denied
+}
+
+/// Returns the answer with an error. It repeats the name or the id, and never adds the other one.
+fn refused(wanted: &Wanted, error_code: ErrorCode) -> MetadataResponseTopic {
+    match wanted {
+        Wanted::Name(name) => MetadataResponseTopic { error_code, name: Some(name.clone()), ..Default::default() },
+        Wanted::Id(id) => MetadataResponseTopic { error_code, name: None, topic_id: *id, ..Default::default() },
+    }
+}
+
+/// Describes the `wanted` topics, whose names have been checked, or all topics that the client may
+/// describe.
 async fn describe_topics(request: &Request, wanted: Option<&[Wanted]>, create: bool) -> Vec<MetadataResponseTopic> {
     let (cluster, brokers) = (request.cluster(), request.brokers());
     let is_alone = cluster.state().nodes().len() == 1;
@@ -106,9 +128,10 @@ async fn describe_topics(request: &Request, wanted: Option<&[Wanted]>, create: b
         request.close_if_cut_off();
     }
     let missing = auto_create(request, wanted.unwrap_or_default(), create).await;
+    let is_visible = |topic: &&Topic| request.may_see(ResourceType::Topic, &topic.name);
     let describe_all = || match wanted {
-        None => cluster.state().topics().map(|topic| describe(brokers, topic)).collect(),
-        Some(wanted) => wanted.iter().map(|wanted| describe_wanted(cluster, brokers, wanted, &missing)).collect(),
+        None => cluster.state().topics().filter(is_visible).map(|topic| describe(brokers, topic)).collect(),
+        Some(wanted) => wanted.iter().map(|wanted| describe_wanted(request, wanted, &missing)).collect(),
     };
     let topics: Vec<_> = describe_all();
     if is_alone {
@@ -156,13 +179,19 @@ async fn auto_create(request: &Request, wanted: &[Wanted], allowed: bool) -> Has
         Wanted::Name(name) if cluster.state().topic(name).is_none() => Some(name.clone()),
         _ => None,
     };
-    let missing: Vec<Str> = wanted.iter().filter_map(name).collect();
+    let mut missing: Vec<Str> = wanted.iter().filter_map(name).collect();
     if missing.is_empty() {
         return HashMap::default();
     }
+    let creates = allowed && settings.auto_create_topics_enable;
+    let mut errors = HashMap::default();
+    if creates && !request.has_cluster_right(Operation::Create) {
+        let denied = request.take_denied(Operation::Create, ResourceType::Topic, &mut missing, Str::as_str);
+        errors.extend(denied.into_iter().map(|name| (name, ErrorCode::TopicAuthorizationFailed)));
+    }
     let (legal, illegal): (Vec<Str>, Vec<Str>) = missing.into_iter().partition(|name| check_name(name).is_ok());
-    let mut errors: HashMap<_, _> = illegal.into_iter().map(|name| (name, ErrorCode::InvalidTopicException)).collect();
-    if !(allowed && settings.auto_create_topics_enable) {
+    errors.extend(illegal.into_iter().map(|name| (name, ErrorCode::InvalidTopicException)));
+    if !creates || legal.is_empty() {
         errors.extend(legal.into_iter().map(|name| (name, ErrorCode::UnknownTopicOrPartition)));
         return errors;
     }
@@ -202,33 +231,18 @@ fn auto_created(shard: &KafkaShard, name: &str) -> NewTopic {
     NewTopic { name: name.into(), replication_factor: copies_by_default(shard), ..Default::default() }
 }
 
-fn describe_wanted(
-    cluster: &Cluster,
-    brokers: Brokers<'_>,
-    wanted: &Wanted,
-    missing: &HashMap<Str, ErrorCode>,
-) -> MetadataResponseTopic {
-    let state = cluster.state();
-    match wanted {
-        Wanted::Name(name) => match state.topic(name) {
-            Some(topic) => describe(brokers, topic),
-            None => {
-                let why = missing.get(name).copied();
-                let error_code = why.unwrap_or(ErrorCode::UnknownTopicOrPartition);
-                MetadataResponseTopic { error_code, name: Some(name.clone()), ..Default::default() }
-            }
-        },
-        Wanted::Id(id) => match state.topic_by_id(*id) {
-            Some(topic) => describe(brokers, topic),
-            // The name is null and not empty, because it is not known.
-            None => MetadataResponseTopic {
-                error_code: ErrorCode::UnknownTopicId,
-                name: None,
-                topic_id: *id,
-                ..Default::default()
-            },
-        },
-    }
+fn describe_wanted(request: &Request, wanted: &Wanted, missing: &HashMap<Str, ErrorCode>) -> MetadataResponseTopic {
+    let state = request.cluster().state();
+    let topic = match wanted {
+        Wanted::Name(name) => {
+            state.topic(name).ok_or_else(|| missing.get(name).copied().unwrap_or(ErrorCode::UnknownTopicOrPartition))
+        }
+        Wanted::Id(id) => {
+            let topic = state.topic_by_id(*id).ok_or(ErrorCode::UnknownTopicId);
+            topic.and_then(|topic| request.check_topic(Operation::Describe, &topic.name).map(|()| topic))
+        }
+    };
+    topic.map_or_else(|error_code| refused(wanted, error_code), |topic| describe(request.brokers(), topic))
 }
 
 fn describe(brokers: Brokers<'_>, topic: &Topic) -> MetadataResponseTopic {
@@ -281,6 +295,7 @@ pub(crate) async fn describe_topic_partitions(
     let mut names: Vec<Str> = body.topics.iter().map(|topic| topic.name.clone()).collect();
     if names.is_empty() {
         names = state.topics().map(|topic| Str::from(&*topic.name)).collect();
+        request.retain_visible(ResourceType::Topic, &mut names, Str::as_str);
     }
     names.sort();
     names.dedup();
@@ -296,14 +311,14 @@ pub(crate) async fn describe_topic_partitions(
             response.next_cursor = Some(Cursor { topic_name: name, partition_index: first });
             break;
         }
-        let Some(topic) = state.topic(&name) else {
-            let error_code = match check_name(&name) {
-                Ok(()) => ErrorCode::UnknownTopicOrPartition,
-                Err(_) => ErrorCode::InvalidTopicException,
-            };
-            let unknown = DescribeTopicPartitionsResponseTopic { error_code, name: Some(name), ..Default::default() };
-            response.topics.push(unknown);
-            continue;
+        let right = if body.topics.is_empty() { Ok(()) } else { request.check_topic(Operation::Describe, &name) };
+        let topic = match right.and_then(|()| state.topic(&name).ok_or_else(|| why_missing(&name))) {
+            Ok(topic) => topic,
+            Err(error_code) => {
+                let name = Some(name);
+                response.topics.push(DescribeTopicPartitionsResponseTopic { error_code, name, ..Default::default() });
+                continue;
+            }
         };
         let page: Vec<_> = topic.iter().skip(first as usize).take(left as usize).collect();
         let next = first + page.len() as i32;
@@ -315,7 +330,7 @@ pub(crate) async fn describe_topic_partitions(
             topic_id: topic.id,
             is_internal: topic.is_internal(),
             partitions: partitions.collect(),
-            topic_authorized_operations: TOPIC_OPERATIONS,
+            topic_authorized_operations: request.authorized_operations(ResourceType::Topic, &name),
             ..Default::default()
         });
         if next < topic.partitions.len() as i32 {
@@ -324,6 +339,10 @@ pub(crate) async fn describe_topic_partitions(
         }
     }
     response
+}
+
+fn why_missing(name: &str) -> ErrorCode {
+    check_name(name).map_or(ErrorCode::InvalidTopicException, |()| ErrorCode::UnknownTopicOrPartition)
 }
 
 fn paged(mut partition: MetadataResponsePartition, lacking: &[i32]) -> DescribeTopicPartitionsResponsePartition {
@@ -371,10 +390,7 @@ pub(crate) async fn describe_cluster(request: &mut Request, body: DescribeCluste
         cluster_id: cluster.cluster_id().into(),
         controller_id: if cluster.is_cut_off() { -1 } else { brokers.controller(request.listener()) },
         brokers: brokers.nodes(request.listener()).into_iter().map(broker).filter(is_listed).collect(),
-        cluster_authorized_operations: match body.include_cluster_authorized_operations {
-            true => CLUSTER_OPERATIONS,
-            false => i32::MIN,
-        },
+        cluster_authorized_operations: cluster_operations(request, body.include_cluster_authorized_operations),
         ..Default::default()
     }
 }

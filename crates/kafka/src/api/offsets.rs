@@ -1,5 +1,5 @@
-//! Handles OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete. This module checks which
-//! partitions exist. The group coordinator does everything else.
+//! Handles OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete. This module checks the
+//! client's rights, and which partitions exist. The group coordinator does everything else.
 
 use ailurus_cluster::Cluster;
 use ailurus_coordinator::transaction::{Enlist, Producer, TransactionVersion, TransactionalCommit};
@@ -8,6 +8,7 @@ use ailurus_coordinator::{
     OffsetDeleteRequest, PartitionErrors,
 };
 use ailurus_model::TopicId;
+use ailurus_security::acl::{Operation, ResourceType};
 use ailurus_wire::{ErrorCode, Str};
 use ailurus_wire::{offset_commit, offset_delete, offset_fetch, txn_offset_commit};
 
@@ -22,26 +23,31 @@ const ABORTABLE_VERSION_MIN: i16 = 4;
 /// The first version of TxnOffsetCommit that adds the group's partition to the transaction.
 const ADDS_VERSION_MIN: i16 = 5;
 
-/// The answers for the partitions of a request, in its order. Partitions that do not exist already
-/// have their error. The others are `None` until the coordinator has answered.
+/// The answers for the partitions of a request, in its order. Partitions that are denied or do
+/// not exist already have their error. The others are `None` until the coordinator has answered.
 struct Answers(ByPartition<Option<ErrorCode>>);
 
 /// A value for each partition of some topics.
 type ByPartition<T> = Vec<(Str, Vec<(i32, T)>)>;
 
 impl Answers {
-    /// Enters the errors of the partitions that do not exist.
-    fn new<'a>(cluster: &Cluster, topics: impl Iterator<Item = (&'a Str, Vec<i32>)>) -> Self {
-        let known = |topic: &str, partition| partitions::find(cluster, topic, partition).err();
+    /// Enters the errors of the partitions that are denied or do not exist. `right` is the result
+    /// of the checks that concern the whole request.
+    fn new<'a>(
+        request: &Request,
+        right: Result<(), ErrorCode>,
+        topics: impl Iterator<Item = (&'a Str, Vec<i32>)>,
+    ) -> Self {
         let topic = |(topic, partitions): (&'a Str, Vec<i32>)| {
-            let partitions = partitions.into_iter().map(|partition| (partition, known(topic, partition))).collect();
-            (topic.clone(), partitions)
+            let right = right.and_then(|()| check_topic(request, Operation::Read, topic));
+            let error = |partition| right.and_then(|()| partitions::find(request.cluster(), topic, partition)).err();
+            (topic.clone(), partitions.into_iter().map(|partition| (partition, error(partition))).collect())
         };
         Answers(topics.map(topic).collect())
     }
 
-    fn are_all_known(&self) -> bool {
-        self.0.iter().flat_map(|(_, partitions)| partitions).all(|(_, error)| error.is_none())
+    fn errors(&self) -> impl Iterator<Item = Option<ErrorCode>> {
+        self.0.iter().flat_map(|(_, partitions)| partitions).map(|(_, error)| *error)
     }
 
     fn is_known(&self, topic: usize, partition: usize) -> bool {
@@ -72,22 +78,29 @@ impl Answers {
     }
 }
 
+/// Checks a right on a topic. The empty name, which stands for an unknown id, needs none.
+fn check_topic(request: &Request, operation: Operation, name: &str) -> Result<(), ErrorCode> {
+    if name.is_empty() { Ok(()) } else { request.check_topic(operation, name) }
+}
+
 pub(crate) async fn offset_commit(
     request: &mut Request,
     body: offset_commit::OffsetCommitRequest,
 ) -> offset_commit::OffsetCommitResponse {
     let (cluster, has_ids) = (request.cluster(), request.version() >= 10);
     let ids: Vec<TopicId> = body.topics.iter().map(|topic| topic.topic_id).collect();
-    if has_ids {
+    let right = request.check_group(Operation::Read, &body.group_id);
+    let checks_ids = has_ids && right.is_ok();
+    if checks_ids {
         learn_of(cluster, &ids).await;
     }
     let offsets = |topic: &offset_commit::OffsetCommitRequestTopic| {
         let name = if has_ids { name_of(cluster, topic.topic_id) } else { topic.name.clone() };
         (name, topic.partitions.iter().map(commit_partition).collect())
     };
-    let (mut answers, mut topics) = existing(cluster, body.topics.iter().map(offsets).collect()).await;
+    let (mut answers, mut topics) = accepted(request, right, body.topics.iter().map(offsets).collect()).await;
     // A topic may also have been replaced while its partitions were looked up.
-    for (place, _) in ids.iter().enumerate().filter(|(_, id)| has_ids && !exists(cluster, **id)) {
+    for (place, _) in ids.iter().enumerate().filter(|(_, id)| checks_ids && !exists(cluster, **id)) {
         answers.refuse(place, ErrorCode::UnknownTopicId);
         topics[place].1.clear();
     }
@@ -168,7 +181,12 @@ pub(crate) async fn txn_offset_commit(
         };
         (topic.name.clone(), topic.partitions.iter().map(offset).collect())
     };
-    let (answers, topics) = existing(request.cluster(), body.topics.iter().map(partitions).collect()).await;
+    let right = request.check_transactional_id(Operation::Write, &body.transactional_id);
+    let right = right.and_then(|()| request.check_group(Operation::Read, &body.group_id));
+    let (answers, topics) = accepted(request, right, body.topics.iter().map(partitions).collect()).await;
+    if right.is_err() || answers.errors().all(|error| error.is_some()) {
+        return txn_response(answers.filled(Vec::new()));
+    }
     let offsets = CommitRequest {
         group_id: body.group_id.to_string(),
         generation: body.generation_id,
@@ -187,6 +205,10 @@ pub(crate) async fn txn_offset_commit(
             answers.all(errors::of_transactional_commit(error, request.version() >= ABORTABLE_VERSION_MIN))
         }
     };
+    txn_response(results)
+}
+
+fn txn_response(results: ByPartition<ErrorCode>) -> txn_offset_commit::TxnOffsetCommitResponse {
     let partition = |(partition_index, error_code)| txn_offset_commit::TxnOffsetCommitResponsePartition {
         partition_index,
         error_code,
@@ -201,17 +223,19 @@ pub(crate) async fn txn_offset_commit(
     }
 }
 
-/// Returns the answers for the partitions that do not exist, and the offsets of the others.
-async fn existing(
-    cluster: &Cluster,
+/// Returns the answers for the partitions that are denied or do not exist, and the offsets of the
+/// others. See [`Answers::new`] for `right`.
+async fn accepted(
+    request: &Request,
+    right: Result<(), ErrorCode>,
     topics: Vec<(Str, Vec<CommitPartition>)>,
 ) -> (Answers, Vec<(String, Vec<CommitPartition>)>) {
     let numbers = |offsets: &[CommitPartition]| offsets.iter().map(|offset| offset.partition).collect();
-    let look_up = || Answers::new(cluster, topics.iter().map(|(name, offsets)| (name, numbers(offsets))));
+    let look_up = || Answers::new(request, right, topics.iter().map(|(name, offsets)| (name, numbers(offsets))));
     let mut answers = look_up();
     // A partition may just have been created through another broker.
-    if !answers.are_all_known() {
-        cluster.catch_up().await;
+    if answers.errors().any(|error| error == Some(ErrorCode::UnknownTopicOrPartition)) {
+        request.cluster().catch_up().await;
         answers = look_up();
     }
     let known = |(place, (name, offsets)): (usize, (Str, Vec<CommitPartition>))| {
@@ -230,7 +254,7 @@ pub(crate) async fn offset_fetch(
         return fetch_groups(request, body).await;
     }
     let topics = body.topics.map(|topics| named(topics.into_iter().map(|topic| (topic.name, topic.partition_indexes))));
-    let asked = topics.clone().unwrap_or_default();
+    let (is_named, asked) = (topics.is_some(), topics.clone().unwrap_or_default());
     let fetch = FetchRequest {
         group_id: body.group_id.to_string(),
         member_id: String::new(),
@@ -238,20 +262,23 @@ pub(crate) async fn offset_fetch(
         require_stable: body.require_stable,
         topics,
     };
-    let fetched = request.groups().fetch(vec![fetch]).await.pop().expect("one group was asked for");
-    let error_code = errors::of_group(fetched.as_ref().err().copied());
+    let fetched = match request.check_group(Operation::Describe, &body.group_id) {
+        Ok(()) => request.groups().fetch(vec![fetch]).await.pop().expect("one group was asked for").map_err(Into::into),
+        Err(denial) => Err(denial),
+    };
+    let error_code = fetched.as_ref().err().copied().unwrap_or(ErrorCode::None);
     // Versions 0 and 1 have no error code for the whole response, so each partition carries it.
-    let fetched = fetched.unwrap_or_else(|_| nowhere(asked));
-    let partition = |partition: FetchedPartition| offset_fetch::OffsetFetchResponsePartition {
+    let fetched = fetched.map_or_else(|_| nowhere(asked, error_code), |fetched| shown(request, fetched, is_named));
+    let partition = |partition: FetchedPartition, error_code| offset_fetch::OffsetFetchResponsePartition {
         partition_index: partition.partition,
         committed_offset: partition.offset,
         committed_leader_epoch: partition.leader_epoch,
         metadata: Some(partition.metadata.into()),
         error_code: if partition.is_unstable { ErrorCode::UnstableOffsetCommit } else { error_code },
     };
-    let topic = |(name, partitions): (String, Vec<_>)| offset_fetch::OffsetFetchResponseTopic {
+    let topic = |ShownTopic { name, partitions, error_code }| offset_fetch::OffsetFetchResponseTopic {
         name: name.into(),
-        partitions: partitions.into_iter().map(partition).collect(),
+        partitions: partitions.into_iter().map(|fetched| partition(fetched, error_code)).collect(),
     };
     offset_fetch::OffsetFetchResponse {
         topics: fetched.into_iter().map(topic).collect(),
@@ -266,12 +293,40 @@ fn named(topics: impl Iterator<Item = (Str, Vec<i32>)>) -> Vec<(String, Vec<i32>
     distinct(topics).into_iter().map(|(name, indexes)| (name.to_string(), indexes)).collect()
 }
 
+/// The offsets of a topic as the client may see them.
+struct ShownTopic {
+    name: String,
+    partitions: Vec<FetchedPartition>,
+    /// The error of all partitions.
+    error_code: ErrorCode,
+}
+
+impl ShownTopic {
+    fn refused(name: String, partitions: impl IntoIterator<Item = i32>, error_code: ErrorCode) -> Self {
+        ShownTopic { name, partitions: partitions.into_iter().map(FetchedPartition::missing).collect(), error_code }
+    }
+}
+
 /// Returns the requested partitions without offsets.
-fn nowhere(asked: Vec<(String, Vec<i32>)>) -> FetchedTopics {
-    asked
-        .into_iter()
-        .map(|(topic, partitions)| (topic, partitions.into_iter().map(FetchedPartition::missing).collect()))
-        .collect()
+fn nowhere(asked: Vec<(String, Vec<i32>)>, error_code: ErrorCode) -> Vec<ShownTopic> {
+    asked.into_iter().map(|(name, partitions)| ShownTopic::refused(name, partitions, error_code)).collect()
+}
+
+/// Removes the offsets of the topics that the client may not describe. If the client has named its
+/// topics, these get an error and keep their places. Otherwise they are left out.
+fn shown(request: &Request, mut fetched: FetchedTopics, is_named: bool) -> Vec<ShownTopic> {
+    if !is_named {
+        request.retain_visible(ResourceType::Topic, &mut fetched, |(name, _)| name);
+    }
+    let topic = |(name, partitions): (String, Vec<FetchedPartition>)| match if is_named {
+        check_topic(request, Operation::Describe, &name)
+    } else {
+        Ok(())
+    } {
+        Ok(()) => ShownTopic { name, partitions, error_code: ErrorCode::None },
+        Err(denial) => ShownTopic::refused(name, partitions.iter().map(|it| it.partition), denial),
+    };
+    fetched.into_iter().map(topic).collect()
 }
 
 async fn fetch_groups(
@@ -280,6 +335,7 @@ async fn fetch_groups(
 ) -> offset_fetch::OffsetFetchResponse {
     let (cluster, has_ids) = (request.cluster(), request.version() >= 10);
     let mut groups = once(body.groups, |group| group.group_id.clone());
+    let denied = request.take_denied(Operation::Describe, ResourceType::Group, &mut groups, |group| &group.group_id);
     if has_ids {
         let mut topics: Vec<_> = groups.iter_mut().flat_map(|group| group.topics.iter_mut().flatten()).collect();
         learn_of(cluster, &Vec::from_iter(topics.iter().map(|topic| topic.topic_id))).await;
@@ -298,21 +354,26 @@ async fn fetch_groups(
     let fetched = request.groups().fetch(groups.iter().map(fetch).collect()).await;
     let group = |(group, fetched): (offset_fetch::OffsetFetchRequestGroup, Result<FetchedTopics, CoordinatorError>)| {
         let error_code = errors::of_group(fetched.as_ref().err().copied());
-        let topics = fetched.unwrap_or_default().into_iter().map(|(name, partitions)| fetched_topic(name, partitions));
+        let topics = shown(request, fetched.unwrap_or_default(), group.topics.is_some()).into_iter().map(fetched_topic);
         let topics = if has_ids { with_ids(cluster, topics, group.topics) } else { topics.collect() };
         offset_fetch::OffsetFetchResponseGroup { group_id: group.group_id, topics, error_code }
     };
-    let groups = groups.into_iter().zip(fetched).map(group).collect();
+    let denied = denied.into_iter().map(|group| offset_fetch::OffsetFetchResponseGroup {
+        group_id: group.group_id,
+        topics: Vec::new(),
+        error_code: ErrorCode::GroupAuthorizationFailed,
+    });
+    let groups = groups.into_iter().zip(fetched).map(group).chain(denied).collect();
     offset_fetch::OffsetFetchResponse { groups, ..Default::default() }
 }
 
-fn fetched_topic(name: String, partitions: Vec<FetchedPartition>) -> offset_fetch::OffsetFetchResponseTopics {
+fn fetched_topic(ShownTopic { name, partitions, error_code }: ShownTopic) -> offset_fetch::OffsetFetchResponseTopics {
     let partition = |partition: FetchedPartition| offset_fetch::OffsetFetchResponsePartitions {
         partition_index: partition.partition,
         committed_offset: partition.offset,
         committed_leader_epoch: partition.leader_epoch,
         metadata: Some(partition.metadata.into()),
-        error_code: if partition.is_unstable { ErrorCode::UnstableOffsetCommit } else { ErrorCode::None },
+        error_code: if partition.is_unstable { ErrorCode::UnstableOffsetCommit } else { error_code },
     };
     let partitions = partitions.into_iter().map(partition).collect();
     offset_fetch::OffsetFetchResponseTopics { name: name.into(), partitions, ..Default::default() }
@@ -351,11 +412,13 @@ pub(crate) async fn offset_delete(
     request: &mut Request,
     body: offset_delete::OffsetDeleteRequest,
 ) -> offset_delete::OffsetDeleteResponse {
-    let cluster = request.cluster().clone();
+    if let Err(error_code) = request.check_group(Operation::Delete, &body.group_id) {
+        return offset_delete::OffsetDeleteResponse { error_code, ..Default::default() };
+    }
     let indexes = |topic: &offset_delete::OffsetDeleteRequestTopic| -> Vec<i32> {
         topic.partitions.iter().map(|partition| partition.partition_index).collect()
     };
-    let answers = Answers::new(&cluster, body.topics.iter().map(|topic| (&topic.name, indexes(topic))));
+    let answers = Answers::new(request, Ok(()), body.topics.iter().map(|topic| (&topic.name, indexes(topic))));
     let mut topics = Vec::new();
     for (place, topic) in body.topics.iter().enumerate() {
         let known = indexes(topic).into_iter().enumerate().filter(|(partition, _)| answers.is_known(place, *partition));

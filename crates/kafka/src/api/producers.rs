@@ -6,6 +6,7 @@ use std::rc::Rc;
 use ailurus_coordinator::transaction::Producer;
 use ailurus_partition::Partition;
 use ailurus_partition::producers::ProducerView;
+use ailurus_security::acl::{Operation, ResourceType};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, ProducerState, TopicRequest, TopicResponse,
@@ -32,6 +33,7 @@ pub(crate) async fn init_producer_id(request: &mut Request, body: InitProducerId
 
 async fn init(request: &Request, body: InitProducerIdRequest) -> Result<Producer, ErrorCode> {
     let Some(id) = body.transactional_id else { return without_transactions(request).await };
+    request.check_transactional_id(Operation::Write, &id)?;
     let resumes = match (body.producer_id, body.producer_epoch) {
         _ if id.is_empty() => return Err(ErrorCode::InvalidRequest),
         (-1, -1) => None,
@@ -43,6 +45,12 @@ async fn init(request: &Request, body: InitProducerIdRequest) -> Result<Producer
 }
 
 async fn without_transactions(request: &Request) -> Result<Producer, ErrorCode> {
+    // The right to write to any topic is enough (KIP-679).
+    if !request.has_cluster_right(Operation::IdempotentWrite)
+        && !request.allows_any(Operation::Write, ResourceType::Topic)
+    {
+        return Err(ErrorCode::ClusterAuthorizationFailed);
+    }
     let id = request.transactions().next_producer_id().await;
     id.map(|id| Producer { id, epoch: 0 }).ok_or_else(|| {
         request.close_if_cut_off();
@@ -61,8 +69,12 @@ pub(crate) async fn describe_producers(
         .into_iter()
         .map(|topic| TopicRequest { partition_indexes: once(topic.partition_indexes, |index| *index), ..topic })
         .collect();
-    let named = topics.iter().flat_map(|topic| topic.partition_indexes.iter().map(|index| (&*topic.name, *index)));
-    let wanted = named.map(|(topic, index)| Ok((partitions::find(&cluster, topic, index)?, ()))).collect();
+    let mut wanted = Vec::new();
+    for topic in &topics {
+        let right = request.check_topic(Operation::Read, &topic.name);
+        let find = |index: &i32| Ok((right.and_then(|()| partitions::find(&cluster, &topic.name, *index))?, ()));
+        wanted.extend(topic.partition_indexes.iter().map(find));
+    }
     let producers = async |partition: Rc<Partition>, ()| Ok(partition.describe_producers());
     // As in Kafka, followers answer as well. Its tool looks for hanging transactions on one broker.
     let mut found =

@@ -6,6 +6,7 @@ use ailurus_cluster::change::CONTROLLER;
 use ailurus_cluster::controller::QuorumView;
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
+use ailurus_security::acl::Operation;
 use ailurus_wire::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumResponse, Node, PartitionData, PartitionDataResponse, ReplicaState, TopicData,
     TopicDataResponse,
@@ -20,6 +21,9 @@ use crate::request::Request;
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 pub(crate) async fn describe_quorum(request: &mut Request, body: DescribeQuorumRequest) -> DescribeQuorumResponse {
+    if let Err(error_code) = request.check_cluster(Operation::Describe) {
+        return DescribeQuorumResponse { error_code, ..Default::default() };
+    }
     if !is_metadata_log(&body.topics) {
         let error_code = ErrorCode::UnknownTopicOrPartition;
         return answer(body.topics, |partition_index| PartitionDataResponse {

@@ -13,6 +13,7 @@ use ailurus_cluster::orders::Order;
 use ailurus_cluster::status::Presence;
 use ailurus_model::{NodeId, TopicIdPartition};
 use ailurus_rt as rt;
+use ailurus_security::acl::Operation;
 use ailurus_wire::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartition,
     ReassignablePartitionResponse, ReassignableTopicResponse,
@@ -38,6 +39,9 @@ const UNCLEAN: i8 = 1;
 const CANCEL_WAIT_MAX: Duration = Duration::from_secs(3);
 
 pub(crate) async fn elect_leaders(request: &mut Request, body: ElectLeadersRequest) -> ElectLeadersResponse {
+    if let Err(denial) = request.check_cluster(Operation::Alter) {
+        return denied_elections(request.version(), body, denial);
+    }
     let cluster = request.cluster();
     let mut response = ElectLeadersResponse::default();
     if !matches!(body.election_type, PREFERRED | UNCLEAN) {
@@ -64,6 +68,21 @@ pub(crate) async fn elect_leaders(request: &mut Request, body: ElectLeadersReque
     let result = |(topic, partition_result)| ReplicaElectionResult { topic, partition_result };
     response.replica_election_results = results.into_iter().map(result).collect();
     response
+}
+
+/// Returns the response in which the request and each partition that it names have an error.
+fn denied_elections(version: i16, body: ElectLeadersRequest, error_code: ErrorCode) -> ElectLeadersResponse {
+    let partition = |partition_id| PartitionResult { partition_id, error_code, error_message: None };
+    let topics = body.topic_partitions.into_iter().flatten().map(|topic| ReplicaElectionResult {
+        topic: topic.topic,
+        partition_result: topic.partitions.into_iter().map(partition).collect(),
+    });
+    ElectLeadersResponse {
+        // Version 0 has no field for this code.
+        error_code: if version >= 1 { error_code } else { ErrorCode::None },
+        replica_election_results: topics.collect(),
+        ..Default::default()
+    }
 }
 
 fn elected(cluster: &Cluster, body: ElectLeadersRequest) -> Vec<(Str, i32)> {
@@ -123,6 +142,9 @@ pub(crate) async fn alter_partition_reassignments(
     request: &mut Request,
     body: AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
+    if let Err(denial) = request.check_cluster(Operation::Alter) {
+        return denied_reassignments(body, denial);
+    }
     let change_factor = body.allow_replication_factor_change;
     let loads = outlook::loads(request.cluster()).await;
     let (mut responses, mut orders) = (Vec::new(), Vec::new());
@@ -146,6 +168,24 @@ pub(crate) async fn alter_partition_reassignments(
         allow_replication_factor_change: change_factor,
         error_message: None,
         responses,
+        ..Default::default()
+    }
+}
+
+/// Returns the response in which the request and each of its partitions have an error.
+fn denied_reassignments(
+    body: AlterPartitionReassignmentsRequest,
+    error_code: ErrorCode,
+) -> AlterPartitionReassignmentsResponse {
+    let partition = |partition: &ReassignablePartition| reassigned(partition.partition_index, Some((error_code, None)));
+    let topics = body.topics.into_iter().map(|topic| ReassignableTopicResponse {
+        name: topic.name,
+        partitions: topic.partitions.iter().map(partition).collect(),
+    });
+    AlterPartitionReassignmentsResponse {
+        error_code,
+        error_message: None,
+        responses: topics.collect(),
         ..Default::default()
     }
 }
@@ -210,6 +250,9 @@ pub(crate) async fn list_partition_reassignments(
     request: &mut Request,
     body: ListPartitionReassignmentsRequest,
 ) -> ListPartitionReassignmentsResponse {
+    if let Err(error_code) = request.check_cluster(Operation::Describe) {
+        return ListPartitionReassignmentsResponse { error_code, error_message: None, ..Default::default() };
+    }
     let (cluster, state) = (request.cluster(), request.cluster().state());
     let named = body
         .topics

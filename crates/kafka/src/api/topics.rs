@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use ailurus_cluster::Cluster;
 use ailurus_cluster::command::{Command, MorePartitions, Reply, TopicRef};
-use ailurus_cluster::plan::{NewTopic, TopicRefusal, bound_partitions};
+use ailurus_cluster::plan::{NewTopic, TopicRefusal, bound_partitions, check_name};
 use ailurus_cluster::state::is_internal;
 use ailurus_rt as rt;
+use ailurus_security::acl::{Operation, ResourceType};
 use ailurus_wire::create_partitions::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic, CreatePartitionsTopicResult,
 };
@@ -23,6 +24,9 @@ use crate::shard::KafkaShard;
 
 /// Sends a command about `count` topics or partitions, and returns the result for each.
 async fn submit(request: &Request, command: Command, count: usize) -> Vec<Result<TopicId, TopicRefusal>> {
+    if count == 0 {
+        return Vec::new();
+    }
     match request.submit(command).await {
         Ok(Reply::Topics(results)) => results,
         _ => vec![Err(TopicRefusal::Unavailable); count],
@@ -41,7 +45,12 @@ pub(crate) async fn create_topics(request: &mut Request, body: CreateTopicsReque
         let refusal = TopicRefusal::InvalidRequest("the topic is named more than once".into());
         response.topics.push(refused_topic(name, &refusal));
     }
-    for topic in body.topics.iter().filter(|topic| !twice.contains(&topic.name)) {
+    let mut topics: Vec<_> = body.topics.iter().filter(|topic| !twice.contains(&topic.name)).collect();
+    if !request.has_cluster_right(Operation::Create) {
+        let denied = request.take_denied(Operation::Create, ResourceType::Topic, &mut topics, |topic| &topic.name);
+        response.topics.extend(denied.into_iter().map(denied_topic));
+    }
+    for topic in topics {
         match new_topic(request.shard(), topic) {
             Ok(new) => wanted.push(new),
             Err(refusal) => response.topics.push(refused_topic(&topic.name, &refusal)),
@@ -57,10 +66,10 @@ pub(crate) async fn create_topics(request: &mut Request, body: CreateTopicsReque
     for (topic, result) in wanted.iter().zip(results) {
         let name = Str::from(topic.name.as_str());
         response.topics.push(match result {
-            Err(refusal) => refused_topic(&name, &refusal),
-            Ok(_) if body.validate_only => created_topic(&cluster, &name, topic, TopicId::NONE),
+            Err(refusal) => refused_topic(&name, &without_hidden_name(request, &name, refusal)),
+            Ok(_) if body.validate_only => created_topic(request, &name, topic, TopicId::NONE),
             Ok(id) if cluster.until_led(&topic.name, deadline - rt::now()).await => {
-                created_topic(&cluster, &name, topic, id)
+                created_topic(request, &name, topic, id)
             }
             Ok(_) => CreatableTopicResult {
                 name,
@@ -134,7 +143,30 @@ fn refused_topic(name: &Str, refusal: &TopicRefusal) -> CreatableTopicResult {
     CreatableTopicResult { name: name.clone(), error_code, error_message: text.map(Into::into), ..Default::default() }
 }
 
-fn created_topic(cluster: &Cluster, name: &Str, wanted: &NewTopic, id: TopicId) -> CreatableTopicResult {
+fn denied_topic(topic: &CreatableTopic) -> CreatableTopicResult {
+    let (error_code, error_message) = errors::fields(Some(errors::explained(ErrorCode::TopicAuthorizationFailed)));
+    CreatableTopicResult { name: topic.name.clone(), error_code, error_message, ..Default::default() }
+}
+
+/// Removes the name of a colliding topic from a refusal, unless the client may describe that topic.
+fn without_hidden_name(request: &Request, name: &str, refusal: TopicRefusal) -> TopicRefusal {
+    let state = request.cluster().state();
+    let is_visible = state.colliding(name).is_some_and(|other| request.may_see(ResourceType::Topic, &other.name));
+    match refusal {
+        TopicRefusal::InvalidName(_) if request.has_authorizer() && check_name(name).is_ok() && !is_visible => {
+            TopicRefusal::InvalidName(format!("topic '{name}' collides with another topic in metric names"))
+        }
+        refusal => refusal,
+    }
+}
+
+/// Returns the result for a new topic. Its settings and numbers need the right to describe them.
+fn created_topic(request: &Request, name: &Str, wanted: &NewTopic, id: TopicId) -> CreatableTopicResult {
+    let created = CreatableTopicResult { name: name.clone(), topic_id: id, error_message: None, ..Default::default() };
+    if !request.allows_quietly(Operation::DescribeConfigs, ResourceType::Topic, name) {
+        return CreatableTopicResult { topic_config_error_code: ErrorCode::TopicAuthorizationFailed, ..created };
+    }
+    let cluster = request.cluster();
     let settings = cluster.settings();
     let state = cluster.state();
     let counts = match state.topic(name) {
@@ -157,13 +189,10 @@ fn created_topic(cluster: &Cluster, name: &Str, wanted: &NewTopic, id: TopicId) 
     let overrides = ailurus_settings::TopicOverrides::parse(&wanted.configs).unwrap_or_default();
     let described = ailurus_settings::describe_topic(&overrides, &cluster.layers(), None);
     CreatableTopicResult {
-        name: name.clone(),
-        topic_id: id,
-        error_message: None,
         num_partitions: counts.0,
         replication_factor: counts.1 as i16,
         configs: Some(described.into_iter().map(config).collect()),
-        ..Default::default()
+        ..created
     }
 }
 
@@ -178,7 +207,7 @@ pub(crate) async fn delete_topics(request: &mut Request, body: DeleteTopicsReque
         let twice = topic.name.as_ref().is_some_and(|name| twice.contains(name));
         match topic_ref(&topic).filter(|_| !twice) {
             Some(reference) => accepted.push((topic, reference)),
-            None => response.responses.push(deleted(&cluster, &topic, ErrorCode::InvalidRequest)),
+            None => response.responses.push(deleted(request, &topic, ErrorCode::InvalidRequest)),
         }
     }
     if !cluster.settings().delete_topic_enable {
@@ -188,13 +217,24 @@ pub(crate) async fn delete_topics(request: &mut Request, body: DeleteTopicsReque
             _ => ErrorCode::TopicDeletionDisabled,
         };
         for (topic, _) in accepted {
-            response.responses.push(deleted(&cluster, &topic, disabled));
+            response.responses.push(deleted(request, &topic, disabled));
         }
         return response;
     }
+    if !request.has_cluster_right(Operation::Delete) {
+        // The name of an id must be known here. Its topic may have been created just now.
+        let is_unknown = |id| id != TopicId::NONE && cluster.state().topic_by_id(id).is_none();
+        if accepted.iter().any(|(topic, _)| is_unknown(topic.topic_id)) {
+            cluster.catch_up().await;
+        }
+        accepted.retain(|(topic, reference)| {
+            let checked = check_deletion(request, reference);
+            checked.map_err(|error_code| response.responses.push(deleted(request, topic, error_code))).is_ok()
+        });
+    }
     // The response contains the names of the topics. They must be looked up before the topics are
     // deleted.
-    let blanks: Vec<_> = accepted.iter().map(|(topic, _)| deleted(&cluster, topic, ErrorCode::None)).collect();
+    let blanks: Vec<_> = accepted.iter().map(|(topic, _)| deleted(request, topic, ErrorCode::None)).collect();
     let references: Vec<_> = accepted.into_iter().map(|(_, reference)| reference).collect();
     let count = references.len();
     let results = submit(request, Command::DeleteTopics(references), count).await;
@@ -222,10 +262,30 @@ fn topic_ref(topic: &DeleteTopicState) -> Option<TopicRef> {
     }
 }
 
-fn deleted(cluster: &Cluster, topic: &DeleteTopicState, error_code: ErrorCode) -> DeletableTopicResult {
-    let known = || cluster.state().topic_by_id(topic.topic_id).map(|topic| Str::from(&*topic.name));
+/// Checks the right to delete a topic. As in Kafka, a client that may describe a name is told that
+/// the topic does not exist, even if it may not delete it.
+fn check_deletion(request: &Request, reference: &TopicRef) -> Result<(), ErrorCode> {
+    let state = request.cluster().state();
+    match reference {
+        TopicRef::Id(id) => {
+            request.check_topic(Operation::Delete, &state.topic_by_id(*id).ok_or(ErrorCode::UnknownTopicId)?.name)
+        }
+        TopicRef::Name(name) => match request.check_topic(Operation::Delete, name) {
+            Ok(()) => request.check_topic(Operation::Describe, name),
+            Err(_) if request.may_see(ResourceType::Topic, name) && state.topic(name).is_none() => {
+                Err(ErrorCode::UnknownTopicOrPartition)
+            }
+            denied => denied,
+        },
+    }
+}
+
+/// Returns the result for an entry. The name of an id is added if the client may describe it.
+fn deleted(request: &Request, topic: &DeleteTopicState, error_code: ErrorCode) -> DeletableTopicResult {
+    let known = request.cluster().state().topic_by_id(topic.topic_id).map(|topic| Str::from(&*topic.name));
+    let known = known.filter(|name| request.may_see(ResourceType::Topic, name));
     DeletableTopicResult {
-        name: topic.name.clone().or_else(known),
+        name: topic.name.clone().or(known),
         topic_id: topic.topic_id,
         error_code,
         error_message: error_code.is_error().then(|| Str::from_static(error_code.message())),
@@ -240,10 +300,14 @@ pub(crate) async fn create_partitions(
     let deadline = request.deadline(body.timeout_ms);
     let twice = repeated(body.topics.iter().map(|topic| topic.name.clone()));
     let mut response = CreatePartitionsResponse::default();
-    let wanted: Vec<_> = body.topics.into_iter().filter(|topic| !twice.contains(&topic.name)).collect();
+    let mut wanted: Vec<_> = body.topics.into_iter().filter(|topic| !twice.contains(&topic.name)).collect();
     for name in &twice {
         let refusal = TopicRefusal::InvalidRequest("the topic is named more than once".into());
         response.results.push(partitions_result(name, Err(refusal)));
+    }
+    for topic in request.take_denied(Operation::Alter, ResourceType::Topic, &mut wanted, |topic| &topic.name) {
+        let error_code = ErrorCode::TopicAuthorizationFailed;
+        response.results.push(CreatePartitionsTopicResult { name: topic.name, error_code, error_message: None });
     }
     let mut legal = Vec::new();
     let mut more: Vec<MorePartitions> = Vec::new();

@@ -1,15 +1,17 @@
 //! Handles the requests with which producers begin and end transactions, and those with which
-//! operators inspect and abort them. This module checks which partitions exist, and translates. The
-//! transaction coordinator does everything else.
+//! operators inspect and abort them. This module checks the client's rights and which partitions
+//! exist, and translates. The transaction coordinator does everything else.
 
 use std::collections::BTreeSet;
 
 use ailurus_cluster::OFFSETS_TOPIC;
+use ailurus_cluster::state::is_internal;
 use ailurus_coordinator::Pattern;
 use ailurus_coordinator::transaction::{
     Enlist, Enlistment, Partitions, Producer, Transaction, TransactionError, TransactionFilter, TransactionVersion,
 };
 use ailurus_partition::Outcome;
+use ailurus_security::acl::{Operation, ResourceType};
 use ailurus_wire::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use ailurus_wire::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
@@ -73,13 +75,16 @@ pub(crate) async fn add_partitions_to_txn(
     body: AddPartitionsToTxnRequest,
 ) -> AddPartitionsToTxnResponse {
     let topics = distinct(body.v3_and_below_topics.into_iter().map(|topic| (topic.name, topic.partitions)));
+    let right = request.check_transactional_id(Operation::Write, &body.v3_and_below_transactional_id);
+    let rights: Vec<_> = topics.iter().map(|(topic, _)| right.and_then(|()| check_addition(request, topic))).collect();
+    let is_allowed = right.is_ok() && rights.iter().all(Result::is_ok);
     let missing = |topic: &str, number| partitions::find(request.cluster(), topic, number).err();
     let all_exist = || topics.iter().all(|(topic, numbers)| numbers.iter().all(|it| missing(topic, *it).is_none()));
     // A partition may just have been created through another broker.
-    if !all_exist() {
+    if is_allowed && !all_exist() {
         request.cluster().catch_up().await;
     }
-    let error_code = if all_exist() {
+    let error_code = if is_allowed && all_exist() {
         let producer = Producer { id: body.v3_and_below_producer_id, epoch: body.v3_and_below_producer_epoch };
         let named = topics.iter().filter(|(_, numbers)| !numbers.is_empty());
         let named = named.map(|(topic, numbers)| (topic.to_string(), numbers.iter().copied().collect()));
@@ -87,10 +92,10 @@ pub(crate) async fn add_partitions_to_txn(
     } else {
         ErrorCode::OperationNotAttempted
     };
-    let result = |(name, numbers): &(Str, Vec<i32>)| {
+    let result = |((name, numbers), right): (&(Str, Vec<i32>), Result<(), ErrorCode>)| {
         let partition = |number: &i32| AddPartitionsToTxnPartitionResult {
             partition_index: *number,
-            partition_error_code: missing(name, *number).unwrap_or(error_code),
+            partition_error_code: right.err().or_else(|| missing(name, *number)).unwrap_or(error_code),
         };
         AddPartitionsToTxnTopicResult {
             name: name.clone(),
@@ -98,12 +103,25 @@ pub(crate) async fn add_partitions_to_txn(
         }
     };
     AddPartitionsToTxnResponse {
-        results_by_topic_v3_and_below: topics.iter().map(result).collect(),
+        results_by_topic_v3_and_below: topics.iter().zip(rights).map(result).collect(),
         ..Default::default()
     }
 }
 
+/// Checks that the client may add a topic to a transaction. As in Kafka, nobody may add an internal
+/// one: that would bypass the right on the group.
+fn check_addition(request: &Request, topic: &str) -> Result<(), ErrorCode> {
+    match is_internal(topic) {
+        true => Err(ErrorCode::TopicAuthorizationFailed),
+        false => request.check_topic(Operation::Write, topic),
+    }
+}
+
 pub(crate) async fn add_offsets_to_txn(request: &mut Request, body: AddOffsetsToTxnRequest) -> AddOffsetsToTxnResponse {
+    let right = request.check_transactional_id(Operation::Write, &body.transactional_id);
+    if let Err(error_code) = right.and_then(|()| request.check_group(Operation::Read, &body.group_id)) {
+        return AddOffsetsToTxnResponse { error_code, ..Default::default() };
+    }
     // Producers look for the coordinator of the group only after this request.
     if request.groups().partition_of(&body.group_id).is_none() {
         super::find_coordinator::create_internal(request, request.cluster().offsets_topic()).await;
@@ -129,6 +147,9 @@ async fn add(request: &Request, id: &str, producer: Producer, partitions: Partit
 }
 
 pub(crate) async fn end_txn(request: &mut Request, body: EndTxnRequest) -> EndTxnResponse {
+    if let Err(error_code) = request.check_transactional_id(Operation::Write, &body.transactional_id) {
+        return EndTxnResponse { error_code, ..Default::default() };
+    }
     if body.transactional_id.is_empty() {
         return EndTxnResponse { error_code: ErrorCode::InvalidRequest, ..Default::default() };
     }
@@ -150,14 +171,23 @@ fn outcome(commits: bool) -> Outcome {
 }
 
 pub(crate) async fn write_txn_markers(request: &mut Request, body: WriteTxnMarkersRequest) -> WriteTxnMarkersResponse {
+    // Kafka's brokers have the second right, and operators who abort a transaction have the first.
+    let right = match request.has_cluster_right(Operation::Alter) {
+        true => Ok(()),
+        false => request.check_cluster(Operation::ClusterAction),
+    };
     let mut markers = Vec::new();
     for marker in body.markers {
-        markers.push(write_marker(request, marker).await);
+        markers.push(write_marker(request, right, marker).await);
     }
     WriteTxnMarkersResponse { markers }
 }
 
-async fn write_marker(request: &Request, marker: WritableTxnMarker) -> WritableTxnMarkerResult {
+async fn write_marker(
+    request: &Request,
+    right: Result<(), ErrorCode>,
+    marker: WritableTxnMarker,
+) -> WritableTxnMarkerResult {
     let producer = Producer { id: marker.producer_id, epoch: marker.producer_epoch };
     let find = |topic: &str, number| match producer.id >= 0 && producer.epoch >= 0 {
         true => partitions::find(request.cluster(), topic, number),
@@ -165,7 +195,7 @@ async fn write_marker(request: &Request, marker: WritableTxnMarker) -> WritableT
     };
     let mut topics = Vec::new();
     for (name, numbers) in distinct(marker.topics.into_iter().map(|topic| (topic.name, topic.partition_indexes))) {
-        let found: Vec<_> = numbers.iter().map(|number| find(&name, *number)).collect();
+        let found: Vec<_> = numbers.iter().map(|number| right.and_then(|()| find(&name, *number))).collect();
         let existing = found.iter().flatten().copied().collect();
         let (transactions, outcome) = (request.transactions(), outcome(marker.transaction_result));
         let mut written =
@@ -206,7 +236,8 @@ pub(crate) async fn list_transactions(
         false => request.transactions().list(filter).await,
     };
     match listed {
-        Ok(listed) => {
+        Ok(mut listed) => {
+            request.retain_visible(ResourceType::TransactionalId, &mut listed, |(id, ..)| id);
             let states = listed.into_iter().map(|(id, producer_id, state)| list_transactions::TransactionState {
                 transactional_id: id.into(),
                 producer_id,
@@ -228,15 +259,23 @@ pub(crate) async fn describe_transactions(
 ) -> DescribeTransactionsResponse {
     let mut transaction_states = Vec::new();
     for transactional_id in once(body.transactional_ids, Str::clone) {
-        let found = match request.transactions().partition_of(&transactional_id) {
-            _ if transactional_id.is_empty() => Err(ErrorCode::InvalidRequest),
-            None => Err(ErrorCode::TransactionalIdNotFound),
-            Some(_) => request.transactions().describe(transactional_id.to_string()).await.map_err(why_not_described),
-        };
+        let found = describe(request, &transactional_id).await;
         let state = found.map_or_else(|error_code| TransactionState { error_code, ..Default::default() }, described);
         transaction_states.push(TransactionState { transactional_id, ..state });
     }
     DescribeTransactionsResponse { transaction_states, ..Default::default() }
+}
+
+/// Returns a transaction without the topics that the client may not describe.
+async fn describe(request: &Request, id: &str) -> Result<Transaction, ErrorCode> {
+    request.check_transactional_id(Operation::Describe, id)?;
+    if id.is_empty() {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    request.transactions().partition_of(id).ok_or(ErrorCode::TransactionalIdNotFound)?;
+    let mut transaction = request.transactions().describe(id.to_owned()).await.map_err(why_not_described)?;
+    transaction.partitions.retain(|topic, _| request.may_see(ResourceType::Topic, topic));
+    Ok(transaction)
 }
 
 fn why_not_described(error: TransactionError) -> ErrorCode {

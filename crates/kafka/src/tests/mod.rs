@@ -9,6 +9,8 @@ mod brokers;
 mod caching;
 mod clients;
 mod cluster;
+mod denials;
+mod denials_in_groups;
 mod failures;
 mod fetch;
 mod groups;
@@ -23,6 +25,7 @@ mod sockets;
 mod telemetry;
 mod transactions;
 mod trio;
+mod user;
 
 use std::net::Ipv4Addr;
 use std::rc::Rc;

@@ -76,6 +76,7 @@ impl ClassicGroup {
             protocol_type: self.protocol_type.clone(),
             protocol_name: self.protocol.clone(),
             assignment: member.map(|member| member.assignment.clone()).unwrap_or_default(),
+            is_computed: false,
         }
     }
 

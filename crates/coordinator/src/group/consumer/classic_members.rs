@@ -133,6 +133,7 @@ impl ConsumerGroup {
             protocol_type: Some(subscription::CONSUMER.to_owned()),
             protocol_name: Some(protocol.name.clone()),
             assignment: classic_assignment(member, &protocol.metadata, cx.catalog),
+            is_computed: true,
         };
         self.deadlines.clear(&id, Why::NotSynced);
         self.start_session(cx, &id);
@@ -204,7 +205,7 @@ pub(super) fn classic_profile(request: &JoinRequest, subscription: ClassicSubscr
         rack_id: subscription.rack,
         client_id: request.client_id.clone(),
         client_host: request.client_host.clone(),
-        subscription: Rc::new(Subscription { names: subscription.topics, regex: None }),
+        subscription: Rc::new(Subscription { names: subscription.topics, ..Subscription::default() }),
         rebalance_timeout_ms: if rebalance_timeout_ms < 0 { session_timeout_ms } else { rebalance_timeout_ms },
         assignor: None,
         classic: Some(ClassicProfile { session_timeout_ms, protocols: request.protocols.clone() }),

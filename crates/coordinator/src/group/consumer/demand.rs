@@ -1,17 +1,21 @@
 //! The demand of a consumer group: its members, and their subscribed topics that exist.
 //! The target assignment is a function of the demand and the previous assignment.
+//!
+//! The stored matches of a regular expression do not depend on rights. They are filtered here, for
+//! each principal. A change of rights therefore changes the demand like a new or deleted topic.
 
 use std::hash::Hasher;
 use std::rc::Rc;
 
 use ailurus_base::HashMap;
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
+use ailurus_security::acl::Caller;
 use siphasher::sip::SipHasher13;
 
 use crate::assignor::{Assignor, Place, Problem};
 use crate::catalog::Catalog;
 use crate::config::GroupConfig;
-use crate::format::consumer::{ConsumerRecord, Subscription};
+use crate::format::consumer::{ConsumerRecord, Profile};
 use crate::group::consumer::stored::{Member, Stored};
 
 /// The demand, as described in the [module documentation](self).
@@ -46,14 +50,22 @@ impl<'a> Demand<'a> {
         for (_, member) in &members {
             let subscription = &member.profile().subscription;
             let class = classes.entry(Rc::as_ptr(subscription));
-            let class = *class.or_insert_with(|| demand.add_class(stored, subscription, catalog));
+            let class = *class.or_insert_with(|| demand.add_class(stored, member.profile(), catalog));
             demand.problem.members.push(class);
         }
         Demand { members, ..demand }
     }
 
-    fn add_class(&mut self, stored: &'a Stored, subscription: &'a Subscription, catalog: &dyn Catalog) -> usize {
-        let mut topics: Vec<usize> = stored.topics_of(subscription).filter_map(|it| self.number(it, catalog)).collect();
+    /// Adds the class of the members with the subscription of `first`. Its address stands for all
+    /// of them, so that the number of checks does not grow with the number of members.
+    fn add_class(&mut self, stored: &'a Stored, first: &'a Profile, catalog: &dyn Catalog) -> usize {
+        let (subscription, host) = (&first.subscription, first.client_host.trim_start_matches('/').parse().ok());
+        let is_visible = |topic: &&String| match &subscription.principal {
+            Some(principal) => host.is_some_and(|host| catalog.may_describe(Caller { principal, host }, topic)),
+            None => true,
+        };
+        let names = subscription.names.iter().chain(stored.matches_of(subscription).filter(is_visible));
+        let mut topics: Vec<usize> = names.filter_map(|it| self.number(it, catalog)).collect();
         topics.sort_unstable();
         topics.dedup();
         self.class_hashes.push(topics.iter().fold(0, |sum, topic| sum.wrapping_add(self.topics[*topic].1)));

@@ -3,6 +3,8 @@
 
 use std::rc::Rc;
 
+use ailurus_security::Principal;
+
 use crate::config::GroupConfig;
 use crate::consumer_request::{
     AWAY_EPOCH, ConsumerHeartbeat, ConsumerHeartbeatReply, GroupRefusal, JOIN_EPOCH, LEAVE_EPOCH,
@@ -41,6 +43,7 @@ impl ConsumerHeartbeat {
                 "a member that joins must send an empty list of partitions",
             ),
             (!ids.into_iter().chain(optional).chain(names()).all(|it| string_fits(it)), "a string is too long"),
+            (self.principal.as_ref().is_some_and(|it| !string_fits(it.as_str())), "the principal is too long"),
             (names().map(String::len).sum::<usize>() > NAMES_BYTES_MAX, "the subscription is too large"),
         ];
         if let Some((_, problem)) = problems.into_iter().find(|(applies, _)| *applies) {
@@ -191,7 +194,12 @@ impl ConsumerGroup {
                 Pattern::compile(regex)
                     .map_err(|why| GroupRefusal::new(CoordinatorError::InvalidRegularExpression, why))?;
             }
-            subscription = Rc::new(Subscription { names, regex });
+            subscription = Rc::new(Subscription { names, regex, principal: None });
+        }
+        // An authorizer may have been switched on since the member subscribed.
+        let principal = request.principal.as_ref().filter(|_| subscription.regex.is_some()).map(Principal::as_str);
+        if subscription.principal.as_deref() != principal {
+            Rc::make_mut(&mut subscription).principal = principal.map(str::to_owned);
         }
         Ok(Profile {
             instance_id: request.instance_id.take().or(before.instance_id),

@@ -98,7 +98,8 @@ pub(super) fn names_bytes(names: &BTreeSet<String>, regex: &str) -> u64 {
 }
 
 fn subscription_bytes(subscription: &Subscription) -> u64 {
-    names_bytes(&subscription.names, subscription.regex.as_deref().unwrap_or_default())
+    let principal = subscription.principal.as_ref().map_or(0, String::len);
+    names_bytes(&subscription.names, subscription.regex.as_deref().unwrap_or_default()) + principal as u64
 }
 
 /// Returns the memory that is counted for each member with this subscription, in bytes. The members
@@ -172,8 +173,14 @@ impl Stored {
 
     /// Iterates over the names of the topics of a subscription. A name may occur twice.
     pub(super) fn topics_of<'a>(&'a self, subscription: &'a Subscription) -> impl Iterator<Item = &'a String> {
+        subscription.names.iter().chain(self.matches_of(subscription))
+    }
+
+    /// Iterates over the names that match the expression of a subscription, whatever the rights of
+    /// its principal.
+    pub(super) fn matches_of(&self, subscription: &Subscription) -> impl Iterator<Item = &String> + use<'_> {
         let matches = subscription.regex.as_ref().and_then(|regex| self.matches.get(regex));
-        subscription.names.iter().chain(matches.into_iter().flat_map(|matches| &matches.topics))
+        matches.into_iter().flat_map(|matches| &matches.topics)
     }
 
     /// Returns true if a member consumes the partition or has yet to give it up.

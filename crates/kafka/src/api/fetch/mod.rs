@@ -12,6 +12,9 @@
 //!
 //! A fetch that waits has released its frame. It keeps copies of the data that it needs, and memory
 //! is granted for them.
+//!
+//! Rights are checked with each request, for all partitions of its session. They are checked again
+//! before the response if the cluster's state has changed while the fetch waited.
 
 pub(crate) mod calls;
 mod locality;
@@ -23,9 +26,12 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_base::HashMap;
 use ailurus_cluster::Cluster;
+use ailurus_cluster::state::Topic;
 use ailurus_model::{PartitionId, ShardId, TopicIdPartition};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
+use ailurus_security::acl::Operation;
 use ailurus_wire::fetch::{
     AbortedTransaction, EpochEndOffset, FetchRequest, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch,
     NodeEndpoint, PartitionData,
@@ -68,18 +74,29 @@ struct Item {
     wish: Wish,
 }
 
+impl Item {
+    /// Returns whether the client has no right to the partition. Nobody has one to an unknown id.
+    fn lacks_right(&self) -> bool {
+        matches!(self.target, Err(ErrorCode::TopicAuthorizationFailed | ErrorCode::UnknownTopicId))
+    }
+}
+
 /// Handles a fetch request. Returns `None` if the connection must be closed, because there is no
 /// memory for a waiting fetch and earlier responses were not sent in time.
 pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<FetchResponse> {
     let shard = request.shard().clone();
     let limits = Limits::of(&body, shard.settings().fetch_max_bytes as usize);
     let locality = Locality::of(shard.cluster(), &body.rack_id, &request.listener().name);
-    let begun = begin(&shard, request.version(), body);
-    let fetchable = match begun {
+    let is_replica = body.replica_id >= 0 || body.replica_state.replica_id >= 0;
+    let mut fetchable = match begin(request, body) {
         Ok(fetchable) => fetchable,
         Err(error_code) => return Some(FetchResponse { error_code, ..Default::default() }),
     };
-    let items = plan(shard.cluster(), &fetchable);
+    let (items, planned_at) = (plan(request, &fetchable, is_replica), shard.cluster().state().revision());
+    // A client without rights must not take the sessions of others.
+    if request.has_authorizer() && items.iter().all(Item::lacks_right) {
+        shard.sessions().end(std::mem::take(&mut fetchable.session));
+    }
     let bytes = request.client_id().len() as u64 + kept_bytes(&items);
     let kept = shard.admission().for_waits().try_acquire(bytes);
     let mut limits = if kept.is_some() { limits } else { limits.waiting_at_most(WAIT_WITHOUT_MEMORY) };
@@ -91,7 +108,7 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
     rt::timeout(stay, request.until_next()).await.ok()?;
     loop {
         let (begun, relocations) = (rt::now(), shard.cluster().relocations());
-        let (reads, held) = read_at_owners(&shard, &items, limits, &locality).await;
+        let (mut reads, held) = read_at_owners(&shard, &items, limits, &locality).await;
         let not_led = items.iter().zip(&reads).filter(|(_, read)| read.error == ErrorCode::NotLeaderOrFollower);
         let not_led: Vec<_> = not_led.filter_map(|(item, _)| item.target.ok()).collect();
         if !not_led.is_empty() {
@@ -100,6 +117,9 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
                 continue;
             }
             Box::pin(until_succeeded(shard.cluster(), not_led)).await;
+        }
+        if request.has_authorizer() && shard.cluster().state().revision() != planned_at {
+            withhold_denied(&plan(request, &fetchable, is_replica), &mut reads);
         }
         request.hold(held);
         return Some(respond(request, &fetchable, &items, trimmed(reads, limits.max_bytes), limits.read_committed));
@@ -139,11 +159,12 @@ impl Limits {
 
 /// Applies the request to its fetch session, and returns the partitions to fetch. Nothing of the
 /// request's frame is kept.
-fn begin(shard: &KafkaShard, version: i16, body: FetchRequest) -> Result<Fetchable, ErrorCode> {
-    let asked = Asked { id: body.session_id, epoch: if version < 7 { -1 } else { body.session_epoch } };
+fn begin(request: &Request, body: FetchRequest) -> Result<Fetchable, ErrorCode> {
+    let (version, principal) = (request.version(), &*request.origin().principal());
+    let asked = Asked { principal, id: body.session_id, epoch: if version < 7 { -1 } else { body.session_epoch } };
     let new_id = || (rt::random_u64() & i32::MAX as u64) as i32;
     let (wishes, forgotten) = wishes(&body, version >= 13);
-    shard.sessions().begin(asked, wishes, &forgotten, rt::now(), new_id)
+    request.shard().sessions().begin(asked, wishes, &forgotten, rt::now(), new_id)
 }
 
 /// Returns the wanted partitions and the forgotten ones. The topic names of the wanted partitions
@@ -185,23 +206,52 @@ fn kept_bytes(items: &[Item]) -> u64 {
     items.iter().map(bytes).sum()
 }
 
-fn plan(cluster: &Cluster, fetchable: &Fetchable) -> Vec<Item> {
-    let state = cluster.state();
-    let item = |(key, wish): &(Key, Wish)| {
-        let (topic, unknown) = match &key.0 {
-            TopicKey::Name(name) => (state.topic(name), ErrorCode::UnknownTopicOrPartition),
-            TopicKey::Id(id) => (state.topic_by_id(*id), ErrorCode::UnknownTopicId),
-        };
-        let target = match topic {
-            None => Err(unknown),
-            Some(topic) if !(0..topic.partitions.len() as i32).contains(&key.1) => {
-                Err(ErrorCode::UnknownTopicOrPartition)
+/// Finds the partitions that the client may read. As in Kafka, a client that claims to be a replica
+/// needs a right on the cluster in place of those on the topics.
+fn plan(request: &Request, fetchable: &Fetchable, is_replica: bool) -> Vec<Item> {
+    let state = request.cluster().state();
+    let as_replica = is_replica.then(|| request.allows_cluster(Operation::ClusterAction));
+    let find = |key: &TopicKey| -> Result<&Topic, ErrorCode> {
+        let (name, topic) = match key {
+            _ if as_replica == Some(false) => return Err(ErrorCode::TopicAuthorizationFailed),
+            TopicKey::Name(name) => (name.as_str(), state.topic(name)),
+            TopicKey::Id(id) => {
+                state.topic_by_id(*id).map(|it| (&*it.name, Some(it))).ok_or(ErrorCode::UnknownTopicId)?
             }
-            Some(topic) => Ok(topic.partition(PartitionId(key.1))),
         };
-        Item { key: key.clone(), target, wish: *wish }
+        if !is_replica {
+            request.check_topic(Operation::Read, name)?;
+        }
+        topic.ok_or(ErrorCode::UnknownTopicOrPartition)
     };
-    fetchable.partitions.iter().map(item).collect()
+    // In a session, the partitions of a topic do not stay together.
+    let mut found = (fetchable.incremental && request.has_authorizer()).then(HashMap::default);
+    let mut items = Vec::with_capacity(fetchable.partitions.len());
+    for run in fetchable.partitions.chunk_by(|((one, _), _), ((next, _), _)| one == next) {
+        let ((key, _), _) = &run[0];
+        let topic = found.as_mut().map_or_else(|| find(key), |found| *found.entry(key).or_insert_with(|| find(key)));
+        let target = |topic: &Topic, number| match (0..topic.partitions.len() as i32).contains(&number) {
+            true => Ok(topic.partition(PartitionId(number))),
+            false => Err(ErrorCode::UnknownTopicOrPartition),
+        };
+        let item = |(key, wish): &(Key, Wish)| Item {
+            key: key.clone(),
+            target: topic.and_then(|topic| target(topic, key.1)),
+            wish: *wish,
+        };
+        items.extend(run.iter().map(item));
+    }
+    items
+}
+
+/// Replaces the reads of the partitions to which the client has lost its right. `items` is a new
+/// plan of the same partitions.
+fn withhold_denied(items: &[Item], reads: &mut [PartitionRead]) {
+    for (item, read) in items.iter().zip(reads) {
+        if let Err(denial @ ErrorCode::TopicAuthorizationFailed) = item.target {
+            *read = PartitionRead::failed(denial);
+        }
+    }
 }
 
 /// The partitions that one shard owns, with their places in the request, and what the client wants

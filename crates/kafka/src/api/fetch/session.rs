@@ -6,6 +6,7 @@
 //! - If a request names a session that is not in the cache, it gets an error on which clients begin
 //!   a new session. The session may belong to another shard, may have been evicted, or may be from
 //!   before a restart.
+//! - A session belongs to the principal that has begun it. For all others, it does not exist.
 //! - If the cache is full and holds no old session, a fetch is answered without a session. Clients
 //!   accept that.
 //! - The cache limits both the number of sessions and the number of their partitions. A single
@@ -19,6 +20,7 @@ use std::time::Duration;
 use ailurus_base::HashMap;
 use ailurus_cluster::plan::TOPIC_NAME_MAX;
 use ailurus_rt::Instant;
+use ailurus_security::Principal;
 use ailurus_wire::{ErrorCode, Str, TopicId};
 
 /// A session that was used within this time is not evicted for a new one (Kafka's
@@ -64,6 +66,7 @@ struct Entry {
 }
 
 struct Session {
+    principal: Principal,
     epoch: i32,
     partitions: HashMap<Key, Entry>,
     /// The order in which partitions are served. Partitions that returned records move to the end,
@@ -81,9 +84,10 @@ pub(crate) struct Sessions {
     by_id: HashMap<i32, Session>,
 }
 
-/// The session id and epoch of a request.
+/// The principal, the session id and the epoch of a request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asked {
+pub(crate) struct Asked<'a> {
+    pub(crate) principal: &'a Principal,
     pub(crate) id: i32,
     pub(crate) epoch: i32,
 }
@@ -116,7 +120,7 @@ impl Sessions {
     /// Applies a request to its session and returns the partitions to fetch.
     pub(crate) fn begin(
         &mut self,
-        asked: Asked,
+        asked: Asked<'_>,
         wishes: Vec<(Key, Wish)>,
         forgotten: &[Key],
         now: Instant,
@@ -127,9 +131,11 @@ impl Sessions {
         }
         // Epoch 0 begins a new session, and epoch -1 uses none. Both end the session that the
         // request names.
-        self.end(asked.id);
+        if self.by_id.get(&asked.id).is_some_and(|session| session.principal == *asked.principal) {
+            self.end(asked.id);
+        }
         let session = match asked.epoch {
-            0 if !wishes.is_empty() => self.open(&wishes, now, new_id),
+            0 if !wishes.is_empty() => self.open(asked.principal, &wishes, now, new_id),
             _ => 0,
         };
         Ok(Fetchable { session, incremental: false, partitions: wishes })
@@ -137,12 +143,13 @@ impl Sessions {
 
     fn go_on(
         &mut self,
-        asked: Asked,
+        asked: Asked<'_>,
         wishes: Vec<(Key, Wish)>,
         forgotten: &[Key],
         now: Instant,
     ) -> Result<Fetchable, ErrorCode> {
-        let session = self.by_id.get_mut(&asked.id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let session = self.by_id.get_mut(&asked.id).filter(|session| session.principal == *asked.principal);
+        let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if session.epoch != asked.epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
@@ -171,13 +178,20 @@ impl Sessions {
         Ok(Fetchable { session: asked.id, incremental: true, partitions })
     }
 
-    fn end(&mut self, id: i32) -> bool {
+    /// Ends a session. Returns whether it existed.
+    pub(crate) fn end(&mut self, id: i32) -> bool {
         let ended = self.by_id.remove(&id);
         self.partitions -= ended.as_ref().map_or(0, |session| session.order.len());
         ended.is_some()
     }
 
-    fn open(&mut self, wishes: &[(Key, Wish)], now: Instant, mut new_id: impl FnMut() -> i32) -> i32 {
+    fn open(
+        &mut self,
+        principal: &Principal,
+        wishes: &[(Key, Wish)],
+        now: Instant,
+        mut new_id: impl FnMut() -> i32,
+    ) -> i32 {
         if wishes.len() > self.partitions_max {
             return 0;
         }
@@ -190,7 +204,13 @@ impl Sessions {
         while id <= 0 || self.by_id.contains_key(&id) {
             id = new_id();
         }
-        let mut session = Session { epoch: 1, partitions: HashMap::default(), order: Vec::new(), last_used: now };
+        let mut session = Session {
+            principal: principal.clone(),
+            epoch: 1,
+            partitions: HashMap::default(),
+            order: Vec::new(),
+            last_used: now,
+        };
         session.wish(wishes.iter().cloned());
         self.partitions += session.order.len();
         self.by_id.insert(id, session);
@@ -301,7 +321,13 @@ mod tests {
             next += 1;
             next
         };
-        let fetchable = sessions.begin(Asked { id, epoch }, wishes(partitions), &forgotten, now, new_id)?;
+        let fetchable = sessions.begin(
+            Asked { principal: &Principal::ANONYMOUS, id, epoch },
+            wishes(partitions),
+            &forgotten,
+            now,
+            new_id,
+        )?;
         Ok((fetchable.session, fetchable.partitions.iter().map(|(key, _)| key.1).collect()))
     }
 
@@ -378,7 +404,9 @@ mod tests {
         let frame = bytes::Bytes::from(b"a frame with a long name in it".to_vec());
         let topic = TopicKey::Name(Str::from_utf8(frame.slice(15..24)).expect("it is text"));
         let wishes = (0..3).map(|partition| ((topic.clone(), partition), wish(0))).collect();
-        sessions.begin(Asked { id: 0, epoch: 0 }, wishes, &[], NOW, || 1).expect("a new session");
+        sessions
+            .begin(Asked { principal: &Principal::ANONYMOUS, id: 0, epoch: 0 }, wishes, &[], NOW, || 1)
+            .expect("a new session");
         let address = |(key, _): &Key| match key {
             TopicKey::Name(name) => name.as_str().as_ptr(),
             TopicKey::Id(_) => panic!("it has a name"),
@@ -393,7 +421,7 @@ mod tests {
         let mut sessions = Sessions::new(4, u64::MAX);
         begin(&mut sessions, (0, 0), &[1], &[], NOW).expect("a new session");
         let by_id = vec![((TopicKey::Id(TopicId(7)), 1), wish(0))];
-        let asked = Asked { id: 1, epoch: 1 };
+        let asked = Asked { principal: &Principal::ANONYMOUS, id: 1, epoch: 1 };
         assert_eq!(sessions.begin(asked, by_id, &[], NOW, || 9), Err(ErrorCode::FetchSessionTopicIdError));
     }
 

@@ -3,8 +3,9 @@
 use ailurus_cluster::Cluster;
 use ailurus_model::{Acks, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::{Refusal, Verified};
-use ailurus_record::{Codec, Limits, VerifiedBatch, Workspace, verify_in};
+use ailurus_record::{BatchHeader, Codec, Limits, VerifiedBatch, Workspace, verify_in};
 use ailurus_rt::{self as rt, Permit};
+use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::{ProduceRequest, ProduceResponse};
 use bytes::Bytes;
@@ -21,22 +22,25 @@ pub(crate) struct Item {
     pub(crate) verified: Option<Box<Verified>>,
 }
 
-/// Verifies all batches. Enters the refused ones in `response` and returns the others.
+/// Checks the client's rights and verifies all batches. Enters the refused ones in `response` and
+/// returns the others.
 pub(crate) async fn accept(
     request: &Request,
     body: ProduceRequest,
+    transactional_id: Option<&str>,
     acks: Option<Acks>,
     response: &mut ProduceResponse,
 ) -> Vec<Item> {
     let cluster = request.cluster();
     let mut items = Vec::new();
+    let may_transact = transactional_id.map_or(Ok(()), |id| check_transaction(request, id, &body));
     for (topic, data) in body.topic_data.into_iter().enumerate() {
-        let found = topic_for(cluster, request, &data.name, data.topic_id);
+        let found = may_transact.and_then(|()| topic_for(cluster, request, &data.name, data.topic_id));
         for (partition, data) in data.partition_data.into_iter().enumerate() {
             let place = (topic, partition);
             let accepted = match acks {
-                None => Err(Failure::of(ErrorCode::InvalidRequiredAcks)),
-                Some(_) => accept_batch(request.version(), &found, data.index, data.records).await,
+                None if !is_denied(&found) => Err(Failure::of(ErrorCode::InvalidRequiredAcks)),
+                _ => accept_batch(request.version(), &found, data.index, data.records).await,
             };
             match accepted {
                 Ok((target, batch)) => items.push(Item { place, target, batch, verified: None }),
@@ -50,6 +54,21 @@ pub(crate) async fn accept(
     items
 }
 
+/// Checks the right on the transactional id, if any batch belongs to a transaction. As in Kafka, a
+/// denial concerns all partitions of the request.
+fn check_transaction(request: &Request, id: &str, body: &ProduceRequest) -> Result<(), ErrorCode> {
+    let partitions = body.topic_data.iter().flat_map(|topic| &topic.partition_data);
+    let mut headers = partitions.filter_map(|partition| BatchHeader::parse(partition.records.as_ref()?).ok());
+    match headers.any(|header| header.is_transactional()) {
+        true => request.check_transactional_id(Operation::Write, id),
+        false => Ok(()),
+    }
+}
+
+fn is_denied(found: &Result<Target, ErrorCode>) -> bool {
+    matches!(found, Err(ErrorCode::TopicAuthorizationFailed | ErrorCode::TransactionalIdAuthorizationFailed))
+}
+
 /// The properties of a topic that are needed to accept a batch for it.
 struct Target {
     topic: TopicId,
@@ -58,13 +77,15 @@ struct Target {
     bytes_max: usize,
 }
 
-/// Finds the topic by its name, or from version 13 on by its id.
+/// Finds the topic by its name, or from version 13 on by its id, if the client may write to it.
 fn topic_for(cluster: &Cluster, request: &Request, name: &str, id: TopicId) -> Result<Target, ErrorCode> {
     let state = cluster.state();
     let topic = match request.version() {
-        ..13 => state.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition)?,
-        _ => state.topic_by_id(id).ok_or(ErrorCode::UnknownTopicId)?,
+        ..13 => state.topic(name),
+        _ => Some(state.topic_by_id(id).ok_or(ErrorCode::UnknownTopicId)?),
     };
+    request.check_topic(Operation::Write, topic.map_or(name, |topic| &topic.name))?;
+    let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     // As in Kafka, only clients with this client id, which Kafka's own tools use, may write to
     // internal topics.
     if topic.is_internal() && request.client_id() != "__admin_client" {

@@ -15,7 +15,7 @@ use ailurus_wire::share_acknowledge::{
     ShareAcknowledgeResponse, ShareAcknowledgeTopicResponse,
 };
 
-use super::leaders::{Hints, check_count, owner_of, partition_id};
+use super::leaders::{Hints, Owners, check_count, partition_id};
 use super::session::{Session, key_of};
 use super::table::{CLOSE, OPEN};
 use crate::api::fetch::calls::OwnerCall;
@@ -64,17 +64,17 @@ impl Acknowledgements {
 
     /// Sends the acknowledgements to the owners of their partitions. Later calls of this shard
     /// arrive behind them. The returned future waits for their commit.
-    pub(super) fn send(self, shard: &Rc<KafkaShard>, session: &Session) -> impl Future<Output = Outcomes> + use<> {
-        let mut outcomes = Outcomes::new();
+    pub(super) fn send(self, request: &Request, session: &Session) -> impl Future<Output = Outcomes> + use<> {
+        let (mut owners, mut outcomes) = (Owners::new(request), Outcomes::new());
         let owned = self.partitions.into_iter().filter_map(|(id, parsed)| {
             let parsed = parsed.map_err(|defect| (ErrorCode::InvalidRequest, defect.to_owned()));
-            let owned = parsed.and_then(|parsed| Ok((owner_of(shard.cluster(), id)?, id, (id, parsed))));
+            let owned = parsed.and_then(|parsed| Ok((owners.of(id)?, id, (id, parsed))));
             owned.map_err(|error| outcomes.insert(id, Err(error))).ok()
         });
         let call = |(owner, owned): (ShardId, rt::Share<_, _>)| {
             let (group_id, holder) = (session.group_id().clone(), session.holder());
             let apply = async move |owner: Rc<KafkaShard>, _| apply(&owner, &group_id, holder, owned.items).await;
-            (owned.places, OwnerCall::start(shard, owner, apply))
+            (owned.places, OwnerCall::start(request.shard(), owner, apply))
         };
         let calls: Vec<_> = rt::by_owner(owned).into_iter().map(call).collect();
         async move {
@@ -135,7 +135,7 @@ async fn acknowledge(
     request: &mut Request,
     body: ShareAcknowledgeRequest,
 ) -> Result<ShareAcknowledgeResponse, Explained> {
-    let (key, epoch) = (key_of(body.group_id.as_ref(), body.member_id.as_ref())?, body.share_session_epoch);
+    let (key, epoch) = (key_of(request, body.group_id.as_ref(), body.member_id.as_ref())?, body.share_session_epoch);
     if epoch == OPEN {
         return Err((ErrorCode::InvalidShareSessionEpoch, "only ShareFetch opens a share session".to_owned()));
     }
@@ -153,7 +153,7 @@ async fn acknowledge(
         }
     }
     let (session, _) = Session::enter(request, key, epoch, None).await?;
-    outcomes.extend(acknowledgements.send(request.shard(), &session).await);
+    outcomes.extend(acknowledgements.send(request, &session).await);
     if epoch == CLOSE {
         session.close().await;
     }

@@ -18,7 +18,7 @@ use ailurus_wire::share_fetch::{
 use ailurus_wire::{ErrorCode, Records};
 
 use super::acknowledge::{Acknowledgements, Outcomes, failures};
-use super::leaders::{Hints, check_count, owner_of, partition_id, partitions_max};
+use super::leaders::{Hints, Owners, check_count, partition_id, partitions_max};
 use super::owner::{OwnerFetch, acquire_here, wait_here};
 use super::session::{Session, key_of};
 use super::table::{CLOSE, OPEN, Update, Wanted};
@@ -81,7 +81,7 @@ pub(crate) async fn share_fetch(request: &mut Request, body: ShareFetchRequest) 
 }
 
 async fn fetch(request: &mut Request, body: ShareFetchRequest) -> Result<ShareFetchResponse, Explained> {
-    let (key, epoch) = (key_of(body.group_id.as_ref(), body.member_id.as_ref())?, body.share_session_epoch);
+    let (key, epoch) = (key_of(request, body.group_id.as_ref(), body.member_id.as_ref())?, body.share_session_epoch);
     let mut limits = Limits::of(request, &body)?;
     check_count(request.cluster(), body.topics.iter().map(|topic| topic.partitions.len()).sum())?;
     let (update, acknowledgements) = parse(body, partitions_max(request.cluster()));
@@ -101,7 +101,7 @@ async fn fetch(request: &mut Request, body: ShareFetchRequest) -> Result<ShareFe
     };
     let shard = request.shard().clone();
     let bytes = (wanted.len() + acknowledgements.partitions_count()) as u64 * KEPT_PER_PARTITION;
-    let outcomes = acknowledgements.send(&shard, &session);
+    let outcomes = acknowledgements.send(request, &session);
     let kept = shard.admission().for_waits().try_acquire(bytes);
     if kept.is_none() {
         limits.deadline = limits.deadline.min(rt::now() + WAIT_WITHOUT_MEMORY);
@@ -152,11 +152,15 @@ async fn poll(request: &mut Request, session: &Session, mut wanted: Vec<Wanted>,
     let mut deliveries = loop {
         let relocations = shard.cluster().relocations();
         shard.cluster().until_relocated(|paused| wanted.iter().any(|wanted| wanted.id == paused)).await;
-        let (owners, mut deliveries) = by_owner(&shard, &wanted);
+        let (mut owners, mut deliveries) = by_owner(request, &wanted);
         if waits && deliveries.is_empty() {
             wait_at_owners(&shard, session, &owners, limits).await;
             if !session.is_current().await {
                 break deliveries;
+            }
+            // The client may have lost a right while it waited.
+            if request.has_authorizer() {
+                (owners, deliveries) = by_owner(request, &wanted);
             }
         }
         deliveries.extend(acquire_at_owners(request, session, owners, limits).await);
@@ -188,11 +192,11 @@ async fn poll(request: &mut Request, session: &Session, mut wanted: Vec<Wanted>,
 }
 
 /// Divides the partitions among their owners, in the order of each owner's first partition. Returns
-/// the errors of those without an owner.
-fn by_owner(shard: &KafkaShard, wanted: &[Wanted]) -> (Vec<(ShardId, Vec<Wanted>)>, Deliveries) {
-    let mut errors = Deliveries::new();
+/// the errors of those that are denied or have no owner.
+fn by_owner(request: &Request, wanted: &[Wanted]) -> (Vec<(ShardId, Vec<Wanted>)>, Deliveries) {
+    let (mut owners, mut errors) = (Owners::new(request), Deliveries::new());
     let owned = wanted.iter().enumerate().filter_map(|(place, wanted)| {
-        let owner = owner_of(shard.cluster(), wanted.id).map_err(|error| errors.insert(wanted.id, Err(error)));
+        let owner = owners.of(wanted.id).map_err(|error| errors.insert(wanted.id, Err(error)));
         Some((owner.ok()?, place, *wanted))
     });
     let mut owners: Vec<_> = rt::by_owner(owned).into_iter().collect();

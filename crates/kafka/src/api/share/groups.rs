@@ -1,12 +1,14 @@
-//! Handles ShareGroupHeartbeat and ShareGroupDescribe. This module only translates.
+//! Handles ShareGroupHeartbeat and ShareGroupDescribe. This module only checks rights and
+//! translates.
 
 use ailurus_coordinator::GroupState;
 use ailurus_coordinator::share::{ASSIGNOR, AssignedTopic, DescribedShareGroup, DescribedShareMember, ShareHeartbeat};
+use ailurus_security::acl::{Operation, ResourceType};
 use ailurus_wire::share_group_describe::{self as describe, ShareGroupDescribeRequest, ShareGroupDescribeResponse};
 use ailurus_wire::share_group_heartbeat::{self as heartbeat, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::api::groups::GROUP_OPERATIONS;
+use crate::api::consumer_groups::{check_subscription, check_visible};
 use crate::entries::once;
 use crate::errors::{self, Explained};
 use crate::request::Request;
@@ -26,6 +28,8 @@ async fn heartbeat(
     request: &Request,
     body: ShareGroupHeartbeatRequest,
 ) -> Result<ShareGroupHeartbeatResponse, Explained> {
+    request.check_group(Operation::Read, &body.group_id).map_err(errors::explained)?;
+    check_subscription(request, body.subscribed_topic_names.as_deref()).map_err(errors::explained)?;
     let beat = ShareHeartbeat {
         group_id: body.group_id.to_string(),
         member_id: body.member_id.to_string(),
@@ -58,15 +62,23 @@ pub(crate) async fn share_group_describe(
     request: &mut Request,
     body: ShareGroupDescribeRequest,
 ) -> ShareGroupDescribeResponse {
-    let authorized_operations = if body.include_authorized_operations { GROUP_OPERATIONS } else { i32::MIN };
     let mut groups = Vec::new();
     for group_id in once(body.group_ids, Str::clone) {
-        let described = request.groups().describe_share_group(&group_id).await;
-        let (error_code, error_message) = errors::fields(described.as_ref().err().copied().map(errors::of_share_group));
-        let group = described.map(|group| described_group(group, authorized_operations)).unwrap_or_default();
+        let described = describe(request, &group_id).await;
+        let (error_code, error_message) = errors::fields(described.as_ref().err().cloned());
+        let operations = || request.operations_if(body.include_authorized_operations, ResourceType::Group, &group_id);
+        let group = described.map(|group| described_group(group, operations())).unwrap_or_default();
         groups.push(describe::DescribedGroup { group_id, error_code, error_message, ..group });
     }
     ShareGroupDescribeResponse { groups, ..Default::default() }
+}
+
+async fn describe(request: &Request, group_id: &str) -> Result<DescribedShareGroup, Explained> {
+    request.check_group(Operation::Describe, group_id).map_err(errors::explained)?;
+    let group = request.groups().describe_share_group(group_id).await.map_err(errors::of_share_group)?;
+    // Members are assigned only topics to which they subscribe by name.
+    check_visible(request, group.members.iter().flat_map(|member| &member.stored.topics))?;
+    Ok(group)
 }
 
 fn described_group(group: DescribedShareGroup, authorized_operations: i32) -> describe::DescribedGroup {

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use ailurus_cluster::Cluster;
 use ailurus_model::{PartitionId, ShardId, TopicId, TopicIdPartition};
+use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
 
 use crate::brokers::{Node, Redirects};
-use crate::errors::Explained;
+use crate::errors::{self, Explained};
 use crate::request::Request;
 use crate::succession::until_succeeded;
 
@@ -33,15 +34,39 @@ pub(super) fn partition_id(topic: TopicId, partition: i32) -> TopicIdPartition {
     TopicIdPartition { topic, partition: PartitionId(partition) }
 }
 
-/// Returns the shard that owns a partition.
-pub(super) fn owner_of(cluster: &Cluster, id: TopicIdPartition) -> Result<ShardId, Explained> {
-    let state = cluster.state();
-    let owner = match (state.topic_by_id(id.topic), state.partition(id)) {
-        (None, _) => Err(ErrorCode::UnknownTopicId),
-        (_, None) => Err(ErrorCode::UnknownTopicOrPartition),
-        _ => cluster.shard_of(id).ok_or(ErrorCode::NotLeaderOrFollower),
-    };
-    owner.map_err(|code| (code, code.message().to_owned()))
+/// Finds the shards that own partitions, if the client may read their topics. Must not be kept
+/// across an await, because it remembers the result for the latest topic.
+pub(super) struct Owners<'a> {
+    request: &'a Request,
+    latest: Option<(TopicId, Result<(), ErrorCode>)>,
+}
+
+impl<'a> Owners<'a> {
+    pub(super) fn new(request: &'a Request) -> Self {
+        Owners { request, latest: None }
+    }
+
+    /// Checks that a topic exists and that the client may read it.
+    fn check(&mut self, id: TopicId) -> Result<(), Explained> {
+        let check = || {
+            let state = self.request.cluster().state();
+            self.request.check_topic(Operation::Read, &state.topic_by_id(id).ok_or(ErrorCode::UnknownTopicId)?.name)
+        };
+        let right = self.latest.filter(|(latest, _)| *latest == id).map_or_else(check, |(_, right)| right);
+        self.latest = Some((id, right));
+        right.map_err(errors::explained)
+    }
+
+    /// Returns the shard that owns a partition.
+    pub(super) fn of(&mut self, id: TopicIdPartition) -> Result<ShardId, Explained> {
+        self.check(id.topic)?;
+        let cluster = self.request.cluster();
+        let owner = match cluster.state().partition(id) {
+            None => Err(ErrorCode::UnknownTopicOrPartition),
+            Some(_) => cluster.shard_of(id).ok_or(ErrorCode::NotLeaderOrFollower),
+        };
+        owner.map_err(errors::explained)
+    }
 }
 
 /// The leaders that a response names for the partitions that this broker has refused.

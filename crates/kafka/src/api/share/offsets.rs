@@ -7,6 +7,7 @@ use std::ops::Range;
 use ailurus_cluster::Cluster;
 use ailurus_coordinator::share::GroupProgress;
 use ailurus_model::{Offset, TopicId, TopicIdPartition};
+use ailurus_security::acl::{Operation, ResourceType};
 use ailurus_wire::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
     AlterShareGroupOffsetsResponse, AlterShareGroupOffsetsResponsePartition, AlterShareGroupOffsetsResponseTopic,
@@ -58,10 +59,19 @@ async fn describe(
     asked: DescribeShareGroupOffsetsRequestGroup,
 ) -> Result<Vec<DescribeShareGroupOffsetsResponseTopic>, Explained> {
     let cluster = request.cluster();
+    request.check_group(Operation::Describe, &asked.group_id).map_err(errors::explained)?;
     let progress = request.groups().share_progress(&asked.group_id).await.map_err(errors::of_share_group)?;
-    let topics = match asked.topics {
-        Some(topics) => distinct(topics.into_iter().map(|topic| (topic.topic_name, topic.partitions))),
-        None => by_name(cluster, &progress),
+    let (topics, denied) = match asked.topics {
+        Some(topics) => {
+            let mut topics = distinct(topics.into_iter().map(|topic| (topic.topic_name, topic.partitions)));
+            let denied = request.take_denied(Operation::Describe, ResourceType::Topic, &mut topics, |(name, _)| name);
+            (topics, denied)
+        }
+        None => {
+            let mut topics = by_name(cluster, &progress);
+            request.retain_visible(ResourceType::Topic, &mut topics, |(name, _)| name);
+            (topics, Vec::new())
+        }
     };
     let logs = if request.version() >= LAG_VERSION_MIN { logs(cluster, &progress).await } else { Logs::new() };
     let topic = |(topic_name, partitions): (Str, Vec<i32>)| {
@@ -82,7 +92,20 @@ async fn describe(
         let partitions = partitions.into_iter().map(partition).collect();
         DescribeShareGroupOffsetsResponseTopic { topic_name, topic_id, partitions }
     };
-    Ok(topics.into_iter().map(topic).collect())
+    Ok(topics.into_iter().map(topic).chain(denied.into_iter().map(not_described)).collect())
+}
+
+/// Returns the answer for a topic that the client may not describe.
+fn not_described((topic_name, partitions): (Str, Vec<i32>)) -> DescribeShareGroupOffsetsResponseTopic {
+    let partition = |partition_index| DescribeShareGroupOffsetsResponsePartition {
+        partition_index,
+        start_offset: -1,
+        leader_epoch: -1,
+        error_code: ErrorCode::TopicAuthorizationFailed,
+        ..Default::default()
+    };
+    let partitions = partitions.into_iter().map(partition).collect();
+    DescribeShareGroupOffsetsResponseTopic { topic_name, topic_id: TopicId::NONE, partitions }
 }
 
 /// Returns the partitions of `progress` whose topics still exist, by the names of these topics.
@@ -111,11 +134,16 @@ pub(crate) async fn alter_share_group_offsets(
     request: &mut Request,
     body: AlterShareGroupOffsetsRequest,
 ) -> AlterShareGroupOffsetsResponse {
-    let (cluster, mut starts) = (request.cluster(), BTreeMap::new());
+    if let Err(error_code) = request.check_group(Operation::Read, &body.group_id) {
+        return AlterShareGroupOffsetsResponse { error_code, ..Default::default() };
+    }
+    let (cluster, mut starts, mut is_denied) = (request.cluster(), BTreeMap::new(), false);
     let topic = |topic: AlterShareGroupOffsetsRequestTopic| {
+        let right = request.check_topic(Operation::Read, &topic.topic_name);
+        is_denied |= right.is_err();
         let partition = |asked: &AlterShareGroupOffsetsRequestPartition| {
-            let refusal = match find(cluster, &topic.topic_name, asked.partition_index) {
-                Err(code) => Some((code, code.message().to_owned())),
+            let refusal = match right.and_then(|()| find(cluster, &topic.topic_name, asked.partition_index)) {
+                Err(code) => Some(errors::explained(code)),
                 Ok(_) if asked.start_offset < 0 => Some((ErrorCode::InvalidRequest, "the offset is negative".into())),
                 Ok(id) => {
                     starts.insert(id, Offset(asked.start_offset));
@@ -129,11 +157,15 @@ pub(crate) async fn alter_share_group_offsets(
                 error_message,
             }
         };
-        let (topic_id, partitions) =
-            (id_of(cluster, &topic.topic_name), topic.partitions.iter().map(partition).collect());
+        let topic_id = right.map_or(TopicId::NONE, |()| id_of(cluster, &topic.topic_name));
+        let partitions = topic.partitions.iter().map(partition).collect();
         AlterShareGroupOffsetsResponseTopic { topic_name: topic.topic_name, topic_id, partitions }
     };
     let responses = body.topics.into_iter().map(topic).collect();
+    // The coordinator would create the group.
+    if is_denied && starts.is_empty() {
+        return AlterShareGroupOffsetsResponse { responses, ..Default::default() };
+    }
     match request.groups().set_share_starts(&body.group_id, starts).await.map_err(errors::of_share_group) {
         Ok(()) => AlterShareGroupOffsetsResponse { responses, ..Default::default() },
         Err((error_code, message)) => {
@@ -146,7 +178,12 @@ pub(crate) async fn delete_share_group_offsets(
     request: &mut Request,
     body: DeleteShareGroupOffsetsRequest,
 ) -> DeleteShareGroupOffsetsResponse {
-    let topics = body.topics.into_iter().map(|topic| (id_of(request.cluster(), &topic.topic_name), topic.topic_name));
+    if let Err(error_code) = request.check_group(Operation::Delete, &body.group_id) {
+        return DeleteShareGroupOffsetsResponse { error_code, ..Default::default() };
+    }
+    let mut topics = body.topics;
+    let denied = request.take_denied(Operation::Read, ResourceType::Topic, &mut topics, |topic| &topic.topic_name);
+    let topics = topics.into_iter().map(|topic| (id_of(request.cluster(), &topic.topic_name), topic.topic_name));
     let topics: Vec<_> = topics.collect();
     let ids: BTreeSet<_> = topics.iter().map(|(id, _)| *id).collect();
     let deleted = match request.groups().delete_share_progress(&body.group_id, ids).await {
@@ -166,5 +203,13 @@ pub(crate) async fn delete_share_group_offsets(
         let (error_code, error_message) = errors::fields(refusal);
         DeleteShareGroupOffsetsResponseTopic { topic_name, topic_id, error_code, error_message }
     };
-    DeleteShareGroupOffsetsResponse { responses: topics.into_iter().map(topic).collect(), ..Default::default() }
+    let denied = denied.into_iter().map(|topic| DeleteShareGroupOffsetsResponseTopic {
+        topic_name: topic.topic_name,
+        error_code: ErrorCode::TopicAuthorizationFailed,
+        ..Default::default()
+    });
+    DeleteShareGroupOffsetsResponse {
+        responses: topics.into_iter().map(topic).chain(denied).collect(),
+        ..Default::default()
+    }
 }

@@ -11,10 +11,11 @@ use std::sync::Arc;
 use ailurus_coordinator::share::Holder;
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Foreign, Lane, Sharded};
+use ailurus_security::acl::Operation;
 use ailurus_wire::{ErrorCode, Str};
 
 use super::table::{OPEN, Opening, SessionKey, Update, Wanted};
-use crate::errors::Explained;
+use crate::errors::{self, Explained};
 use crate::request::Request;
 use crate::shard::KafkaShard;
 
@@ -26,14 +27,25 @@ pub(super) struct Session {
     opening: Opening,
 }
 
-/// Returns the key of the session that a request names. It keeps nothing of the request's frame.
-pub(super) fn key_of(group_id: Option<&Str>, member_id: Option<&Str>) -> Result<SessionKey, Explained> {
+/// Returns the key of the session that a request names, if the client may read its group. The key
+/// keeps nothing of the request's frame.
+pub(super) fn key_of(
+    request: &Request,
+    group_id: Option<&Str>,
+    member_id: Option<&Str>,
+) -> Result<SessionKey, Explained> {
     let name = |name: Option<&Str>, what: &str| {
         let name = name.filter(|name| (1..=i16::MAX as usize).contains(&name.len()));
         name.map(|name| Arc::from(name.as_str()))
             .ok_or_else(|| (ErrorCode::InvalidRequest, format!("the {what} must have 1 to 32767 bytes")))
     };
-    Ok(SessionKey { group_id: name(group_id, "group id")?, member_id: name(member_id, "member id")? })
+    let group_id: Arc<str> = name(group_id, "group id")?;
+    request.check_group(Operation::Read, &group_id).map_err(errors::explained)?;
+    Ok(SessionKey {
+        group_id,
+        member_id: name(member_id, "member id")?,
+        principal: request.origin().principal().clone(),
+    })
 }
 
 impl Session {
@@ -61,7 +73,7 @@ impl Session {
             table.advance(&at_home, epoch, update)
         };
         let entered = shards.on(home, Lane::Kafka, enter).await;
-        let (opening, wanted) = entered.map_err(|code| (code, code.message().to_owned()))?;
+        let (opening, wanted) = entered.map_err(errors::explained)?;
         Ok((Session { shards, home, key, opening }, wanted))
     }
 

@@ -10,6 +10,7 @@ use ailurus_base::sync::Units;
 use ailurus_coordinator::share::{Budget, Charge, Holder};
 use ailurus_model::TopicIdPartition;
 use ailurus_rt::Foreign;
+use ailurus_security::Principal;
 use ailurus_wire::ErrorCode;
 
 /// The epoch of the request that opens a session.
@@ -26,6 +27,8 @@ const PARTITION_BYTES: u64 = 64;
 pub(super) struct SessionKey {
     pub(super) group_id: Arc<str>,
     pub(super) member_id: Arc<str>,
+    /// Part of the key, so that nobody can use or close the session of another principal.
+    pub(super) principal: Principal,
 }
 
 /// The changes of a session's partitions that a ShareFetch asks for.
@@ -71,7 +74,8 @@ pub(crate) struct SessionTable {
 }
 
 fn bytes(key: &SessionKey, partitions: usize) -> u64 {
-    SESSION_BYTES + (key.group_id.len() + key.member_id.len()) as u64 + partitions as u64 * PARTITION_BYTES
+    let names = key.group_id.len() + key.member_id.len() + key.principal.as_str().len();
+    SESSION_BYTES + names as u64 + partitions as u64 * PARTITION_BYTES
 }
 
 impl SessionTable {

@@ -38,7 +38,7 @@
 //! - [`dma`], `chunk`, [`file`], [`fs`], `disk_queue`, `space`, `blocking`: I/O buffers, shared
 //!   buffers, files, directories, the queue for disk access, the limit of disk space, and the
 //!   thread pool.
-//! - [`net`]: listeners and connections.
+//! - [`net`]: listeners and connections, with or without TLS.
 //! - [`stats`], `log_limit`, [`fatal`]: metrics, a limit for repeated log lines, and errors that
 //!   end the process.
 //! - `sim`: simulated machines; [`rare`]: marks for paths that simulated runs must reach;
@@ -99,7 +99,7 @@ pub use foreign::Foreign;
 pub use gate::{Abort, Closed, Gate, Pass};
 pub use log_limit::{LOG_KEYS_MAX, LOG_WINDOW, LogLimit, log_excerpt};
 pub use memory::{DecompressionMemory, Memory, Permit, decompression_memory, memory};
-pub use net::{Closer, Conn, ConnRx, ConnTx, Listener, connection_count, resolve};
+pub use net::{Closer, Conn, ConnRx, ConnTx, Listener, TlsError, TlsInfo, connection_count, resolve};
 pub use outside::{LocalBoxFuture, Outside, OutsideCall, Refused, start_thread};
 pub use owners::{Share, by_owner};
 pub use random::{random_below, random_u64, random_u128, secret_bytes};

@@ -9,7 +9,7 @@
 //! Everything above the single operation on a socket is the same code.
 //!
 //! Reading order: `listener`, `connection`, `frame` (the buffers), `wire` (the socket of a
-//! connection), `kernel` (the operating system's sockets), `count`.
+//! connection), `kernel` (the operating system's sockets), `count`, `tls`.
 
 mod connection;
 mod count;
@@ -18,6 +18,7 @@ mod kernel;
 mod listener;
 #[cfg(test)]
 mod tests;
+mod tls;
 mod wire;
 
 use crate::blocking::run_blocking;
@@ -26,11 +27,12 @@ use crate::shard::Shard;
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 
-pub use connection::{Closer, Conn, ConnRx, ConnTx, READ_AHEAD};
+pub use connection::{Closer, Conn, ConnRx, ConnTx};
 pub use count::{better_shard, connection_count};
 pub(crate) use frame::as_uninit;
-pub use frame::{Frame, footprint};
+pub use frame::{Frame, READ_AHEAD, footprint};
 pub use listener::Listener;
+pub use tls::{TLS_HANDSHAKE_MEMORY_MAX, TlsError, TlsInfo};
 
 /// Returns all addresses of `host`, as reported by the operating system's resolver.
 ///

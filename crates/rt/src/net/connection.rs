@@ -1,17 +1,19 @@
 //! Connections: a receiving and a sending half, and a handle to end both from another task.
 
 use crate::net::count::Counted;
-use crate::net::frame::{Ahead, Frame, Parts};
+use crate::net::frame::{Ahead, Frame, Parts, READ_AHEAD};
+use crate::net::tls::session::Session;
+use crate::net::tls::stream::Stream;
+use crate::net::tls::{TlsError, TlsInfo};
 use crate::net::wire::{Connected, Wire};
 use crate::shard::Shard;
 use bytes::Bytes;
+use rustls::{ClientConfig, ServerConfig};
+use std::cell::RefCell;
 use std::io;
 use std::net::{Shutdown, SocketAddr};
 use std::rc::{Rc, Weak};
-
-/// Size of a connection's read-ahead buffer in bytes. A small request and its length field arrive
-/// with a single receive operation.
-pub const READ_AHEAD: usize = 512;
+use std::sync::Arc;
 
 /// A TCP connection of this shard.
 pub struct Conn {
@@ -31,6 +33,35 @@ impl Conn {
 
     pub(super) fn new(socket: Connected, counted: Counted) -> io::Result<Conn> {
         Ok(Conn { wire: Wire::new(socket, counted)? })
+    }
+
+    /// Performs the server's side of a TLS handshake. All later bytes are encrypted.
+    ///
+    /// The handshake has no time limit. Dropping the future closes the connection.
+    ///
+    /// # Errors
+    /// Returns the reason why the handshake failed.
+    pub async fn accept_tls(self, config: Arc<ServerConfig>) -> Result<(Conn, TlsInfo), TlsError> {
+        let (mut rx, tx) = self.split();
+        let info = rx.accept_tls(config).await?;
+        Ok((Conn::join(rx, tx), info))
+    }
+
+    /// Performs the client's side of a TLS handshake with the server `host`, as
+    /// [`Conn::accept_tls`] does. With TLS 1.3, the server checks the client's certificate
+    /// afterwards. Its refusal is then the error of the first read.
+    ///
+    /// # Errors
+    /// Returns the reason why the handshake failed.
+    pub async fn connect_tls(self, config: Arc<ClientConfig>, host: &str) -> Result<(Conn, TlsInfo), TlsError> {
+        let (mut rx, tx) = self.split();
+        let info = rx.handshake(Session::client(config, host)?).await?;
+        Ok((Conn::join(rx, tx), info))
+    }
+
+    /// Returns a handle that can end a pending handshake, read or write.
+    pub fn closer(&self) -> Closer {
+        Closer(Rc::downgrade(&self.wire))
     }
 
     /// Returns the address of the remote end.
@@ -64,8 +95,16 @@ impl Conn {
         Conn { wire: tx.wire.clone() }
     }
 
-    /// Returns the socket, which another shard may then use.
-    pub(super) fn into_socket(self) -> Connected {
+    /// Continues the TLS session that the socket had on another shard.
+    pub(super) fn with_session(self, session: Option<Box<RefCell<Session>>>) -> Conn {
+        if let Some(session) = session {
+            assert!(self.wire.tls.set(session).is_ok(), "a connection has one TLS session");
+        }
+        self
+    }
+
+    /// Returns the socket and its TLS session, which another shard may then use.
+    pub(super) fn into_socket(self) -> (Connected, Option<Box<RefCell<Session>>>) {
         let wire = Rc::into_inner(self.wire).expect("no operation uses the connection");
         wire.into_socket()
     }
@@ -81,7 +120,7 @@ impl Conn {
 /// The receiving half of a connection.
 pub struct ConnRx {
     pub(super) wire: Rc<Wire>,
-    /// The read-ahead buffer. Empty until the first read.
+    /// The read-ahead buffer. Empty until the first read. With TLS, the rest of the last record.
     pub(super) ahead: Box<[u8]>,
     from: usize,
     to: usize,
@@ -89,6 +128,39 @@ pub struct ConnRx {
 }
 
 impl ConnRx {
+    /// Returns the first byte of a connection without reading it, for a port on which TLS is
+    /// optional. Returns `None` if the remote end closed the connection.
+    ///
+    /// # Errors
+    /// See [`ConnRx::read`].
+    ///
+    /// # Panics
+    /// Panics if the connection has TLS, or was read before.
+    pub async fn peek_first(&mut self) -> io::Result<Option<u8>> {
+        assert!(self.ahead.is_empty() && !self.broken && self.wire.tls.get().is_none(), "the connection is new");
+        self.broken = true;
+        let received = self.receive_ahead().await?;
+        self.broken = false;
+        Ok((received > 0).then(|| self.ahead[0]))
+    }
+
+    /// Like [`Conn::accept_tls`], after [`ConnRx::peek_first`]. The sending half must not be used
+    /// before this function returns.
+    ///
+    /// # Errors
+    /// Returns the reason why the handshake failed.
+    pub async fn accept_tls(&mut self, config: Arc<ServerConfig>) -> Result<TlsInfo, TlsError> {
+        self.handshake(Session::server(config, &self.ahead[self.from..self.to])?).await
+    }
+
+    async fn handshake(&mut self, session: Session) -> Result<TlsInfo, TlsError> {
+        (self.ahead, self.from, self.to, self.broken) = (Box::default(), 0, 0, true);
+        assert!(self.wire.tls.set(Box::new(RefCell::new(session))).is_ok(), "a connection has one TLS session");
+        let info = encrypted(&self.wire).expect("the session was set").handshake().await?;
+        self.broken = false;
+        Ok(info)
+    }
+
     /// Reads exactly `len` bytes. Returns `None` if the remote end closed the connection before the
     /// first byte.
     ///
@@ -126,6 +198,9 @@ impl ConnRx {
     /// the kernel's buffer is full. This function needs several system calls, so use it only where
     /// a buffer must not be allocated before it can be filled.
     ///
+    /// With TLS, this waits for as many encrypted bytes and returns false, because the record with
+    /// the last of the `bytes` may still be incomplete.
+    ///
     /// # Errors
     /// See [`ConnRx::read`].
     pub async fn arrived(&mut self, bytes: usize) -> io::Result<bool> {
@@ -136,10 +211,15 @@ impl ConnRx {
         if missing == 0 {
             return Ok(true);
         }
+        let undecrypted = self.wire.tls.get().map(|session| session.borrow().undecrypted());
+        let missing = missing.saturating_sub(undecrypted.unwrap_or(0));
+        if missing == 0 {
+            return Ok(false);
+        }
         self.broken = true;
         let arrived = self.wire.readable(missing).await;
         self.broken = arrived.is_err();
-        arrived.map(|arrived| arrived >= missing as u64)
+        arrived.map(|arrived| arrived >= missing as u64 && undecrypted.is_none())
     }
 
     /// Receives the next `bytes` of a frame, or its remaining bytes if they are fewer.
@@ -176,6 +256,14 @@ impl ConnRx {
             let taken = frame.wanted().min(self.ahead());
             frame.append(&self.ahead[self.from..self.from + taken]);
             self.from += taken;
+            if let Some(stream) = encrypted(&self.wire) {
+                if self.ahead() == 0 {
+                    (self.ahead, self.from, self.to) = (Box::default(), 0, 0);
+                    self.ahead = stream.fill(&mut frame).await?.into();
+                    self.to = self.ahead.len();
+                }
+                return Ok(frame);
+            }
             if frame.wanted() == 0 {
                 return Ok(frame);
             }
@@ -234,6 +322,19 @@ impl Drop for ConnRx {
             // Shutting the socket down ends the operation.
             self.wire.shut_down(Shutdown::Both);
         }
+        close_if_last(&self.wire);
+    }
+}
+
+/// Returns the encrypted stream of a connection with TLS.
+fn encrypted(wire: &Rc<Wire>) -> Option<Stream<'_>> {
+    wire.tls.get().map(|session| Stream { wire, session })
+}
+
+/// Ends the TLS session when the last half of a connection is dropped.
+fn close_if_last(wire: &Rc<Wire>) {
+    if Rc::strong_count(wire) == 1 {
+        wire.close_tls();
     }
 }
 
@@ -255,22 +356,12 @@ impl ConnTx {
             return Err(io::Error::other("an earlier write to this connection was cancelled"));
         }
         self.broken = true;
-        let result = self.write_all(Parts::new(parts)).await;
+        let result = match encrypted(&self.wire) {
+            None => self.wire.send_all(Parts::new(parts)).await,
+            Some(stream) => stream.send_all(Parts::new(parts)).await,
+        };
         self.broken = result.is_err();
         result
-    }
-
-    async fn write_all(&mut self, mut parts: Parts) -> io::Result<()> {
-        while !parts.is_done() {
-            let result;
-            (result, parts) = self.wire.send(parts).await;
-            match result {
-                Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-                Ok(sent) => parts.advance(sent),
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(())
     }
 
     /// Ends the sending direction. The remote end reads the bytes that were sent and then the end
@@ -290,6 +381,7 @@ impl Drop for ConnTx {
         if self.broken {
             self.wire.shut_down(Shutdown::Both);
         }
+        close_if_last(&self.wire);
     }
 }
 

@@ -6,6 +6,9 @@ use bytes::Bytes;
 use compio::buf::{IoBuf, IoBufMut, IoVectoredBuf, SetLen};
 use std::mem::MaybeUninit;
 
+/// Size of a connection's read-ahead buffer in bytes. A small request and its length field arrive
+/// with a single receive operation.
+pub const READ_AHEAD: usize = 512;
 /// Frames up to this size are allocated on the heap. Larger frames use blocks of the shard's slab.
 pub(super) const SMALL_FRAME: usize = 2048;
 /// Maximum number of buffers per send operation: the kernel's IOV_MAX.
@@ -23,6 +26,22 @@ pub struct Frame {
 pub(super) enum Memory {
     Small(Vec<u8>),
     Large(DmaBuf),
+}
+
+impl Memory {
+    fn whole(&self) -> &[u8] {
+        match self {
+            Memory::Small(bytes) => bytes,
+            Memory::Large(buf) => buf.whole(),
+        }
+    }
+
+    fn whole_mut(&mut self) -> &mut [u8] {
+        match self {
+            Memory::Small(bytes) => bytes,
+            Memory::Large(buf) => buf.whole_mut(),
+        }
+    }
 }
 
 impl Frame {
@@ -50,11 +69,15 @@ impl Frame {
     }
 
     fn rest(&mut self) -> &mut [u8] {
-        let whole = match &mut self.memory {
-            Memory::Small(bytes) => &mut bytes[..],
-            Memory::Large(buf) => buf.whole_mut(),
-        };
-        &mut whole[self.filled..self.upto]
+        &mut self.memory.whole_mut()[self.filled..self.upto]
+    }
+
+    pub(super) fn received(&self) -> &[u8] {
+        &self.memory.whole()[..self.filled]
+    }
+
+    pub(super) fn received_mut(&mut self) -> &mut [u8] {
+        &mut self.memory.whole_mut()[..self.filled]
     }
 
     pub(super) fn append(&mut self, bytes: &[u8]) {
@@ -80,11 +103,7 @@ impl Frame {
 
 impl IoBuf for Frame {
     fn as_init(&self) -> &[u8] {
-        let whole = match &self.memory {
-            Memory::Small(bytes) => &bytes[..],
-            Memory::Large(buf) => buf.whole(),
-        };
-        &whole[self.filled..self.upto]
+        &self.memory.whole()[self.filled..self.upto]
     }
 }
 
@@ -159,6 +178,29 @@ impl Parts {
     /// Returns the buffers of the next send operation.
     pub(super) fn slices(&self) -> impl Iterator<Item = &[u8]> + Clone {
         self.parts.iter().take(PARTS_MAX).map(|part| &part[..])
+    }
+
+    /// Returns the number of bytes that are still to be sent, or `most` if there are more.
+    pub(super) fn bytes_up_to(&self, most: usize) -> usize {
+        let sum = self.parts.iter().try_fold(0, |sum, part| Some(sum + part.len()).filter(|sum| *sum < most));
+        sum.unwrap_or(most)
+    }
+
+    /// Returns the first `bytes` as one slice. They are copied to `gathered` if they are in several
+    /// parts.
+    pub(super) fn front<'a>(&'a self, bytes: usize, gathered: &'a mut Vec<u8>) -> &'a [u8] {
+        if let Some(whole) = self.parts.front().and_then(|first| first.get(..bytes)) {
+            return whole;
+        }
+        gathered.clear();
+        gathered.reserve(bytes);
+        for part in &self.parts {
+            gathered.extend_from_slice(&part[..part.len().min(bytes - gathered.len())]);
+            if gathered.len() == bytes {
+                break;
+            }
+        }
+        gathered
     }
 
     pub(super) fn advance(&mut self, mut sent: usize) {

@@ -224,7 +224,8 @@ impl Conn {
         lane: Lane,
         serve: impl FnOnce(Conn) -> F + Send + 'static,
     ) {
-        let socket = self.into_socket();
+        let (socket, session) = self.into_socket();
+        let serve = move |conn: Conn| serve(conn.with_session(session));
         let counted = Shard::with(|shard| Counted::new(shard, &shard.hub.inboxes[usize::from(to.0)], usize::MAX));
         let counted = counted.expect("there is no limit");
         // The call runs even though its future is dropped.

@@ -5,6 +5,7 @@ use crate::driver::{Driver, Held};
 use crate::net::count::Counted;
 use crate::net::frame::Parts;
 use crate::net::kernel;
+use crate::net::tls::session::Session;
 use crate::shard::Shard;
 #[cfg(feature = "sim")]
 use crate::sim::SimSocket;
@@ -12,7 +13,7 @@ use crate::stats::counters::Counter;
 use compio::BufResult;
 use compio::buf::{IntoInner, IoBufMut};
 use compio::driver::op::{self, Interest, PollOnce, RecvFlags, SendFlags};
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell, RefCell};
 use std::io;
 use std::net::{Shutdown, SocketAddr};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -43,6 +44,8 @@ pub(super) struct Wire {
     /// counted as received.
     waits: Cell<bool>,
     pub(super) counted: Counted,
+    /// Set when a TLS handshake begins.
+    pub(super) tls: OnceCell<Box<RefCell<Session>>>,
 }
 
 impl Connected {
@@ -74,16 +77,17 @@ impl Wire {
             }
         };
         let (received, sent, waits) = (Cell::new(0), Cell::new(0), Cell::new(false));
-        Ok(Rc::new(Wire { socket, peer, local, received, sent, waits, counted }))
+        Ok(Rc::new(Wire { socket, peer, local, received, sent, waits, counted, tls: OnceCell::new() }))
     }
 
-    /// Returns the socket for use on another shard.
-    pub(super) fn into_socket(self) -> Connected {
-        match self.socket {
+    /// Returns the socket and the TLS session for use on another shard.
+    pub(super) fn into_socket(self) -> (Connected, Option<Box<RefCell<Session>>>) {
+        let socket = match self.socket {
             Socket::Real(socket, _) => Connected::Real(socket),
             #[cfg(feature = "sim")]
             Socket::Sim(socket) => Connected::Sim(socket),
-        }
+        };
+        (socket, self.tls.into_inner())
     }
 
     /// Receives some bytes. The result is 0 at the end of the stream.
@@ -105,8 +109,22 @@ impl Wire {
         }
     }
 
+    /// Sends all of `parts`.
+    pub(super) async fn send_all(self: &Rc<Self>, mut parts: Parts) -> io::Result<()> {
+        while !parts.is_done() {
+            let result;
+            (result, parts) = self.send(parts).await;
+            match result {
+                Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
+                Ok(sent) => parts.advance(sent),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
     /// Sends some bytes of `parts`, which must not be empty.
-    pub(super) async fn send(self: &Rc<Self>, mut parts: Parts) -> (io::Result<usize>, Parts) {
+    async fn send(self: &Rc<Self>, mut parts: Parts) -> (io::Result<usize>, Parts) {
         loop {
             let result;
             match &self.socket {
@@ -170,8 +188,21 @@ impl Wire {
         }
     }
 
-    /// Shuts one or both directions down.
+    /// Ends the sending direction of the TLS session, if there is one. close_notify is sent only if
+    /// the socket takes it at once, because closing must not wait for the other end.
+    pub(super) fn close_tls(&self) {
+        let last = self.tls.get().map(|session| session.borrow_mut().close());
+        let Some(last) = last.filter(|last| !last.is_empty()) else { return };
+        match &self.socket {
+            Socket::Real(socket, _) => _ = socket.send_with_flags(&last, libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL),
+            #[cfg(feature = "sim")]
+            Socket::Sim(socket) => socket.try_send(&last),
+        }
+    }
+
+    /// Shuts the sending direction down, or both.
     pub(super) fn shut_down(&self, how: Shutdown) {
+        self.close_tls();
         match &self.socket {
             // This fails if the remote end has already closed the connection.
             Socket::Real(socket, _) => _ = socket.shutdown(how),

@@ -7,6 +7,7 @@ mod network;
 mod network_faults;
 mod real;
 mod simulated;
+mod tls;
 mod world;
 
 use ailurus_base::sync::Watch;

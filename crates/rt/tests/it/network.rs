@@ -16,7 +16,7 @@ const ANY: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST
 
 /// Runs `case` on both kinds of I/O backends, and on simulated networks with small and with large
 /// buffers.
-fn everywhere<F: Future<Output = ()> + 'static>(case: impl FnOnce() -> F + Clone + Send + 'static) {
+pub(super) fn everywhere<F: Future<Output = ()> + 'static>(case: impl FnOnce() -> F + Clone + Send + 'static) {
     for backend in [Backend::Auto, Backend::Epoll] {
         rt::run(Config { backend, ..Config::small() }, case.clone()).expect("the machine runs");
     }
@@ -28,7 +28,7 @@ fn everywhere<F: Future<Output = ()> + 'static>(case: impl FnOnce() -> F + Clone
 }
 
 /// Returns both ends of a new connection: the client's and the server's.
-async fn pair() -> (Conn, Conn) {
+pub(super) async fn pair() -> (Conn, Conn) {
     let listener = Listener::bind(ANY).await.expect("a free port");
     let (addr, stop) = (listener.local_addr(), Abort::new());
     let (tell, told) = ailurus_base::sync::oneshot::channel();

@@ -13,6 +13,7 @@ use std::io;
 use std::mem::MaybeUninit;
 use std::net::{IpAddr, Shutdown, SocketAddr};
 use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 /// How long a machine searches for an address that does not exist. This is Linux's default.
@@ -69,6 +70,18 @@ impl SimSocket {
         let machine = machine();
         poll_fn(|context| machine.shared.with_network(|network| network.poll_send(self.0, parts.clone(), context)))
             .await
+    }
+
+    /// Sends as much of `bytes` as the socket takes without waiting.
+    pub(crate) fn try_send(&self, mut bytes: &[u8]) {
+        let mut context = Context::from_waker(Waker::noop());
+        close(|network| {
+            while !bytes.is_empty()
+                && let Poll::Ready(Ok(sent)) = network.poll_send(self.0, std::iter::once(bytes), &mut context)
+            {
+                bytes = &bytes[sent..];
+            }
+        });
     }
 
     pub(crate) fn shut_down(&self, how: Shutdown) {

@@ -9,6 +9,7 @@
 //! Reading order:
 //! - `principal`: the identity of a client; `protocol`: the protection of a listener.
 //! - [`users`]: credentials; [`sasl`]: authentication; [`acl`]: rights; [`quota`]: limits.
+//! - [`tls`]: keys, certificates and the configurations of rustls.
 //! - `state`: all stored rules, and the commands that change them; `refusal`: why a command fails.
 
 pub mod acl;
@@ -18,6 +19,7 @@ pub mod quota;
 mod refusal;
 pub mod sasl;
 mod state;
+pub mod tls;
 pub mod users;
 
 pub use principal::Principal;

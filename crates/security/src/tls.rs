@@ -1,0 +1,38 @@
+//! The configuration of TLS: from keys and certificates in PEM to configurations of rustls, and
+//! from a client's certificate to its principal.
+//!
+//! The callers read the files and pass a clock. A mistake that can be found without a connection is
+//! an [`Error`] or a warning of the [`Context`], and its text says how to correct it.
+//!
+//! Reading order:
+//! - `error`; `pem`: the files; `name`, `certificate`: the fields of a certificate; `identity`: a
+//!   key with its chain.
+//! - `mapping`: from a subject to a principal; `brokers`: the subjects of brokers.
+//! - `algorithms`: versions and cipher suites; `verify`: the checks of the other end.
+//! - `client`, `context`: the configurations; `shared`: the handle through which they are replaced.
+
+mod algorithms;
+mod brokers;
+mod certificate;
+mod client;
+mod context;
+mod error;
+mod identity;
+mod mapping;
+mod name;
+mod pem;
+mod shared;
+#[cfg(test)]
+mod tests;
+mod verify;
+
+pub use algorithms::Clock;
+pub use certificate::{Certificate, show_time};
+pub use client::{ClientOptions, client_config};
+pub use context::{ClientAuth, Context, Expiry, Peers, ServerOptions};
+pub use error::Error;
+pub use identity::Identity;
+pub use mapping::MappingRules;
+pub use pem::{Pem, certificates};
+pub use rustls;
+pub use shared::Tls;

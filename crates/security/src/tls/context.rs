@@ -1,0 +1,222 @@
+//! The checked TLS configuration of one listener, for one version of its files.
+
+use std::sync::Arc;
+
+use rustls::client::verify_server_name;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier};
+use rustls::{ClientConfig, RootCertStore, ServerConfig, client::danger::ServerCertVerifier};
+
+use super::algorithms::{Algorithms, Clock, Time};
+use super::brokers::BrokerSubjects;
+use super::certificate::Certificate;
+use super::client;
+use super::error::Error;
+use super::identity::Identity;
+use super::mapping::MappingRules;
+use super::verify::{BrokerCheck, ServerCheck, ServerNames, roots};
+
+/// The expiry of a certificate is announced this many seconds before, or after three quarters of its
+/// lifetime if that is later. Tools that renew certificates do so after two thirds.
+const NOTICE_SECONDS: i64 = 14 * 24 * 3600;
+
+/// `ssl.client.auth`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientAuth {
+    /// Clients are not asked for a certificate.
+    None,
+    /// A client may send a certificate, which must then be trusted.
+    Requested,
+    /// A client must send a trusted certificate.
+    Required,
+}
+
+/// The kind of the other ends of a listener.
+#[derive(Clone, Debug)]
+pub enum Peers {
+    /// Clients of Kafka or of HTTP.
+    Clients {
+        /// Whether they have certificates.
+        auth: ClientAuth,
+        /// `ssl.principal.mapping.rules`.
+        rules: MappingRules,
+        /// The hosts to which they connect.
+        hosts: Vec<String>,
+    },
+    /// Other brokers. Both ends must have the certificate of a broker.
+    Brokers {
+        /// `cluster.ssl.principals`.
+        subjects: String,
+    },
+}
+
+/// The TLS settings of a listener, apart from its key and certificates.
+#[derive(Clone, Debug)]
+pub struct ServerOptions {
+    /// The kind of the other ends.
+    pub peers: Peers,
+    /// `ssl.enabled.protocols`. Empty means all.
+    pub protocols: Vec<String>,
+    /// `ssl.cipher.suites`. Empty means all.
+    pub cipher_suites: Vec<String>,
+}
+
+/// The certificate that expires first, of a chain and the trusted CA that has issued it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Expiry {
+    /// Its subject.
+    pub subject: String,
+    /// The end of its validity, in seconds since 1970.
+    pub at: i64,
+    /// The time from which operators are warned.
+    pub notice_at: i64,
+}
+
+/// The configurations of rustls for a listener.
+#[derive(Debug)]
+pub struct Context {
+    pub(super) server: Arc<ServerConfig>,
+    /// For connections to other brokers.
+    pub(super) client: Option<Arc<ClientConfig>>,
+    pub(super) rules: MappingRules,
+    /// The time at which the listener stops working, unless its certificates are renewed.
+    pub expiry: Expiry,
+    /// Likely mistakes, with which some clients can still connect.
+    pub warnings: Vec<String>,
+}
+
+impl Context {
+    /// Checks and combines the parts of a configuration. `trusted` is empty without a truststore.
+    pub fn new(
+        options: &ServerOptions,
+        identity: &Identity,
+        trusted: &[CertificateDer<'static>],
+        clock: Clock,
+    ) -> Result<Context, Error> {
+        identity.check_dates(clock() / 1000)?;
+        let algorithms = Algorithms::select(&options.protocols, &options.cipher_suites)?;
+        let parts = Parts { identity, roots: roots(trusted)?, algorithms, clock };
+        parts.check_key_type()?;
+        let authority = authority_of(identity, trusted);
+        let expiry = expiry(identity, authority.as_ref().ok().and_then(Option::as_ref));
+        match &options.peers {
+            Peers::Clients { auth, rules, hosts } => {
+                // The truststore is for clients, which may have another CA than the listener.
+                let mut warnings = Vec::from_iter(authority.err().map(|error| error.to_string()));
+                warnings.extend(hosts.iter().filter_map(|host| missing_host(identity, host)));
+                warnings.extend(parts.algorithms.left_out.iter().map(|name| format!("{name} is not available")));
+                let server = parts.server(parts.client_check(*auth, "ssl.client.auth")?);
+                Ok(Context { server, client: None, rules: rules.clone(), expiry, warnings })
+            }
+            Peers::Brokers { subjects } => {
+                authority?;
+                let (server, client) = parts.for_brokers(subjects)?;
+                Ok(Context { server, client: Some(client), rules: MappingRules::default(), expiry, warnings: vec![] })
+            }
+        }
+    }
+}
+
+/// The inputs that all configurations of a context share.
+struct Parts<'a> {
+    identity: &'a Identity,
+    roots: Arc<RootCertStore>,
+    algorithms: Algorithms,
+    clock: Clock,
+}
+
+impl Parts<'_> {
+    fn check_key_type(&self) -> Result<(), Error> {
+        let key = self.identity.certified.key.algorithm();
+        if self.algorithms.provider.cipher_suites.iter().any(|suite| suite.usable_for_signature_algorithm(key)) {
+            return Ok(());
+        }
+        let reason = format!("no suite works with the {key:?} key of {}", self.identity.origin);
+        Err(Error::Setting { setting: "ssl.cipher.suites", reason })
+    }
+
+    fn client_check(&self, auth: ClientAuth, setting: &'static str) -> Result<Arc<dyn ClientCertVerifier>, Error> {
+        let builder = WebPkiClientVerifier::builder_with_provider(self.roots.clone(), self.algorithms.provider.clone());
+        let built = match auth {
+            ClientAuth::None => return Ok(WebPkiClientVerifier::no_client_auth()),
+            ClientAuth::Requested => builder.allow_unauthenticated().build(),
+            ClientAuth::Required => builder.build(),
+        };
+        built.map_err(|_| Error::NoTruststore(setting))
+    }
+
+    fn server(&self, check: Arc<dyn ClientCertVerifier>) -> Arc<ServerConfig> {
+        let mut config =
+            ServerConfig::builder_with_details(self.algorithms.provider.clone(), Arc::new(Time(self.clock)))
+                .with_protocol_versions(&self.algorithms.versions)
+                .expect("each version has a cipher suite")
+                .with_client_cert_verifier(check)
+                .with_cert_resolver(self.identity.resolver());
+        config.ignore_client_order = true;
+        // A resumed session would skip the check of a certificate that has expired in the meantime.
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+        Arc::new(config)
+    }
+
+    /// Returns both configurations of a broker, after checking that they accept each other.
+    fn for_brokers(&self, subjects: &str) -> Result<(Arc<ServerConfig>, Arc<ClientConfig>), Error> {
+        let subjects = BrokerSubjects::parse(subjects, &self.identity.certificate().subject)?;
+        let (own, intermediates) = self.identity.certified.cert.split_first().expect("a chain is not empty");
+        subjects.check(own)?;
+        let chains = self.client_check(ClientAuth::Required, "cluster.ssl.mode")?;
+        let of_clients = BrokerCheck { chains, subjects: subjects.clone() };
+        let of_servers = ServerCheck {
+            roots: self.roots.clone(),
+            algorithms: self.algorithms.provider.signature_verification_algorithms,
+            names: ServerNames::Brokers(subjects),
+        };
+        let (now, any_host) = (Time(self.clock).now(), ServerName::from(std::net::Ipv4Addr::LOCALHOST));
+        of_clients
+            .verify_client_cert(own, intermediates, now)
+            .and_then(|_| of_servers.verify_server_cert(own, intermediates, &any_host, &[], now))
+            .map_err(|error| Error::UnfitForBrokers {
+                origin: self.identity.origin.clone(),
+                reason: error.to_string(),
+            })?;
+        let client = client::build(&self.algorithms, of_servers, Some(self.identity), self.clock);
+        Ok((self.server(Arc::new(of_clients)), client))
+    }
+}
+
+/// Returns the trusted CA that has issued the chain, if the chain needs one and there is a
+/// truststore. Of several with the same name, it is the one that is valid for longest.
+fn authority_of(identity: &Identity, trusted: &[CertificateDer<'static>]) -> Result<Option<Certificate>, Error> {
+    let last = identity.chain.last().expect("a chain is not empty");
+    let has_issued = |ca: &Certificate| identity.chain.iter().any(|issued| issued.issuer == ca.subject);
+    let decoded = trusted.iter().filter_map(|der| Certificate::decode(der, "the truststore").ok());
+    match decoded.filter(has_issued).max_by_key(|ca| ca.not_after) {
+        None if !trusted.is_empty() && !last.is_self_issued() => {
+            Err(Error::Incomplete { origin: identity.origin.clone(), issuer: last.issuer.clone() })
+        }
+        found => Ok(found),
+    }
+}
+
+fn expiry(identity: &Identity, authority: Option<&Certificate>) -> Expiry {
+    let all = identity.chain.iter().chain(authority);
+    let first = all.min_by_key(|certificate| certificate.not_after).expect("a chain is not empty");
+    let notice = NOTICE_SECONDS.min((first.not_after - first.not_before) / 4);
+    Expiry { subject: first.subject.clone(), at: first.not_after, notice_at: first.not_after - notice }
+}
+
+/// Returns a warning if a client that connects to `host` would refuse the certificate.
+fn missing_host(identity: &Identity, host: &str) -> Option<String> {
+    let parsed = ParsedCertificate::try_from(&identity.certified.cert[0]).ok();
+    let name = ServerName::try_from(host).ok();
+    if parsed.zip(name).is_some_and(|(parsed, name)| verify_server_name(&parsed, &name).is_ok()) {
+        return None;
+    }
+    Some(format!(
+        "the advertised host {host} is not among the subject alternative names of the certificate in {}, which are \
+         [{}]; clients that verify the host will refuse it",
+        identity.origin,
+        identity.certificate().hosts.join(", ")
+    ))
+}

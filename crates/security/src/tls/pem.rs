@@ -1,0 +1,94 @@
+//! Keys and certificates in PEM, and the recognition of other formats.
+
+use std::fmt;
+
+use rustls::pki_types::pem::{self, PemObject};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use zeroize::Zeroizing;
+
+use super::error::Error;
+
+/// The first bytes of a JKS and of a JCEKS keystore.
+const JAVA_MAGICS: [[u8; 4]; 2] = [[0xfe, 0xed, 0xfe, 0xed], [0xce; 4]];
+const DASHES: &str = "-----";
+
+/// The content of a file or of a setting that should be PEM. It is erased when it is dropped.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Pem {
+    origin: String,
+    bytes: Zeroizing<Vec<u8>>,
+}
+
+impl Pem {
+    /// Wraps `bytes`. `origin` is the name of their file or setting, for error messages.
+    pub fn new(origin: impl Into<String>, bytes: Vec<u8>) -> Pem {
+        Pem { origin: origin.into(), bytes: Zeroizing::new(bytes) }
+    }
+
+    pub(super) fn origin(&self) -> String {
+        self.origin.clone()
+    }
+
+    /// Returns the text with each BEGIN and END marker on its own line. A value from a properties
+    /// file has lost its line breaks.
+    fn lines(&self) -> Result<Zeroizing<String>, Error> {
+        self.refuse_binary()?;
+        let text = Zeroizing::new(String::from_utf8_lossy(&self.bytes).into_owned());
+        let mut lines = Zeroizing::new(String::with_capacity(2 * text.len() + 1));
+        for piece in text.split(DASHES) {
+            if piece.starts_with("BEGIN ") || piece.starts_with("END ") {
+                lines.extend([DASHES, piece, DASHES]);
+            } else {
+                lines.extend(piece.split_whitespace());
+            }
+            lines.push('\n');
+        }
+        // A file that ends within a marker would otherwise count as complete.
+        match text.matches(DASHES).count() < 4 * text.matches("-----BEGIN").count() {
+            true => Err(Error::Damaged { origin: self.origin() }),
+            false => Ok(lines),
+        }
+    }
+
+    fn refuse_binary(&self) -> Result<(), Error> {
+        let origin = self.origin();
+        match &self.bytes[..] {
+            bytes if JAVA_MAGICS.iter().any(|magic| bytes.starts_with(magic)) => Err(Error::Jks { origin }),
+            // A sequence that begins with the version number 3.
+            [0x30, 0x82, _, _, 2, 1, 3, ..] | [0x30, 0x83, _, _, _, 2, 1, 3, ..] | [0x30, 0x80, 2, 1, 3, ..] => {
+                Err(Error::Pkcs12 { origin })
+            }
+            [0x30, 0x81..=0x83, ..] => Err(Error::Der { origin }),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl fmt::Debug for Pem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Pem({})", self.origin)
+    }
+}
+
+/// Returns the certificates in `pem`, of which there is at least one.
+pub fn certificates(pem: &Pem) -> Result<Vec<CertificateDer<'static>>, Error> {
+    let lines = pem.lines()?;
+    // The errors of the parser quote their line, which may be part of a key.
+    match CertificateDer::pem_slice_iter(lines.as_bytes()).collect::<Result<Vec<_>, _>>() {
+        Ok(found) if found.is_empty() => Err(Error::NoCertificate { origin: pem.origin() }),
+        Ok(found) => Ok(found),
+        Err(_) => Err(Error::Damaged { origin: pem.origin() }),
+    }
+}
+
+/// Returns the first private key in `pem`: PKCS #8, PKCS #1 or SEC 1.
+pub(super) fn private_key(pem: &Pem) -> Result<PrivateKeyDer<'static>, Error> {
+    let (lines, origin) = (pem.lines()?, pem.origin());
+    if lines.contains("BEGIN ENCRYPTED PRIVATE KEY") || lines.contains("Proc-Type:4,ENCRYPTED") {
+        return Err(Error::EncryptedKey { origin });
+    }
+    PrivateKeyDer::from_pem_slice(lines.as_bytes()).map_err(|error| match error {
+        pem::Error::NoItemsFound => Error::NoKey { origin },
+        _ => Error::Damaged { origin },
+    })
+}

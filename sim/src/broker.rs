@@ -118,6 +118,7 @@ fn peering(own: IpAddr, seeds: &[IpAddr]) -> Peering {
         advertised: address(&own),
         seeds: seeds.iter().map(address).collect(),
         replication: ReplicationConfig { inspect: Some(monitor::inspect), ..ReplicationConfig::tiny() },
+        protection: Default::default(),
         invitation_wait: Duration::ZERO,
         rescue: Rescue::No,
     }

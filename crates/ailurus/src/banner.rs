@@ -85,6 +85,7 @@ pub(crate) struct Banner {
     pub(crate) cluster_addr: String,
     /// Whether only this machine can reach the cluster port.
     pub(crate) cluster_on_loopback: bool,
+    pub(crate) cluster_requires_tls: bool,
     pub(crate) node: i32,
     pub(crate) shards: u16,
     pub(crate) backend: String,
@@ -135,8 +136,12 @@ impl Banner {
             None => line("admin", "off"),
         }
         line("cluster", &format!("{}, node {}", self.cluster, self.node));
-        let reach = if self.cluster_on_loopback { "loopback only" } else { "keep it in a private network" };
-        line("peers", &format!("{} for other brokers, not authenticated, {reach}", self.cluster_addr));
+        let protection = match (self.cluster_requires_tls, self.cluster_on_loopback) {
+            (true, _) => "with TLS and their certificates",
+            (false, true) => "not authenticated, loopback only",
+            (false, false) => "not authenticated, keep it in a private network",
+        };
+        line("peers", &format!("{} for other brokers, {protection}", self.cluster_addr));
         line("shards", &self.shards.to_string());
         line("I/O", &self.backend);
         line("files", self.files.words());
@@ -194,6 +199,7 @@ mod tests {
             cluster: "abc".into(),
             cluster_addr: "127.0.0.1:7092".into(),
             cluster_on_loopback: true,
+            cluster_requires_tls: false,
             node: 1,
             shards: 2,
             backend: "io_uring".into(),

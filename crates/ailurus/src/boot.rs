@@ -25,6 +25,7 @@ use crate::access;
 use crate::addresses::{everywhere, everywhere_without_ipv6, first_address};
 use crate::banner::{Banner, Files, ListenerLine, Mode};
 use crate::broken::{Broken, cannot_listen};
+use crate::certificates::Certificates;
 use crate::memory::{MemoryPlan, Part};
 use crate::{listeners, metrics, peering};
 
@@ -66,6 +67,8 @@ pub(crate) struct Broker {
     files: Files,
     /// The address on which the broker listens for other brokers.
     cluster_ip: IpAddr,
+    /// Reloads the certificates for as long as the broker runs.
+    _certificates: Certificates,
 }
 
 /// A broker that has its ports and has not opened its data directory yet.
@@ -74,6 +77,7 @@ pub(crate) struct Prepared {
     listeners: Vec<BoundListener>,
     admin: Option<Admin>,
     cluster_ip: IpAddr,
+    certificates: Certificates,
 }
 
 /// Reserves the ports, so that a wrong or used address is reported before the data directory is
@@ -84,12 +88,13 @@ pub(crate) async fn prepare(plan: &Plan, rescue: Rescue) -> Result<Prepared, Bro
         have_ids(NodeId(config.node_id), rt::shard_count())?;
     }
     let settings = with_unauthenticated_max(plan)?;
+    let certificates = Certificates::default();
     let listeners = listeners::open(&settings, plan.mode, connections_max(plan)).await?;
     let admin = match &config.admin_listener {
         Some(addr) => Some(Admin::start(listen_admin(addr).await?)?),
         None => None,
     };
-    let peering = peering::prepare(config, listeners[0].sockets[0].local_addr(), rescue).await?;
+    let peering = peering::prepare(config, listeners[0].sockets[0].local_addr(), &certificates, rescue).await?;
     let cluster_ip = peering.listen.ip();
     let data_dir = data_dir(config).await?;
     let options = ClusterOptions {
@@ -99,14 +104,14 @@ pub(crate) async fn prepare(plan: &Plan, rescue: Rescue) -> Result<Prepared, Bro
         peering: Some(peering),
         endpoints: registration(&listeners, config.shard_direct),
     };
-    Ok(Prepared { options, listeners, admin, cluster_ip })
+    Ok(Prepared { options, listeners, admin, cluster_ip, certificates })
 }
 
 /// Starts all parts of the broker. Runs on shard 0. Clients can connect only after everything else
 /// has started, because some of them treat a connection that ends without an answer as a different
 /// protocol.
 pub(crate) async fn up(plan: &Plan) -> Result<Broker, Broken> {
-    let Prepared { options, listeners, admin, cluster_ip } = prepare(plan, Rescue::No).await?;
+    let Prepared { options, listeners, admin, cluster_ip, certificates } = prepare(plan, Rescue::No).await?;
     let (config, data_dir) = (&plan.config, options.storage.dir.clone());
     let cluster = node::start(options).await?;
     if config.shard_direct
@@ -125,9 +130,9 @@ pub(crate) async fn up(plan: &Plan) -> Result<Broker, Broken> {
     let kafka = KafkaServer::start(cluster, groups, listeners, config.shard_direct).await;
     let files = files(config, &data_dir).await;
     if let Some(admin) = &admin {
-        admin.attach(metrics::sources(cluster, kafka.shards()));
+        admin.attach(metrics::sources(cluster, kafka.shards(), &certificates));
     }
-    Ok(Broker { cluster, groups, kafka, admin, data_dir, files, cluster_ip })
+    Ok(Broker { cluster, groups, kafka, admin, data_dir, files, cluster_ip, _certificates: certificates })
 }
 
 /// Checks that each shard of this broker can have its own node id.
@@ -175,6 +180,7 @@ impl Broker {
         Banner {
             cluster_addr: address.expect("the start has registered the address").to_string(),
             cluster_on_loopback: self.cluster_ip.is_loopback(),
+            cluster_requires_tls: plan.config.cluster_ssl_mode == "require",
             mode: plan.mode,
             program,
             listeners: self.kafka.shards().local().listeners().iter().map(line).collect(),

@@ -18,6 +18,7 @@
 //! - The broker: [`start`], [`boot`] with [`broken`], [`addresses`], [`listeners`] and
 //!   [`peering`], [`access`], [`memory`], [`banner`], [`probes`], [`metrics`] with [`gather`],
 //!   [`lag`], [`cluster_metrics`] and [`listener_metrics`].
+//! - TLS: [`keystore`], [`certificates`].
 //! - Other kinds of start: [`dev_cluster`], [`rescue`].
 
 mod access;
@@ -26,6 +27,7 @@ mod balance;
 mod banner;
 mod boot;
 mod broken;
+mod certificates;
 mod cli;
 mod client_metrics;
 mod cluster;
@@ -41,6 +43,7 @@ mod flags;
 mod gather;
 mod group;
 mod health;
+mod keystore;
 mod lag;
 mod listener_metrics;
 mod listeners;

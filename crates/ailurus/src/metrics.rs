@@ -18,6 +18,7 @@ use ailurus_rt::{self as rt, Outside, ShardStats, Sharded};
 use ailurus_storage::StorageStats;
 use ailurus_wire::ApiKey;
 
+use crate::certificates::Certificates;
 use crate::gather::gather;
 use crate::{client_metrics, cluster_metrics, lag, listener_metrics, probes};
 
@@ -92,7 +93,7 @@ struct Face {
 }
 
 /// Returns all data sources of the admin HTTP server. Must be called on a shard.
-pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> Sources {
+pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, certificates: &Certificates) -> Sources {
     let outside = Outside::get();
     let clients = outside.clone();
     let handshakes = outside.clone();
@@ -102,6 +103,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> 
     Sources {
         metrics: vec![
             ("process", process),
+            ("certificates", certificates.metrics()),
             (
                 "shards",
                 Box::new(move || gather(shards.clone(), cluster, async |part| ask_shard(&part).await, shard_families)),
@@ -647,6 +649,7 @@ mod tests {
         families.extend(cluster_metrics::counter_families(Vec::new()));
         let scrape = ailurus_kafka::telemetry::Scrape { pushes: [(0, 0)].into(), ..Default::default() };
         families.extend(client_metrics::own_families(&scrape));
+        families.extend(crate::certificates::families([("SSL", 0, false)]));
         families.sort_by_key(|family| family.name.clone());
         families
     }

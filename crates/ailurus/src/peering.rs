@@ -4,12 +4,13 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use ailurus_cluster::brokers::Address;
-use ailurus_cluster::{INVITATION_TIME_MAX, Peering, ReplicationConfig, Rescue};
+use ailurus_cluster::{INVITATION_TIME_MAX, Peering, Protection, ReplicationConfig, Rescue};
 use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
 
 use crate::addresses::{PORT_WAIT, bind, is_nowhere, outward_address, until_resolved};
 use crate::broken::{Broken, cannot_listen};
+use crate::certificates::Certificates;
 
 /// The default cluster port is this much lower than the Kafka port. So each broker of a machine has
 /// its own, which is the same at each start and outside the ports of `shard.direct`.
@@ -19,7 +20,13 @@ const DEFAULT_PORT_WAIT: Duration = Duration::from_millis(500);
 
 /// Checks the settings of the cluster, and waits until the cluster port is free. `kafka` is the
 /// address on which the broker listens for clients.
-pub(crate) async fn prepare(config: &BrokerConfig, kafka: SocketAddr, rescue: Rescue) -> Result<Peering, Broken> {
+pub(crate) async fn prepare(
+    config: &BrokerConfig,
+    kafka: SocketAddr,
+    certificates: &Certificates,
+    rescue: Rescue,
+) -> Result<Peering, Broken> {
+    let protection = protection(config, certificates).await?;
     let seeds = config.cluster_seeds.iter().map(|seed| reachable("cluster.seeds", seed));
     let seeds = seeds.collect::<Result<Vec<_>, _>>()?;
     let advertised = config.cluster_advertised_listener.as_ref();
@@ -36,7 +43,39 @@ pub(crate) async fn prepare(config: &BrokerConfig, kafka: SocketAddr, rescue: Re
     let advertised = advertised.unwrap_or(Address { host, port: listen.port() });
     // Without a cluster address, a broker is meant to run alone and starts at once.
     let invitation_wait = config.cluster_listener.as_ref().map_or(Duration::ZERO, |_| INVITATION_TIME_MAX);
-    Ok(Peering { listen, advertised, seeds, invitation_wait, replication: replication(config), rescue })
+    if !protection.is_required() && !listen.ip().is_loopback() && protects_clients(config) {
+        tracing::warn!(
+            %listen,
+            "THE PORT FOR BROKERS IS NOT PROTECTED: anyone who reaches it can read and change all data, whatever \
+             the listeners for clients require; set cluster.ssl.mode=require (see docs/operations/tls.md)"
+        );
+    }
+    Ok(Peering { listen, advertised, protection, seeds, invitation_wait, replication: replication(config), rescue })
+}
+
+async fn protection(config: &BrokerConfig, certificates: &Certificates) -> Result<Protection, Broken> {
+    let mode = match &config.cluster_ssl_mode[..] {
+        "off" => Protection::Off,
+        name => {
+            let tls = certificates.open_for_brokers(config).await.map_err(Broken::settings)?;
+            match name {
+                "accept" => Protection::Accept(tls),
+                "connect" => Protection::Connect(tls),
+                _ => Protection::Require(tls),
+            }
+        }
+    };
+    // Without `cluster.listener`, the broker is alone or meets others only on loopback.
+    match config.protection_between_brokers().filter(|_| config.cluster_listener.is_some() && !mode.is_required()) {
+        Some(setting) => Err(Broken::settings(format!("{setting} asks for protected connections between brokers"))
+            .hint("set cluster.ssl.mode=require; while a running cluster moves there, leave the other setting out")),
+        None => Ok(mode),
+    }
+}
+
+/// Returns whether a listener for clients has TLS or SASL.
+fn protects_clients(config: &BrokerConfig) -> bool {
+    config.client_listeners().is_ok_and(|all| all.iter().any(|listener| listener.protocol != "PLAINTEXT"))
 }
 
 fn parse(setting: &str, text: &str) -> Result<Address, Broken> {

@@ -87,7 +87,7 @@ pub(crate) struct Start {
     /// Id of this broker (node.id) [default: the id in the data directory, or a free one].
     #[arg(long, value_name = "N", help_heading = CLUSTER)]
     node_id: Option<String>,
-    /// Address to listen on for other brokers, which are not authenticated (cluster.listener)
+    /// Address to listen on for other brokers (cluster.listener); cluster.ssl.mode protects it
     /// [default: 127.0.0.1 with the Kafka port minus 2000].
     #[arg(long, value_name = "HOST:PORT", help_heading = CLUSTER)]
     cluster_addr: Option<String>,

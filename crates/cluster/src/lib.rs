@@ -64,6 +64,7 @@ mod view;
 mod voters;
 
 pub use ailurus_replica::Config as ReplicationConfig;
+pub use ailurus_rpc::Protection;
 pub use cluster::Cluster;
 pub use identity::Identity;
 pub use limits::ClientLimits;

@@ -33,6 +33,8 @@ pub struct Peering {
     pub listen: SocketAddr,
     /// The address to which other brokers connect. Port 0 stands for the port of the listener.
     pub advertised: Address,
+    /// The use of TLS between brokers.
+    pub protection: ailurus_rpc::Protection,
     /// Brokers through which an empty data directory founds or joins a cluster. Without seeds, it
     /// founds a cluster of one.
     pub seeds: Vec<Address>,

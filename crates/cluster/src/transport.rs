@@ -48,13 +48,14 @@ impl Transport {
             Address { host, port: 0 } => Address { host, port: listener.local_addr().port() },
             address => address,
         });
-        let config =
-            rpc::Config { queue_bytes_max: QUEUE_BYTES_MAX, pause_max: CONNECT_PAUSE_MAX, ..rpc::Config::default() };
+        let protection = peering.map(|peering| peering.protection.clone()).unwrap_or_default();
+        let of_visitor = rpc::Config { pause_max: CONNECT_PAUSE_MAX, protection, ..rpc::Config::default() };
+        let config = rpc::Config { queue_bytes_max: QUEUE_BYTES_MAX, ..of_visitor.clone() };
         let identity = anonymous();
         let rpcs = Sharded::start(move |_| Rpc::new(config.clone(), identity.clone())).await;
         Ok(Transport {
             rpcs,
-            gateway: Gateway::start(rpcs),
+            gateway: Gateway::start(rpcs, of_visitor),
             address,
             replication: peering.map(|peering| peering.replication.clone()).unwrap_or_default(),
             server: RefCell::new(listener.map(|listener| Server::start(rpcs, listener))),

@@ -105,7 +105,7 @@ pub(crate) fn stranger(start: &[u8]) -> Option<&'static str> {
     match start {
         start if *start == MAGIC => None,
         // The start of a TLS record: a handshake of protocol version 3.x.
-        [0x16, 0x03, ..] => Some("the other end speaks TLS, which is not supported between brokers yet"),
+        [0x16, 0x03, ..] => Some("the other end speaks TLS, and cluster.ssl.mode is off on this broker"),
         [b'G', b'E', b'T', b' ', ..] | [b'P', b'O', b'S', b'T', ..] | [b'H', b'E', b'A', b'D', ..] => {
             Some("the other end speaks HTTP, and this is the port for other brokers")
         }

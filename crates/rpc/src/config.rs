@@ -1,6 +1,46 @@
-//! The limits of the connections between brokers.
+//! The limits and the protection of the connections between brokers.
 
 use std::time::Duration;
+
+use ailurus_security::tls::Tls;
+
+/// The use of TLS between brokers. Each mode works with the modes beside it, so a cluster can take
+/// one step after the other. A connection that fails with TLS is never tried without it.
+#[derive(Clone, Debug, Default)]
+pub enum Protection {
+    /// No connection has TLS.
+    #[default]
+    Off,
+    /// The listener accepts connections with and without TLS.
+    Accept(Tls),
+    /// As `Accept`, and this broker opens its connections with TLS.
+    Connect(Tls),
+    /// All connections have TLS.
+    Require(Tls),
+}
+
+impl Protection {
+    /// Returns the configuration for connections that this broker opens, if they have TLS.
+    pub(crate) fn outgoing(&self) -> Option<&Tls> {
+        match self {
+            Protection::Off | Protection::Accept(_) => None,
+            Protection::Connect(tls) | Protection::Require(tls) => Some(tls),
+        }
+    }
+
+    /// Returns the configuration for connections that begin with a TLS handshake.
+    pub(crate) fn incoming(&self) -> Option<&Tls> {
+        match self {
+            Protection::Off => None,
+            Protection::Accept(tls) | Protection::Connect(tls) | Protection::Require(tls) => Some(tls),
+        }
+    }
+
+    /// Returns whether only authenticated brokers can connect.
+    pub fn is_required(&self) -> bool {
+        matches!(self, Protection::Require(_))
+    }
+}
 
 /// The limits of the connections between brokers. Each shard applies them to its own connections.
 #[derive(Clone, Debug)]
@@ -23,6 +63,8 @@ pub struct Config {
     pub pause_max: Duration,
     /// Connections of other brokers that a shard accepts.
     pub accepted_max: usize,
+    /// The use of TLS.
+    pub protection: Protection,
 }
 
 impl Default for Config {
@@ -35,6 +77,7 @@ impl Default for Config {
             opening_max: Duration::from_secs(2),
             pause_max: Duration::from_secs(1),
             accepted_max: 4096,
+            protection: Protection::Off,
         }
     }
 }

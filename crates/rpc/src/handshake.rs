@@ -5,10 +5,11 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use ailurus_model::NodeId;
-use ailurus_rt::{self as rt, Conn};
+use ailurus_rt::{self as rt, Conn, TlsError};
 use bytes::Bytes;
 
 use crate::admission::stranger;
+use crate::config::Protection;
 use crate::hello::{ENVELOPE_BYTES, Envelope, Hello, HelloError, MAGIC, Welcome};
 use crate::transport::{Reader, Stream};
 
@@ -29,6 +30,10 @@ pub(crate) enum OpenError {
     /// The other broker refuses the connection for this reason.
     #[error("{0}")]
     Refused(String),
+    #[error("{0}")]
+    Tls(String),
+    #[error("the broker requires TLS on this port; set cluster.ssl.mode to connect or require on all brokers")]
+    Unencrypted,
     #[error("no answer within {} ms", .0.as_millis())]
     Silent(Duration),
     #[error("broker {0} is not known to this shard")]
@@ -46,9 +51,23 @@ impl From<io::Error> for OpenError {
     }
 }
 
+impl From<TlsError> for OpenError {
+    fn from(error: TlsError) -> Self {
+        match error {
+            TlsError::Io(error) => error.into(),
+            TlsError::Unanswered => OpenError::Tls(format!("{error} Its cluster.ssl.mode must not be off")),
+            other => OpenError::Tls(other.to_string()),
+        }
+    }
+}
+
 /// Connects to `addr` and introduces this end.
-pub(crate) async fn connect(addr: SocketAddr, hello: &Hello) -> Result<(Stream, Welcome), OpenError> {
-    let mut stream = Stream::connect(addr).await?;
+pub(crate) async fn connect(
+    addr: SocketAddr,
+    protection: &Protection,
+    hello: &Hello,
+) -> Result<(Stream, Welcome), OpenError> {
+    let mut stream = Stream::connect(addr, protection).await?;
     stream.tx.write(vec![hello.encode()]).await?;
     let response = read_envelope(&mut stream.rx).await?;
     match Welcome::decode(response)? {
@@ -58,10 +77,14 @@ pub(crate) async fn connect(addr: SocketAddr, hello: &Hello) -> Result<(Stream, 
 }
 
 /// Reads the introduction of the end that connects.
-pub(crate) async fn read_hello(conn: Conn) -> Result<(Stream, Hello), OpenError> {
-    let mut stream = Stream::accept(conn);
-    let hello = Hello::decode(read_envelope(&mut stream.rx).await?)?;
-    Ok((stream, hello))
+pub(crate) async fn read_hello(conn: Conn, protection: &Protection) -> Result<(Stream, Hello), OpenError> {
+    let (mut stream, is_authenticated) = Stream::accept(conn, protection).await?;
+    let envelope = read_envelope(&mut stream.rx).await?;
+    if protection.is_required() && !is_authenticated {
+        stream.tx.write(vec![Welcome::refuse(&OpenError::Unencrypted.to_string())]).await?;
+        return Err(OpenError::Unencrypted);
+    }
+    Ok((stream, Hello::decode(envelope)?))
 }
 
 async fn read_envelope(rx: &mut Reader) -> Result<Envelope, OpenError> {

@@ -17,10 +17,10 @@
 //!   not: see [`Content`].
 //!
 //! Modules, in reading order:
-//! - [`config`]: the limits; [`stats`]: the metrics.
+//! - [`config`]: the limits and the use of TLS; [`stats`]: the metrics.
 //! - [`frame`], [`hello`], `admission`: the formats of frames and of the handshake, and the
 //!   decision whether a connection is accepted. These modules are pure.
-//! - `transport`: the stream of bytes, and the seam for TLS.
+//! - `transport`: the stream of bytes, with or without TLS.
 //! - `channel`, `handlers`: which layer receives what.
 //! - `outbox`, [`calls`], `connection`, `driver`: what waits to be sent, requests without a
 //!   response, one end of a connection, and its tasks.
@@ -47,7 +47,7 @@ mod transport;
 
 pub use self::core::{Address, Broker};
 pub use channel::Channel;
-pub use config::Config;
+pub use config::{Config, Protection};
 pub use connection::{CallError, Connection, Remote, Unsent};
 pub use frame::{Content, Received};
 pub use hello::{Identity, Registration};

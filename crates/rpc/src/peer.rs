@@ -191,7 +191,7 @@ impl State {
         let mut last = OpenError::Lost(format!("host `{host}` has no address"));
         for address in addresses {
             let hello = self.hello();
-            let opening = handshake::connect(address, &hello);
+            let opening = handshake::connect(address, &self.core.config.protection, &hello);
             match rt::timeout(self.core.config.opening_max, opening).await {
                 // Such a change ends the open connections, but this one was not among them yet.
                 Ok(Ok(_)) if self.hello() != hello || self.address().is_err() => return Err(OpenError::Outdated),

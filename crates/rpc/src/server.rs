@@ -19,8 +19,9 @@ use crate::hello::{Hello, Welcome};
 use crate::rpc::Rpc;
 use crate::transport::{Stream, Writer};
 
-/// Connections whose handshake may be in progress at the same time. Each of them takes a few KiB
-/// for at most [`crate::Config::opening_max`].
+/// Connections whose handshake may be in progress at the same time. Each of them takes a few KiB,
+/// or up to [`rt::net::TLS_HANDSHAKE_MEMORY_MAX`] with TLS, for at most
+/// [`crate::Config::opening_max`].
 const HANDSHAKES_MAX: u64 = 256;
 
 /// The largest message of a sender that names no cluster. It only probes and joins, and sends no
@@ -90,7 +91,7 @@ async fn unless(stop: &Abort, future: impl Future<Output = ()>) {
 async fn greet(shards: Sharded<Rpc>, core: &Core, conn: Conn) {
     let host = conn.peer().ip();
     let opening_max = core.config.opening_max;
-    let (stream, hello) = match rt::timeout(opening_max, handshake::read_hello(conn)).await {
+    let (stream, hello) = match rt::timeout(opening_max, handshake::read_hello(conn, &core.config.protection)).await {
         Ok(Ok(opened)) => opened,
         // A port scanner or a health check connects and sends nothing.
         Ok(Err(error @ (OpenError::Closed | OpenError::Lost(_)))) => {

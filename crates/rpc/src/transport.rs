@@ -1,15 +1,19 @@
 //! The stream of bytes below the protocol. No other module reads or writes a socket.
 //!
-//! This is the seam for TLS. A session would begin in [`Stream::connect`] and [`Stream::accept`],
-//! which both run within the time limit of the handshake. [`Reader`] and [`Writer`] would share its
-//! state, and [`Stream::move_to`] would take the state to the other shard.
+//! A TLS session begins in [`Stream::connect`] and [`Stream::accept`], which both run within the
+//! time limit of the handshake. Its configuration admits only the certificates of brokers.
 
 use std::io;
 use std::net::SocketAddr;
 
 use ailurus_model::ShardId;
-use ailurus_rt::{Closer, Conn, ConnRx, ConnTx, Lane};
+use ailurus_rt::{self as rt, Closer, Conn, ConnRx, ConnTx, Lane, TaskClass, TlsError};
 use bytes::Bytes;
+
+use crate::config::Protection;
+
+/// The first byte of a TLS handshake. The handshake between brokers begins with a letter.
+const TLS_HANDSHAKE: u8 = 0x16;
 
 /// Both directions of a stream. It closes when both are dropped.
 pub(crate) struct Stream {
@@ -25,16 +29,29 @@ pub(crate) struct Writer(ConnTx);
 
 impl Stream {
     /// Opens a stream to `addr`.
-    pub(crate) async fn connect(addr: SocketAddr) -> io::Result<Stream> {
-        Conn::connect(addr).await.map(Stream::plain)
+    pub(crate) async fn connect(addr: SocketAddr, protection: &Protection) -> Result<Stream, TlsError> {
+        let conn = Conn::connect(addr).await?;
+        match protection.outgoing() {
+            Some(tls) => Ok(Stream::new(conn.connect_tls(tls.client(), &addr.ip().to_string()).await?.0)),
+            None => Ok(Stream::new(conn)),
+        }
     }
 
-    /// Begins a stream on a connection that the listener has accepted.
-    pub(crate) fn accept(conn: Conn) -> Stream {
-        Stream::plain(conn)
+    /// Begins a stream on a connection that the listener has accepted. Also returns whether the
+    /// other end has proved that it is a broker.
+    pub(crate) async fn accept(conn: Conn, protection: &Protection) -> Result<(Stream, bool), TlsError> {
+        let mut stream = Stream::new(conn);
+        let Some(tls) = protection.incoming() else { return Ok((stream, false)) };
+        if stream.rx.0.peek_first().await? != Some(TLS_HANDSHAKE) {
+            return Ok((stream, false));
+        }
+        // Anyone can make the listener sign a handshake, which must not delay replication.
+        let config = tls.server();
+        let handshake = async move { stream.rx.0.accept_tls(config).await.map(|_| (stream, true)) };
+        rt::spawn(TaskClass::Admin, handshake).await
     }
 
-    fn plain(conn: Conn) -> Stream {
+    fn new(conn: Conn) -> Stream {
         let (rx, tx) = conn.split();
         Stream { rx: Reader(rx), tx: Writer(tx) }
     }
@@ -60,7 +77,7 @@ impl Stream {
         shard: ShardId,
         serve: impl FnOnce(Stream) -> F + Send + 'static,
     ) {
-        Conn::join(self.rx.0, self.tx.0).move_to(shard, Lane::Raft, |conn| serve(Stream::plain(conn)));
+        Conn::join(self.rx.0, self.tx.0).move_to(shard, Lane::Raft, |conn| serve(Stream::new(conn)));
     }
 }
 

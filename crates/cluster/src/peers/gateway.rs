@@ -70,12 +70,13 @@ pub(crate) struct Services {
 }
 
 impl Gateway {
-    /// Creates the gateway, and lets it serve the requests that arrive on this shard.
-    pub(crate) fn start(rpcs: Sharded<Rpc>) -> Rc<Gateway> {
+    /// Creates the gateway, and lets it serve the requests that arrive on this shard. `config` is
+    /// for the connections that it opens itself.
+    pub(crate) fn start(rpcs: Sharded<Rpc>, config: rpc::Config) -> Rc<Gateway> {
         let gateway = Rc::new(Gateway {
             process: rt::random_u64(),
             addresses: Rc::new(Addresses::new(rpcs)),
-            visitor: Rpc::new(rpc::Config { pause_max: CONNECT_PAUSE_MAX, ..rpc::Config::default() }, anonymous()),
+            visitor: Rpc::new(config, anonymous()),
             stage: RefCell::new(Stage::Closed),
             invitation: RefCell::default(),
             invited: Notify::new(),

@@ -64,6 +64,7 @@ async fn serve(trio: Rc<Trio>, id: i32, machine: MachineId, settings: Settings, 
         advertised: address(id),
         seeds: seeds.iter().copied().map(address).collect(),
         replication: Default::default(),
+        protection: Default::default(),
         invitation_wait: INVITATION_TIME_MAX,
         rescue: Rescue::No,
     };

@@ -41,12 +41,22 @@ settings! {
     "The data directory. There is only one; to use several disks, join them in one file system."
     log_dirs: Vec<String> = "log.dirs" { default: Some("ailurus-data"), valid: NotEmpty, synonyms: &[("log.dir", 1)], example: "/var/lib/ailurus" }
 
-    "Address on which the broker listens for other brokers. They are not authenticated, so only brokers must be able to reach it. If unset, the loopback address with the port of `listeners` minus 2000, which is 7092 by default, or with any free port if that one is not available."
+    "Address on which the broker listens for other brokers. Unless `cluster.ssl.mode` is `require`, they are not authenticated, so only brokers must be able to reach it. If unset, the loopback address with the port of `listeners` minus 2000, which is 7092 by default, or with any free port if that one is not available."
     cluster_listener: Option<String> = "cluster.listener" { example: "10.0.0.1:7092" }
     "Address to which other brokers connect. If unset, the address in `cluster.listener`."
     cluster_advertised_listener: Option<String> = "cluster.advertised.listener" { example: "broker-1.example.net:7092" }
     "Cluster addresses of the brokers through which an empty data directory founds or joins a cluster. Brokers that found a cluster together need the same list. Without seeds, the broker founds a cluster of one."
     cluster_seeds: Vec<String> = "cluster.seeds" { example: "10.0.0.1:7092,10.0.0.2:7092,10.0.0.3:7092" }
+    "TLS between brokers, with certificates on both ends. `accept` listens with and without TLS. `connect` also uses TLS for the connections that this broker opens. `require` refuses connections without TLS; only this mode protects the cluster. A running cluster takes these steps in order, each with a rolling restart."
+    cluster_ssl_mode: String = "cluster.ssl.mode" { default: Some("off"), valid: OneOf(&["off", "accept", "connect", "require"]), example: "require" }
+    "Subjects of the certificates of brokers, separated by semicolons. `*` stands for any text within one value. No other certificate may use `cluster.listener`, even if its CA is trusted. If unset, only the subject of this broker's own certificate."
+    cluster_ssl_principals: Option<String> = "cluster.ssl.principals" { example: "CN=*,OU=brokers" }
+    "PEM file with the key and the certificates for connections between brokers. If unset, the settings `ssl.keystore.*` apply."
+    cluster_ssl_keystore_location: Option<String> = "cluster.ssl.keystore.location" { example: "/etc/ailurus/cluster.pem" }
+    "PEM file with the key for connections between brokers, if it is not in `cluster.ssl.keystore.location`."
+    cluster_ssl_keystore_key_location: Option<String> = "cluster.ssl.keystore.key.location" { example: "/etc/ailurus/cluster.key" }
+    "PEM file with the CAs of the brokers. If unset, the settings `ssl.truststore.*` apply."
+    cluster_ssl_truststore_location: Option<String> = "cluster.ssl.truststore.location" { example: "/etc/ailurus/ca.pem" }
     "A follower that hears nothing from its leader for this time, or for up to twice as long, begins an election. Use the same value on all brokers."
     raft_election_timeout_ms: i32 = "raft.election.timeout.ms" { unit: Milliseconds, default: Some("1200"), valid: Between(100, 60_000), example: "400" }
     "Interval at which leaders send a heartbeat to their followers. It must be at most a third of `raft.election.timeout.ms`."
@@ -99,6 +109,37 @@ settings! {
     super_users: String = "super.users" { default: Some(""), valid: Principals, example: "User:admin;User:CN=ops,O=Example" }
     "Whether every client has all rights on the resources for which no ACL exists."
     allow_everyone_if_no_acl_found: bool = "allow.everyone.if.no.acl.found" { default: Some("false"), example: "true" }
+
+    "Format of the keystore. Only `PEM` is supported; Kafka's default is `JKS`."
+    ssl_keystore_type: String = "ssl.keystore.type" { default: Some("PEM"), example: "PEM" }
+    "PEM file with the unencrypted private key, the broker's certificate, and the intermediate certificates. It is reloaded when it changes."
+    ssl_keystore_location: Option<String> = "ssl.keystore.location" { example: "/etc/ailurus/keystore.pem" }
+    "PEM file with the private key, if it is not in `ssl.keystore.location`. It is reloaded when it changes."
+    ssl_keystore_key_location: Option<String> = "ssl.keystore.key.location" { example: "/etc/tls/tls.key" }
+    "The unencrypted private key as PEM text, instead of a file."
+    ssl_keystore_key: Option<Secret> = "ssl.keystore.key" {}
+    "The broker's certificate and the intermediate certificates as PEM text, instead of a file."
+    ssl_keystore_certificate_chain: Option<Secret> = "ssl.keystore.certificate.chain" {}
+    "Has no effect, because a PEM file has no password."
+    ssl_keystore_password: Option<Secret> = "ssl.keystore.password" {}
+    "Has no effect, because encrypted keys are refused."
+    ssl_key_password: Option<Secret> = "ssl.key.password" {}
+    "Format of the truststore. Only `PEM` is supported; Kafka's default is `JKS`."
+    ssl_truststore_type: String = "ssl.truststore.type" { default: Some("PEM"), example: "PEM" }
+    "PEM file with the CAs that issue the certificates of clients. It is reloaded when it changes. The CAs of the operating system are never trusted for clients."
+    ssl_truststore_location: Option<String> = "ssl.truststore.location" { example: "/etc/ailurus/ca.pem" }
+    "The trusted CAs as PEM text, instead of a file."
+    ssl_truststore_certificates: Option<Secret> = "ssl.truststore.certificates" {}
+    "Has no effect, because a PEM file has no password."
+    ssl_truststore_password: Option<Secret> = "ssl.truststore.password" {}
+    "Whether clients of a listener with TLS are asked for a certificate. With `requested`, a client without one is `User:ANONYMOUS`."
+    ssl_client_auth: String = "ssl.client.auth" { default: Some("none"), valid: OneOfAnyCase(&["none", "requested", "required"]), example: "required" }
+    "Versions of TLS that clients may use. `TLSv1.2` and `TLSv1.3` are available."
+    ssl_enabled_protocols: Vec<String> = "ssl.enabled.protocols" { default: Some("TLSv1.2,TLSv1.3"), example: "TLSv1.3" }
+    "Cipher suites that clients may use, in the order of preference. If unset, all suites with ECDHE and AES-GCM or ChaCha20-Poly1305."
+    ssl_cipher_suites: Vec<String> = "ssl.cipher.suites" { example: "TLS_AES_256_GCM_SHA384" }
+    "Rules that turn the subject of a client's certificate into the name of a user: `RULE:pattern/replacement/[L|U]` or `DEFAULT`, separated by commas. The first rule that matches the whole subject applies. A client without a matching rule is refused."
+    ssl_principal_mapping_rules: String = "ssl.principal.mapping.rules" { default: Some("DEFAULT"), example: "RULE:^CN=([^,]*),.*$/$1/L,DEFAULT" }
 
     "Whether partitions move by themselves. If false, they move only for a command of an operator, such as `ailurus cluster balance` or `decommission`."
     balance_enable: bool = "balance.enable" { scope: LIVE, default: Some("true"), example: "false" }

@@ -1,0 +1,171 @@
+//! The certificates of all listeners with TLS: loads them, reloads them when their files change, and
+//! reports their expiry.
+//!
+//! The files are compared by content, so it does not matter how they are replaced: in place, by a
+//! rename, or through a symbolic link as in Kubernetes.
+//!
+//! Invariant: a listener always has a configuration that has passed all checks. Files that fail
+//! them are reported, and the previous configuration stays.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use ailurus_admin::{Family, Source};
+use ailurus_rt as rt;
+use ailurus_security::tls::{Context, ServerOptions, Tls, show_time};
+use ailurus_settings::BrokerConfig;
+
+use crate::keystore::{Keystore, Texts, broker_options, client_options};
+
+/// The interval at which the files are read. A change counts once two reads agree: a list of
+/// certificates that is being written may be valid and incomplete.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval at which the warning of an expiry is repeated.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// The certificates in use. Dropping this value ends the reloading.
+#[derive(Default)]
+pub(crate) struct Certificates {
+    watched: RefCell<Vec<(Status, rt::Task<()>)>>,
+}
+
+/// The state of one listener's certificates, which the admin thread reads.
+#[derive(Clone)]
+struct Status {
+    listener: String,
+    tls: Tls,
+    /// Whether the files differ from the configuration in use, and cannot be used.
+    is_stale: Arc<AtomicBool>,
+}
+
+impl Certificates {
+    /// Loads the certificates of a listener whose clients connect to `hosts`. `config` has the
+    /// listener's own settings.
+    pub(crate) async fn open(&self, listener: &str, config: &BrokerConfig, hosts: &[&str]) -> Result<Tls, String> {
+        let options = client_options(config, hosts).map_err(|error| error.to_string());
+        let opened = async { self.watch(listener, Keystore::for_clients(config)?, options?).await };
+        opened.await.map_err(|error| format!("listener {listener}: {error}"))
+    }
+
+    /// Loads the certificates for the connections between brokers.
+    pub(crate) async fn open_for_brokers(&self, config: &BrokerConfig) -> Result<Tls, String> {
+        let opened = async { self.watch("cluster", Keystore::for_brokers(config)?, broker_options(config)).await };
+        opened.await.map_err(|error| format!("TLS between brokers: {error}"))
+    }
+
+    async fn watch(&self, listener: &str, keystore: Keystore, options: ServerOptions) -> Result<Tls, String> {
+        let loaded = keystore.read().await?;
+        let context = loaded.context(&options).map_err(|error| error.to_string())?;
+        warn_of_mistakes(listener, &context);
+        let status = Status { listener: listener.to_owned(), tls: Tls::new(context), is_stale: Arc::default() };
+        let watcher = Watcher { status: status.clone(), options, loaded, pending: None, failure: None };
+        let task = rt::spawn(rt::TaskClass::Admin, watcher.run(keystore));
+        self.watched.borrow_mut().push((status.clone(), task));
+        Ok(status.tls)
+    }
+
+    /// Returns the source of the metrics of all certificates that were opened so far.
+    pub(crate) fn metrics(&self) -> Source {
+        let all: Vec<Status> = self.watched.borrow().iter().map(|(status, _)| status.clone()).collect();
+        Box::new(move || Box::pin(std::future::ready(Ok(families(all.iter().map(Status::numbers))))))
+    }
+}
+
+impl Status {
+    fn numbers(&self) -> (&str, i64, bool) {
+        (&self.listener, self.tls.context().expiry.at, self.is_stale.load(Ordering::Relaxed))
+    }
+}
+
+/// Returns the metrics of listeners, each with its time of expiry and whether it is stale.
+pub(crate) fn families<'a>(listeners: impl IntoIterator<Item = (&'a str, i64, bool)>) -> Vec<Family> {
+    let mut expiry = Family::gauge(
+        "ailurus_tls_certificate_expiry_timestamp_seconds",
+        "The time at which the first certificate of a listener's chain expires, or its CA. In seconds since 1970.",
+    );
+    let mut failing = Family::gauge(
+        "ailurus_tls_reload_failing",
+        "1 if the files of a listener have changed and cannot be used, so that it keeps its previous certificates.",
+    );
+    for (listener, at, is_stale) in listeners {
+        expiry = expiry.level(&[("listener", &listener)], at as f64);
+        failing = failing.level(&[("listener", &listener)], f64::from(u8::from(is_stale)));
+    }
+    vec![expiry, failing]
+}
+
+/// The reloading of one listener's certificates.
+struct Watcher {
+    status: Status,
+    options: ServerOptions,
+    /// The texts of the configuration in use.
+    loaded: Texts,
+    /// The result of the last read, if it differs from `loaded`.
+    pending: Option<Result<Texts, String>>,
+    /// The reason why the files cannot be used. It is logged once.
+    failure: Option<String>,
+}
+
+impl Watcher {
+    async fn run(mut self, keystore: Keystore) {
+        let mut reminded_at: Option<rt::Instant> = None;
+        loop {
+            if reminded_at.is_none_or(|at| at.elapsed() >= REMINDER_INTERVAL) && self.warn_of_expiry() {
+                reminded_at = Some(rt::now());
+            }
+            rt::sleep(POLL_INTERVAL).await;
+            self.observe(keystore.read().await);
+        }
+    }
+
+    /// Takes the result of one read. Files that have failed are tried again each time, because a
+    /// certificate may have become valid.
+    fn observe(&mut self, read: Result<Texts, String>) {
+        if read.as_ref() == Ok(&self.loaded) {
+            self.pending = None;
+            self.set_failure(None);
+        } else if self.pending.as_ref() == Some(&read) {
+            let failure = read.and_then(|texts| self.load(texts)).err();
+            self.set_failure(failure);
+        } else {
+            self.pending = Some(read);
+        }
+    }
+
+    fn load(&mut self, texts: Texts) -> Result<(), String> {
+        let context = texts.context(&self.options).map_err(|error| error.to_string())?;
+        let listener = &self.status.listener;
+        tracing::info!(listener, expires = show_time(context.expiry.at), "certificates reloaded");
+        warn_of_mistakes(listener, &context);
+        self.status.tls.replace(context);
+        (self.loaded, self.pending) = (texts, None);
+        Ok(())
+    }
+
+    fn set_failure(&mut self, failure: Option<String>) {
+        if let Some(reason) = failure.as_ref().filter(|_| failure != self.failure) {
+            let listener = &self.status.listener;
+            tracing::error!(listener, "the changed certificates cannot be used, so the previous ones stay: {reason}");
+        }
+        self.status.is_stale.store(failure.is_some(), Ordering::Relaxed);
+        self.failure = failure;
+    }
+
+    /// Logs a certificate that expires soon or has expired. Returns whether there is one.
+    fn warn_of_expiry(&self) -> bool {
+        let (context, now) = (self.status.tls.context(), rt::unix_ms() / 1000);
+        let (listener, subject, at) = (&self.status.listener, &context.expiry.subject, context.expiry.at);
+        if now > at {
+            tracing::error!(listener, subject, at = show_time(at), "a certificate has expired: new connections fail");
+        } else if now >= context.expiry.notice_at {
+            tracing::warn!(listener, subject, at = show_time(at), "a certificate expires soon: replace its file");
+        }
+        now >= context.expiry.notice_at
+    }
+}
+
+fn warn_of_mistakes(listener: &str, context: &Context) {
+    context.warnings.iter().for_each(|warning| tracing::warn!(listener, "{warning}"));
+}

@@ -1,0 +1,170 @@
+//! From the `ssl.*` settings to the keys and certificates that they name, and to the options of a
+//! listener with TLS.
+
+use std::path::Path;
+
+use ailurus_client::error::plain;
+use ailurus_rt as rt;
+use ailurus_security::tls::{self, ClientAuth, Context, Identity, MappingRules, Peers, Pem, ServerOptions};
+use ailurus_settings::{BrokerConfig, Secret};
+
+/// The place of a PEM text, with the setting that names it.
+#[derive(Clone)]
+enum Place {
+    File { setting: &'static str, path: String },
+    Inline { setting: &'static str, text: Secret },
+}
+
+/// The places of a listener's key, its chain and its trusted CAs.
+pub(crate) struct Keystore {
+    key: Place,
+    chain: Place,
+    trusted: Option<Place>,
+}
+
+/// The texts of a [`Keystore`] at one moment.
+#[derive(PartialEq, Eq)]
+pub(crate) struct Texts {
+    key: Pem,
+    chain: Pem,
+    trusted: Option<Pem>,
+}
+
+impl Keystore {
+    /// Returns the places for a listener of clients.
+    pub(crate) fn for_clients(config: &BrokerConfig) -> Result<Keystore, String> {
+        let (key, chain) = key_and_chain(config)?;
+        Ok(Keystore { key, chain, trusted: truststore(config)? })
+    }
+
+    /// Returns the places for the connections between brokers.
+    pub(crate) fn for_brokers(config: &BrokerConfig) -> Result<Keystore, String> {
+        let own_key = file("cluster.ssl.keystore.key.location", &config.cluster_ssl_keystore_key_location);
+        let (key, chain) = match (own_key, file("cluster.ssl.keystore.location", &config.cluster_ssl_keystore_location))
+        {
+            (key, Some(chain)) => (key.unwrap_or_else(|| chain.clone()), chain),
+            (Some(_), None) => {
+                return Err("cluster.ssl.keystore.key.location needs cluster.ssl.keystore.location".into());
+            }
+            (None, None) => key_and_chain(config)?,
+        };
+        let trusted = match file("cluster.ssl.truststore.location", &config.cluster_ssl_truststore_location) {
+            None => truststore(config)?,
+            own => own,
+        };
+        Ok(Keystore { key, chain, trusted })
+    }
+
+    /// Reads all texts. Symbolic links are followed anew each time.
+    pub(crate) async fn read(&self) -> Result<Texts, String> {
+        let (chain, key) = (self.chain.read().await?, self.key.read().await?);
+        let trusted = match &self.trusted {
+            Some(place) => Some(place.read().await?),
+            None => None,
+        };
+        Ok(Texts { key, chain, trusted })
+    }
+}
+
+impl Texts {
+    /// Checks the texts, and returns the configuration of a listener with them.
+    pub(crate) fn context(&self, options: &ServerOptions) -> Result<Context, tls::Error> {
+        let identity = Identity::parse(&self.chain, &self.key)?;
+        let trusted = self.trusted.as_ref().map(tls::certificates).transpose()?;
+        Context::new(options, &identity, &trusted.unwrap_or_default(), rt::unix_ms)
+    }
+}
+
+impl Place {
+    async fn read(&self) -> Result<Pem, String> {
+        match self {
+            Place::Inline { setting, text } => Ok(Pem::new(*setting, text.expose().into())),
+            // The path may be a key by mistake, which must not be part of the message.
+            Place::File { setting, path } if path.contains("-----") => {
+                Err(format!("{setting} must be the path of a file, not its content"))
+            }
+            Place::File { setting, path } => match rt::fs::read(Path::new(path)).await {
+                Ok(bytes) => Ok(Pem::new(path, bytes)),
+                Err(error) => Err(format!(
+                    "{setting}: cannot read {path}: {}; the file must exist and be readable for the user {}",
+                    plain(&error),
+                    rustix::process::geteuid().as_raw()
+                )),
+            },
+        }
+    }
+}
+
+/// Returns the options of a listener whose clients connect to `hosts`.
+pub(crate) fn client_options(config: &BrokerConfig, hosts: &[&str]) -> Result<ServerOptions, tls::Error> {
+    let auth = match &config.ssl_client_auth.to_ascii_lowercase()[..] {
+        "none" => ClientAuth::None,
+        "requested" => ClientAuth::Requested,
+        _ => ClientAuth::Required,
+    };
+    let rules = MappingRules::parse(&config.ssl_principal_mapping_rules)?;
+    let mut hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
+    hosts.dedup();
+    Ok(ServerOptions {
+        peers: Peers::Clients { auth, rules, hosts },
+        protocols: config.ssl_enabled_protocols.clone(),
+        cipher_suites: config.ssl_cipher_suites.clone(),
+    })
+}
+
+/// Returns the options of the connections between brokers. Both ends are Ailurus, so they need no
+/// older version of TLS.
+pub(crate) fn broker_options(config: &BrokerConfig) -> ServerOptions {
+    let peers = Peers::Brokers { subjects: config.cluster_ssl_principals.clone().unwrap_or_default() };
+    ServerOptions { peers, protocols: vec!["TLSv1.3".into()], cipher_suites: Vec::new() }
+}
+
+fn key_and_chain(config: &BrokerConfig) -> Result<(Place, Place), String> {
+    let store = file("ssl.keystore.location", &config.ssl_keystore_location);
+    check_type("ssl.keystore.type", &config.ssl_keystore_type, &config.ssl_keystore_location)?;
+    let chain = either(store, inline("ssl.keystore.certificate.chain", &config.ssl_keystore_certificate_chain))?
+        .ok_or(
+            "TLS needs a key and a certificate: set ssl.keystore.location to a PEM file with both, or create them with \
+         `ailurus security init`",
+        )?;
+    let key_file = file("ssl.keystore.key.location", &config.ssl_keystore_key_location);
+    match (either(key_file, inline("ssl.keystore.key", &config.ssl_keystore_key))?, &chain) {
+        (Some(key), _) => Ok((key, chain)),
+        (None, Place::File { .. }) => Ok((chain.clone(), chain)),
+        (None, Place::Inline { .. }) => Err("ssl.keystore.certificate.chain needs ssl.keystore.key".into()),
+    }
+}
+
+fn truststore(config: &BrokerConfig) -> Result<Option<Place>, String> {
+    check_type("ssl.truststore.type", &config.ssl_truststore_type, &config.ssl_truststore_location)?;
+    let store = file("ssl.truststore.location", &config.ssl_truststore_location);
+    either(store, inline("ssl.truststore.certificates", &config.ssl_truststore_certificates))
+}
+
+/// Refuses the types of Java with the commands that convert them.
+fn check_type(setting: &str, kind: &str, location: &Option<String>) -> Result<(), String> {
+    let origin = location.clone().unwrap_or_else(|| "STORE".into());
+    let error = match &kind.to_ascii_uppercase()[..] {
+        "PEM" => return Ok(()),
+        "PKCS12" => tls::Error::Pkcs12 { origin },
+        _ => tls::Error::Jks { origin },
+    };
+    Err(format!("{setting} must be PEM, not {kind}: {error}"))
+}
+
+fn file(setting: &'static str, path: &Option<String>) -> Option<Place> {
+    path.clone().map(|path| Place::File { setting, path })
+}
+
+fn inline(setting: &'static str, text: &Option<Secret>) -> Option<Place> {
+    text.clone().map(|text| Place::Inline { setting, text })
+}
+
+fn either(file: Option<Place>, inline: Option<Place>) -> Result<Option<Place>, String> {
+    match (file, inline) {
+        (Some(Place::File { setting: one, .. }), Some(Place::Inline { setting: other, .. })) => {
+            Err(format!("set either {one} or {other}, not both"))
+        }
+        (file, inline) => Ok(file.or(inline)),
+    }
+}

@@ -33,6 +33,7 @@ use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Closer, Conn, ConnRx, ConnTx, Foreign, Lane, LocalBoxFuture, Task};
 use ailurus_security::Protocol;
 
+use crate::addresses::{self, AddressPlace};
 use crate::api::share::session::close_all_of;
 use crate::connections::ListenerPlace;
 use crate::dispatch;
@@ -41,7 +42,6 @@ use crate::intake::{self, End};
 use crate::listener::ClientListener;
 use crate::liveness::Liveness;
 use crate::origin::Origin;
-use crate::quota::{self, AddressPlace};
 use crate::request::{Answer, Order, Request};
 use crate::shard::KafkaShard;
 
@@ -239,10 +239,10 @@ async fn admit_authenticated(
 /// there are as many as the settings allow.
 async fn take_place(shard: &KafkaShard, address: IpAddr) -> Option<Foreign<AddressPlace>> {
     let count = move |owner: &Rc<KafkaShard>| {
-        let most = quota::connections_max(&owner.settings(), address);
-        owner.address_quota().take_place(address, most).map(Foreign::new)
+        let most = addresses::connections_max(&owner.settings(), address);
+        owner.address_counts().take_place(address, most).map(Foreign::new)
     };
-    shard.sharded().on(quota::owner(address), Lane::Kafka, count).await
+    shard.sharded().on(addresses::owner(address), Lane::Kafka, count).await
 }
 
 /// Keeps sending the responses to earlier requests after the client has closed its sending

@@ -18,7 +18,7 @@
 //! - [`listener`]: the listeners; `handshake`: TLS and SASL at the beginning of a connection;
 //!   `unauthenticated`: the limit for connections in that phase.
 //! - `connection`: reads requests and sends the responses in order; `intake`: reads frames;
-//!   `admission`: how the memory for requests is divided; `connections` and `quota`: count
+//!   `admission`: how the memory for requests is divided; `connections` and `addresses`: count
 //!   connections; `liveness` and `sweeper`: close connections that are idle or too slow.
 //! - `request`: a request that is being handled; `dispatch`: the handler of each API; `api`: the
 //!   handlers, one module for each family of APIs.
@@ -31,6 +31,7 @@
 //!   without sockets, for benchmarks.
 
 mod access;
+mod addresses;
 mod admission;
 mod api;
 mod brokers;
@@ -49,7 +50,6 @@ mod liveness;
 pub mod nodes;
 mod origin;
 mod partitions;
-mod quota;
 mod refusals;
 mod request;
 pub mod server;

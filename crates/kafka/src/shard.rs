@@ -12,6 +12,7 @@ use ailurus_coordinator::{GroupLag, Groups, Readable};
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_settings::BrokerConfig;
 
+use crate::addresses::AddressCounts;
 use crate::admission::Admission;
 use crate::api::fetch::session::Sessions;
 use crate::api::fetch::waits::Waits;
@@ -21,7 +22,6 @@ use crate::connections::Connections;
 use crate::denials::{DenialCounts, Denials};
 use crate::listener::ClientListener;
 use crate::nodes::Nodes;
-use crate::quota::AddressQuota;
 use crate::refusals::Refusals;
 use crate::stats::KafkaStats;
 use crate::telemetry::{self, Instances};
@@ -36,7 +36,7 @@ pub struct KafkaShard {
     handle: OnceCell<Sharded<KafkaShard>>,
     admission: Admission,
     connections: Rc<Connections>,
-    address_quota: Rc<AddressQuota>,
+    address_counts: Rc<AddressCounts>,
     sessions: RefCell<Sessions>,
     waits: Waits,
     share_partitions: SharePartitions,
@@ -80,7 +80,7 @@ impl KafkaShard {
             // requests.
             admission: Admission::of(rt::memory().free()),
             connections: Rc::default(),
-            address_quota: Rc::default(),
+            address_counts: Rc::default(),
             waits: Waits::default(),
             denials: Denials::new(),
             stats: KafkaStats::default(),
@@ -134,8 +134,8 @@ impl KafkaShard {
     }
 
     /// Returns the count of the connections from the addresses for which this shard is responsible.
-    pub(crate) fn address_quota(&self) -> &Rc<AddressQuota> {
-        &self.address_quota
+    pub(crate) fn address_counts(&self) -> &Rc<AddressCounts> {
+        &self.address_counts
     }
 
     /// Borrows the fetch sessions. The borrow must not be held across an await.

@@ -16,31 +16,31 @@ use ailurus_settings::BrokerConfig;
 
 /// The number of connections of each address that this shard counts.
 #[derive(Default)]
-pub(crate) struct AddressQuota {
+pub(crate) struct AddressCounts {
     connections: RefCell<HashMap<IpAddr, usize>>,
 }
 
 /// One counted connection. Dropping this value frees its place.
 pub(crate) struct AddressPlace {
-    quota: Rc<AddressQuota>,
+    counts: Rc<AddressCounts>,
     address: IpAddr,
 }
 
-impl AddressQuota {
+impl AddressCounts {
     /// Counts a connection from `address`. Returns `None` if there are already `most` connections.
     pub(crate) fn take_place(self: &Rc<Self>, address: IpAddr, most: usize) -> Option<AddressPlace> {
         let mut connections = self.connections.borrow_mut();
         let count = connections.get(&address).copied().unwrap_or(0);
         (count < most).then(|| {
             connections.insert(address, count + 1);
-            AddressPlace { quota: self.clone(), address }
+            AddressPlace { counts: self.clone(), address }
         })
     }
 }
 
 impl Drop for AddressPlace {
     fn drop(&mut self) {
-        let mut connections = self.quota.connections.borrow_mut();
+        let mut connections = self.counts.connections.borrow_mut();
         let count = connections.get_mut(&self.address).expect("the connection was counted");
         *count -= 1;
         if *count == 0 {
@@ -70,15 +70,15 @@ mod tests {
 
     #[test]
     fn only_accepted_connections_count_until_they_are_dropped() {
-        let quota = Rc::new(AddressQuota::default());
+        let counts = Rc::new(AddressCounts::default());
         let [one, other] = [[127, 0, 0, 1], [127, 0, 0, 2]].map(IpAddr::from);
-        let held: Vec<_> = (0..2).filter_map(|_| quota.take_place(one, 2)).collect();
+        let held: Vec<_> = (0..2).filter_map(|_| counts.take_place(one, 2)).collect();
         assert_eq!(held.len(), 2);
-        assert!((0..5).all(|_| quota.take_place(one, 2).is_none()));
-        assert!(quota.take_place(other, 2).is_some(), "each address has its own limit");
-        assert!(quota.take_place(one, 3).is_some(), "the limit was raised");
+        assert!((0..5).all(|_| counts.take_place(one, 2).is_none()));
+        assert!(counts.take_place(other, 2).is_some(), "each address has its own limit");
+        assert!(counts.take_place(one, 3).is_some(), "the limit was raised");
         drop(held);
-        assert!(quota.take_place(one, 1).is_some());
-        assert!(quota.connections.borrow().is_empty(), "an address without connections takes no memory");
+        assert!(counts.take_place(one, 1).is_some());
+        assert!(counts.connections.borrow().is_empty(), "an address without connections takes no memory");
     }
 }

@@ -3,7 +3,9 @@
 use clap::{Parser, Subcommand};
 
 use crate::flags::Global;
-use crate::{balance, cluster, config, consume, doctor, group, pages, partition, produce, start, topic, transaction};
+use crate::{
+    balance, cluster, config, consume, doctor, group, pages, partition, produce, quota, start, topic, transaction,
+};
 
 /// An event-streaming broker that Kafka clients can use, and a command line for any Kafka broker.
 #[derive(Debug, Parser)]
@@ -56,6 +58,9 @@ pub(crate) enum Command {
     /// Show and change the settings of topics, brokers and groups.
     #[command(subcommand, visible_alias = "configs", arg_required_else_help = true)]
     Config(config::Config),
+    /// Limit the share of a broker that clients use, and show who is throttled.
+    #[command(subcommand, visible_alias = "quotas", arg_required_else_help = true)]
+    Quota(quota::Quota),
     /// Test whether this machine is suitable for a broker: I/O, limits, disk, clock, addresses.
     Doctor(doctor::Doctor),
     /// Print the completion script for a shell.

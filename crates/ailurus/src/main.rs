@@ -58,6 +58,8 @@ mod peering;
 mod position;
 mod probes;
 mod produce;
+mod quota;
+mod quota_metrics;
 mod report;
 mod rescue;
 mod resolve;
@@ -91,6 +93,7 @@ fn main() -> ExitCode {
         Command::Topic(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Partition(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Group(verb) => session::run(global, async move |session| verb.run(&session).await),
+        Command::Quota(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Transaction(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Produce(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Consume(verb) => session::run(global, async move |session| verb.run(&session).await),

@@ -20,7 +20,7 @@ use ailurus_wire::ApiKey;
 
 use crate::certificates::Certificates;
 use crate::gather::gather;
-use crate::{client_metrics, cluster_metrics, lag, listener_metrics, probes};
+use crate::{client_metrics, cluster_metrics, lag, listener_metrics, probes, quota_metrics};
 
 /// The first bucket of a histogram of times, up to 2^10 ns, about a microsecond.
 const BUCKET_FIRST: usize = 9;
@@ -86,6 +86,7 @@ struct Face {
     refused: u64,
     turned_away: u64,
     turned_away_per_ip: u64,
+    turned_away_by_rate: u64,
     connections: u64,
     group_loaded_bytes: u64,
     transactions: TransactionCounts,
@@ -97,6 +98,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, cer
     let outside = Outside::get();
     let clients = outside.clone();
     let handshakes = outside.clone();
+    let quotas = outside.clone();
     let (shards, faces, groups, health) = (outside.clone(), outside.clone(), outside.clone(), outside);
     let process: Source =
         Box::new(|| Box::pin(async { Ok(process_families(&proc_file("stat"), &proc_file("status"))) }));
@@ -112,6 +114,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, cer
             ("groups", Box::new(move || lag::gather_lag(groups.clone(), cluster, kafka))),
             ("telemetry", Box::new(move || client_metrics::gather_all(clients.clone(), kafka))),
             ("listeners", Box::new(move || listener_metrics::gather_all(handshakes.clone(), kafka))),
+            ("quotas", Box::new(move || quota_metrics::gather_all(quotas.clone(), kafka))),
             ("kafka", Box::new(move || gather(faces.clone(), kafka, async |part| ask_face(&part), face_families))),
         ],
         health: probes::serving(cluster),
@@ -184,6 +187,7 @@ fn ask_face(kafka: &Rc<KafkaShard>) -> Face {
         refused: stats.refused_connections.get(),
         turned_away: stats.turned_away.get(),
         turned_away_per_ip: stats.turned_away_per_ip.get(),
+        turned_away_by_rate: stats.turned_away_by_rate.get(),
         connections: kafka.connection_count() as u64,
         group_loaded_bytes: kafka.group_loaded_bytes(),
         transactions: kafka.transaction_counts(),
@@ -238,7 +242,8 @@ fn face_families(faces: Vec<Face>) -> Vec<Family> {
         .count(&[], sum(|face| face.refused)),
         Family::counter("ailurus_connections_turned_away_total", "Connections closed because there were too many.")
             .count(&[("limit", &"max.connections")], sum(|face| face.turned_away))
-            .count(&[("limit", &"max.connections.per.ip")], sum(|face| face.turned_away_per_ip)),
+            .count(&[("limit", &"max.connections.per.ip")], sum(|face| face.turned_away_per_ip))
+            .count(&[("limit", &"connection.creation.rate")], sum(|face| face.turned_away_by_rate)),
         connections.level(&[], sum(|face| face.connections) as f64),
         loaded.level(&[], sum(|face| face.group_loaded_bytes) as f64),
         memory_free,
@@ -619,6 +624,7 @@ mod tests {
             refused: 0,
             turned_away: 0,
             turned_away_per_ip: 0,
+            turned_away_by_rate: 0,
             connections: 0,
             group_loaded_bytes: 0,
             transactions: TransactionCounts::default(),
@@ -650,6 +656,7 @@ mod tests {
         let scrape = ailurus_kafka::telemetry::Scrape { pushes: [(0, 0)].into(), ..Default::default() };
         families.extend(client_metrics::own_families(&scrape));
         families.extend(crate::certificates::families([("SSL", 0, false)]));
+        families.extend(quota_metrics::families(&Default::default()));
         families.sort_by_key(|family| family.name.clone());
         families
     }

@@ -19,7 +19,7 @@
 //!
 //! Start with [`error`], [`address`], `connection` (one socket with many concurrent requests),
 //! `client` (routing and retries) and `metadata`. The operations follow: `offsets`,
-//! `producer` with `partitioner`, `fetcher`, [`admin`], [`damage`], [`groups`] (managing
+//! `producer` with `partitioner`, `fetcher`, [`admin`], [`quotas`], [`damage`], [`groups`] (managing
 //! groups without being a member), [`member`] with [`assignor`] and `consumer_member` (membership
 //! with the two group protocols), `transactional` (the transactional producer) and [`transactions`]
 //! (their administration). With [`interceptor`], the simulator delays chosen requests.
@@ -40,6 +40,7 @@ mod metadata;
 mod offsets;
 mod partitioner;
 mod producer;
+pub mod quotas;
 mod replicas;
 pub mod share_groups;
 mod transactional;

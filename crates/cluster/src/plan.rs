@@ -142,6 +142,8 @@ pub enum TopicRefusal {
     Unavailable,
     /// NO_REASSIGNMENT_IN_PROGRESS
     NotMoving,
+    /// THROTTLING_QUOTA_EXCEEDED
+    Throttled,
 }
 
 /// Checks a topic's name against Kafka's rules.

@@ -44,6 +44,7 @@ use crate::liveness::Liveness;
 use crate::origin::Origin;
 use crate::request::{Answer, Order, Request};
 use crate::shard::KafkaShard;
+use crate::throttling::arrivals;
 
 /// Largest number of outstanding responses with which a connection still reads its next request.
 pub(crate) const REPLIES_MAX: usize = 64;
@@ -140,7 +141,7 @@ pub(crate) async fn serve(shard: Rc<KafkaShard>, listener: Arc<ClientListener>, 
 /// connection is refused.
 async fn begin(shard: &Rc<KafkaShard>, listener: Arc<ClientListener>, conn: Conn) -> Option<(Authenticated, Places)> {
     let origin = Origin::new(conn.peer(), rt::now(), listener);
-    let of_address = admit(shard, &conn).await?;
+    let of_address = admit(shard, origin.listener(), &conn).await?;
     let (rx, tx, origin) = if origin.listener().protocol == Protocol::Plaintext {
         let (rx, tx) = conn.split();
         (rx, tx, origin)
@@ -160,7 +161,7 @@ async fn begin(shard: &Rc<KafkaShard>, listener: Arc<ClientListener>, conn: Conn
 /// Serves a connection until it ends or moves to another shard.
 async fn serve_admitted(shard: Rc<KafkaShard>, (rx, tx, origin): Authenticated, place: Places) {
     let origin = Rc::new(origin);
-    let liveness = Rc::new(Liveness::new(rx.closer()));
+    let liveness = Rc::new(Liveness::of_client(rx.closer(), origin.clone()));
     let Some(_registered) = shard.connections().register(&liveness) else { return };
     let replies = Rc::new(Replies::default());
     let mut writer = rt::spawn(rt::TaskClass::Kafka, write(replies.clone(), tx, liveness.clone()));
@@ -198,8 +199,8 @@ fn move_away(shard: &KafkaShard, conn: Conn, place: Places, origin: Origin) {
     });
 }
 
-/// Checks the limits for the address of a new connection. Returns `None` if they refuse it.
-async fn admit(shard: &KafkaShard, conn: &Conn) -> Option<Foreign<AddressPlace>> {
+/// Checks the limits for a new connection and its address. Returns `None` if they refuse it.
+async fn admit(shard: &KafkaShard, listener: &ClientListener, conn: &Conn) -> Option<Foreign<AddressPlace>> {
     let turn_away = |reason: &'static str, count: &Cell<u64>| {
         count.set(count.get() + 1);
         shard.refusals().note(conn.peer().ip(), None, reason);
@@ -211,6 +212,10 @@ async fn admit(shard: &KafkaShard, conn: &Conn) -> Option<Foreign<AddressPlace>>
         );
         return None;
     };
+    if let Err(reason) = arrivals::admit(shard.accounts(), shard.cluster(), &listener.name, conn.peer().ip()).await {
+        turn_away(reason, &shard.stats().turned_away_by_rate);
+        return None;
+    }
     Some(place)
 }
 
@@ -267,7 +272,7 @@ async fn read(
     origin: &Rc<Origin>,
 ) -> Result<Option<ConnRx>, End> {
     let (mut active_shards, mut retry_at) = (rt::active_shards(), rt::Instant::ZERO);
-    while let Some((frame, permit)) = intake::next_frame(shard, &mut rx, liveness).await? {
+    while let Some((frame, permit)) = intake::next_frame(shard, &mut rx, liveness, origin).await? {
         let request = Request::new(shard.clone(), frame, permit, origin.clone());
         let (request, Order { turn_end, earlier }) =
             request.map_err(|_| End::Refused("the request header is malformed"))?;

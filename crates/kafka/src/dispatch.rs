@@ -1,5 +1,7 @@
 //! The table of all APIs: the handler of each, and what happens to requests that have none.
 
+use std::pin::pin;
+
 use ailurus_rt as rt;
 use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 
@@ -11,6 +13,7 @@ use crate::api::{
 };
 use crate::refusals::why_not_served;
 use crate::request::{Answer, Request};
+use crate::throttling::payer::paid_by;
 
 /// Calls the handler of a request and returns its outcome. This never fails: a request that cannot
 /// be decoded closes its connection.
@@ -19,11 +22,17 @@ pub(crate) async fn answer(mut request: Request) -> Answer {
     if reads_latest_state(api) {
         request.cluster().catch_up().await;
     }
-    let answer = handle(api, &mut request).await.unwrap_or_else(|error| {
+    let has_quotas = request.shard().accounts().is_active();
+    let payer = if has_quotas { request.charge_arrival(api) } else { None };
+    let handled = paid_by(payer, pin!(handle(api, &mut request))).await;
+    let answer = handled.unwrap_or_else(|error| {
         request.log_refusal(format!("a request is malformed: {} {}: {error}", api.name(), request.version()));
         Answer::Close
     });
     request.shard().stats().count(api, rt::now() - request.received());
+    if request.shard().accounts().is_active() {
+        Box::pin(request.settle(api, &answer)).await;
+    }
     answer
 }
 
@@ -39,6 +48,7 @@ fn reads_latest_state(api: ApiKey) -> bool {
             | ApiKey::AlterConfigs
             | ApiKey::IncrementalAlterConfigs
             | ApiKey::ListConfigResources
+            | ApiKey::DescribeClientQuotas
             | ApiKey::ElectLeaders
             | ApiKey::AlterPartitionReassignments
             | ApiKey::ListPartitionReassignments
@@ -77,7 +87,8 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
     macro_rules! handle {
         ($handler:path) => {{
             let body = request.take().await?;
-            let response = $handler(request, body).await;
+            let mut response = $handler(request, body).await;
+            request.tell_throttle(&mut response);
             request.reply(&response)
         }};
     }
@@ -85,7 +96,10 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::Produce => {
             let body = request.take().await?;
             match produce::produce(request, body).await {
-                produce::Produced::Reply(response) => request.reply(&response),
+                produce::Produced::Reply(mut response) => {
+                    request.tell_throttle(&mut response);
+                    request.reply(&response)
+                }
                 produce::Produced::Silence => Ok(Answer::Silence),
                 produce::Produced::Close => Ok(Answer::Close),
             }
@@ -93,7 +107,10 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::Fetch => {
             let body = request.take().await?;
             match fetch::fetch(request, body).await {
-                Some(response) => request.reply(&response),
+                Some(mut response) => {
+                    request.tell_throttle(&mut response);
+                    request.reply(&response)
+                }
                 None => Ok(Answer::Close),
             }
         }
@@ -134,7 +151,9 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::DescribeAcls => handle!(acls::describe_acls),
         ApiKey::CreateAcls => handle!(acls::create_acls),
         ApiKey::DeleteAcls => handle!(acls::delete_acls),
-        ApiKey::DescribeClientQuotas => handle!(quotas::describe_client_quotas),
+        ApiKey::DescribeClientQuotas => Box::pin(async { handle!(quotas::describe_client_quotas) }).await,
+        ApiKey::AlterClientQuotas => Box::pin(async { handle!(quotas::alter_client_quotas) }).await,
+        ApiKey::DescribeThrottling => Box::pin(async { handle!(quotas::describe_throttling) }).await,
         ApiKey::DescribeUserScramCredentials => handle!(users::describe_user_scram_credentials),
         ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry if !request.shard().settings().telemetry_enable => {
             request.log_refusal("the client sends telemetry, and telemetry.enable is false");

@@ -242,6 +242,7 @@ pub(crate) fn of_topic(refusal: &TopicRefusal) -> (ErrorCode, Option<String>) {
         PolicyViolation(why) => (ErrorCode::PolicyViolation, text(why)),
         UnknownTopic => (ErrorCode::UnknownTopicOrPartition, None),
         UnknownTopicId => (ErrorCode::UnknownTopicId, None),
+        Throttled => (ErrorCode::ThrottlingQuotaExceeded, Some("the controller_mutation_rate is exceeded".into())),
         NotMoving => (ErrorCode::NoReassignmentInProgress, None),
         Unavailable => (ErrorCode::RequestTimedOut, Some("the controller could not write the change".into())),
     }

@@ -23,6 +23,7 @@ use bytes::Bytes;
 
 use crate::admission::{FrameMemory, Incomplete, SMALL};
 use crate::liveness::Liveness;
+use crate::origin::Origin;
 use crate::refusals::why_too_large;
 use crate::shard::KafkaShard;
 
@@ -52,14 +53,24 @@ impl End {
     }
 }
 
-/// Reads the next frame. Returns `None` at the end of the connection.
-pub(crate) async fn next_frame(shard: &KafkaShard, rx: &mut ConnRx, liveness: &Liveness) -> Result<Option<Frame>, End> {
+/// Reads the next frame, as soon as the quotas of `origin` allow it. Returns `None` at the end of
+/// the connection.
+pub(crate) async fn next_frame(
+    shard: &KafkaShard,
+    rx: &mut ConnRx,
+    liveness: &Liveness,
+    origin: &Origin,
+) -> Result<Option<Frame>, End> {
     let Some(length) = liveness.reading(rx.read(LENGTH_BYTES)).await.map_err(End::of)? else { return Ok(None) };
     let prefix: [u8; LENGTH_BYTES] = length[..].try_into().expect("as many bytes as were asked for");
     let length =
         usize::try_from(i32::from_be_bytes(prefix)).map_err(|_| End::Refused("a frame has a negative length"))?;
     if length > frame_bytes_max(shard) {
         return Err(End::Refused(why_too_large(prefix)));
+    }
+    if shard.accounts().is_active() && origin.throttle().may_delay(length) {
+        let principal = origin.principal().clone();
+        Box::pin(origin.throttle().until_readable(shard.accounts(), principal, length)).await;
     }
     let frame = read(rx, length, shard.admission().for_frame(length as u64), liveness).await?;
     let bytes_in = &shard.stats().bytes_in;

@@ -20,6 +20,7 @@
 //! - `connection`: reads requests and sends the responses in order; `intake`: reads frames;
 //!   `admission`: how the memory for requests is divided; `connections` and `addresses`: count
 //!   connections; `liveness` and `sweeper`: close connections that are idle or too slow.
+//! - `throttling`: applies quotas to connections and requests.
 //! - `request`: a request that is being handled; `dispatch`: the handler of each API; `api`: the
 //!   handlers, one module for each family of APIs.
 //! - `checks`: the forms in which handlers check rights.
@@ -60,6 +61,7 @@ mod sweeper;
 pub mod telemetry;
 #[cfg(test)]
 mod tests;
+mod throttling;
 mod unauthenticated;
 
 pub use denials::DenialCounts;

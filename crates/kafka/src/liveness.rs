@@ -14,6 +14,8 @@ use std::time::Duration;
 
 use ailurus_rt::{self as rt, Abort, Closer, Instant, Memory};
 
+use crate::origin::Origin;
+
 /// The rate in bytes per second at which a frame that is received in parts must arrive while other
 /// frames wait for memory. Even a slow telephone line is faster.
 const PACE: u64 = 4 << 10;
@@ -40,6 +42,8 @@ pub(crate) struct Liveness {
     holding: Cell<bool>,
     gone: Abort,
     closer: Closer,
+    /// The client, once it is authenticated.
+    origin: Option<Rc<Origin>>,
 }
 
 /// How fast a frame arrives.
@@ -74,7 +78,13 @@ impl Liveness {
             holding: Cell::new(false),
             gone: Abort::new(),
             closer,
+            origin: None,
         }
+    }
+
+    /// Returns the liveness of a connection that is not idle while a quota makes `origin` wait.
+    pub(crate) fn of_client(closer: Closer, origin: Rc<Origin>) -> Self {
+        Liveness { origin: Some(origin), ..Liveness::new(closer) }
     }
 
     /// Returns whether no byte has moved for `most` although the client should send or read. The
@@ -86,6 +96,7 @@ impl Liveness {
             self.quiet.set((now, moved));
             return false;
         }
+        let since = self.origin.as_ref().map_or(since, |origin| since.max(origin.throttle().muted_until()));
         most.is_some_and(|most| now - since >= most)
     }
 

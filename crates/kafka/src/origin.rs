@@ -8,6 +8,7 @@ use ailurus_rt::{self as rt, Instant};
 use ailurus_security::Principal;
 
 use crate::listener::ClientListener;
+use crate::throttling::throttle::Throttle;
 
 /// The part of a client's name for itself or its software that is kept, in bytes. Telemetry matches
 /// these names with regular expressions, and repeats the client id in each series.
@@ -23,6 +24,7 @@ pub(crate) struct Origin {
     /// The name and the version from the latest ApiVersions request (KIP-511).
     software: RefCell<Option<(String, String)>>,
     share_tag: Cell<Option<u64>>,
+    throttle: Throttle,
 }
 
 impl Origin {
@@ -34,6 +36,7 @@ impl Origin {
             principal: RefCell::new(Principal::ANONYMOUS),
             software: RefCell::new(None),
             share_tag: Cell::new(None),
+            throttle: Throttle::default(),
         }
     }
 
@@ -50,6 +53,11 @@ impl Origin {
     /// Records that the client has authenticated.
     pub(crate) fn set_principal(&self, principal: Principal) {
         self.principal.replace(principal);
+    }
+
+    /// Returns the state of the client's quotas.
+    pub(crate) fn throttle(&self) -> &Throttle {
+        &self.throttle
     }
 
     /// Returns the address that the client connects from.

@@ -67,6 +67,5 @@ mod tests {
     #[test]
     fn requests_that_are_not_served_have_a_reason() {
         assert_eq!(why_not_served(ApiKey::SaslHandshake), "SASL is not supported yet");
-        assert_eq!(why_not_served(ApiKey::AlterClientQuotas), "AlterClientQuotas is not supported yet");
     }
 }

@@ -29,6 +29,7 @@ use crate::listener::ClientListener;
 use crate::nodes::Nodes;
 use crate::origin::Origin;
 use crate::shard::KafkaShard;
+use crate::throttling::throttle::Throttled;
 
 /// The outcome of a request.
 pub(crate) enum Answer {
@@ -73,6 +74,8 @@ pub(crate) struct Request {
     next: oneshot::Receiver<()>,
     /// See [`Request::close`].
     closes: Cell<bool>,
+    frame_bytes: usize,
+    throttled: Cell<Throttled>,
 }
 
 /// The connection's side of a request, with which the connection and the request keep the order of
@@ -96,7 +99,7 @@ impl Request {
         permit: Permit,
         origin: Rc<Origin>,
     ) -> Result<(Request, Order), WireError> {
-        let mut body = frame;
+        let (frame_bytes, mut body) = (frame.len(), frame);
         let header = RequestHeader::decode(&mut body)?;
         let (turn, turn_end) = oneshot::channel();
         let (earlier, next) = oneshot::channel();
@@ -112,6 +115,8 @@ impl Request {
             turn: Some(turn),
             next,
             closes: Cell::new(false),
+            frame_bytes,
+            throttled: Cell::default(),
         };
         Ok((request, Order { turn_end, earlier }))
     }
@@ -179,6 +184,21 @@ impl Request {
     /// Returns the client of the request's connection.
     pub(crate) fn origin(&self) -> &Origin {
         &self.origin
+    }
+
+    /// Returns the length of the request's frame, without its prefix.
+    pub(crate) fn frame_bytes(&self) -> usize {
+        self.frame_bytes
+    }
+
+    /// Returns the throttle time of the request.
+    pub(crate) fn throttled(&self) -> &Cell<Throttled> {
+        &self.throttled
+    }
+
+    /// Ends the request's turn and releases its memory. Returns its shard and its client.
+    pub(crate) fn into_connection(self) -> (Rc<KafkaShard>, Rc<Origin>) {
+        (self.shard, self.origin)
     }
 
     /// Returns when the whole request had been read.

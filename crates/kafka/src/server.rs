@@ -16,6 +16,7 @@ use crate::listener::{BoundListener, ClientListener};
 use crate::nodes::Nodes;
 use crate::shard::KafkaShard;
 use crate::sweeper;
+use crate::throttling::accounts::Accounts;
 
 /// The Kafka server of the broker, on all shards.
 pub struct KafkaServer {
@@ -111,10 +112,13 @@ pub(crate) async fn start_shards(
     listeners: Vec<Arc<ClientListener>>,
 ) -> Sharded<KafkaShard> {
     let transactions = Transactions::start(groups).await;
-    let make = move |_| KafkaShard::new(cluster.local(), groups, transactions, nodes.clone(), listeners.clone());
+    let accounts = Sharded::start(|_| Accounts::default()).await;
+    let make =
+        move |_| KafkaShard::new(cluster.local(), groups, transactions, nodes.clone(), listeners.clone(), accounts);
     let shards = Sharded::start(make).await;
     let start = move |shard: &Rc<KafkaShard>| {
         shard.join(shards);
+        shard.accounts().start(shard.cluster().clone(), accounts);
         shard.connections().sweep_by(rt::spawn(rt::TaskClass::Admin, sweeper::sweep(shard.clone())));
     };
     shards.map(Lane::Kafka, start).await;
@@ -126,6 +130,7 @@ pub(crate) async fn start_shards(
 async fn close_connections(shard: &KafkaShard, patience: Duration) {
     let connections = shard.connections();
     connections.close();
+    shard.accounts().stop();
     if !within(patience, || connections.count() == 0).await {
         tracing::warn!(left = connections.count(), "stopping although some client connections are still open");
     }

@@ -10,6 +10,7 @@ use ailurus_coordinator::share::SharePartitions;
 use ailurus_coordinator::transaction::{TransactionCounts, Transactions};
 use ailurus_coordinator::{GroupLag, Groups, Readable};
 use ailurus_rt::{self as rt, Sharded};
+use ailurus_security::quota::Ledger;
 use ailurus_settings::BrokerConfig;
 
 use crate::addresses::AddressCounts;
@@ -25,6 +26,7 @@ use crate::nodes::Nodes;
 use crate::refusals::Refusals;
 use crate::stats::KafkaStats;
 use crate::telemetry::{self, Instances};
+use crate::throttling::accounts::Accounts;
 
 /// The part of the Kafka server that runs on one shard.
 pub struct KafkaShard {
@@ -43,6 +45,8 @@ pub struct KafkaShard {
     share_sessions: RefCell<SessionTable>,
     share_session_places: Rc<Semaphore>,
     denials: Denials,
+    accounts: Rc<Accounts>,
+    all_accounts: Sharded<Accounts>,
     stats: KafkaStats,
     refusals: Refusals,
     /// Used only on the shard [`telemetry::OWNER`].
@@ -56,6 +60,7 @@ impl KafkaShard {
         transactions: Transactions,
         nodes: Arc<Nodes>,
         listeners: Vec<Arc<ClientListener>>,
+        all_accounts: Sharded<Accounts>,
     ) -> Self {
         let slots = cluster.settings().max_incremental_fetch_session_cache_slots as usize;
         let share_partitions = groups.new_share_partitions();
@@ -83,6 +88,8 @@ impl KafkaShard {
             address_counts: Rc::default(),
             waits: Waits::default(),
             denials: Denials::new(),
+            accounts: all_accounts.local(),
+            all_accounts,
             stats: KafkaStats::default(),
             refusals: Refusals::new(),
         }
@@ -150,6 +157,20 @@ impl KafkaShard {
     /// Returns the numbers of operations for which clients lacked the right.
     pub fn denial_counts(&self) -> DenialCounts {
         self.denials.counts()
+    }
+
+    /// Returns the state of quotas on this shard.
+    pub(crate) fn accounts(&self) -> &Rc<Accounts> {
+        &self.accounts
+    }
+
+    pub(crate) fn all_accounts(&self) -> Sharded<Accounts> {
+        self.all_accounts
+    }
+
+    /// Borrows the ledger of quotas, which covers all shards.
+    pub fn quota_ledger(&self) -> RefMut<'_, Ledger> {
+        self.accounts.ledger()
     }
 
     pub(crate) fn waits(&self) -> &Waits {

@@ -20,6 +20,8 @@ pub struct KafkaStats {
     pub turned_away: Cell<u64>,
     /// Connections closed because of `max.connections.per.ip`.
     pub turned_away_per_ip: Cell<u64>,
+    /// Connections closed because of a limit for the rate of new connections.
+    pub turned_away_by_rate: Cell<u64>,
     requests: RefCell<BTreeMap<ApiKey, Histogram>>,
     handshakes: RefCell<BTreeMap<(usize, Handshake), u64>>,
 }

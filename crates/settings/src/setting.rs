@@ -270,7 +270,7 @@ impl Unit {
     /// # Errors
     /// The unit is ambiguous, or the result is not a whole number in this unit. The text is the end
     /// of a sentence that begins with the setting's name.
-    fn read(self, text: &str) -> Result<Option<i64>, String> {
+    pub fn read(self, text: &str) -> Result<Option<i64>, String> {
         let digits = text.len() - text.trim_start_matches(|c: char| c.is_ascii_digit()).len();
         let (number, suffix) = text.split_at(digits);
         let (Ok(number), suffix) = (number.parse::<i64>(), suffix.trim()) else { return Ok(None) };

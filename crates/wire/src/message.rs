@@ -66,4 +66,13 @@ pub trait Request: Message {
 }
 
 /// A message that a broker sends in response to a request.
-pub trait Response: Message {}
+pub trait Response: Message {
+    /// Returns the time for which a quota requires the client to wait, or 0 if the response has no
+    /// such field.
+    fn throttle_time_ms(&self) -> i32 {
+        0
+    }
+
+    /// Sets that time, if the response has the field.
+    fn set_throttle_time_ms(&mut self, _time: i32) {}
+}

@@ -41,6 +41,13 @@ fn message(api: &Api, side: &str) -> String {
     let name = &api.name;
     let kind = match side {
         "Request" => format!("impl Request for {name}Request {{ type Response = {name}Response; }}"),
+        _ if api.response[0].fields.iter().any(|field| field.name == "throttle_time_ms") => format!(
+            "impl Response for {name}Response {{
+                fn throttle_time_ms(&self) -> i32 {{ self.throttle_time_ms }}
+
+                fn set_throttle_time_ms(&mut self, time: i32) {{ self.throttle_time_ms = time; }}
+            }}"
+        ),
         _ => format!("impl Response for {name}Response {{}}"),
     };
     format!(
@@ -192,9 +199,10 @@ fn read(api: &Api, s: &Struct) -> String {
     }
     body += &read_tags(api, s);
     let version = if uses(&body, "version") { "version" } else { "_version" };
+    let binding = if s.fields.is_empty() { "m" } else { "mut m" };
     format!(
         "fn read_fields(r: &mut Reader, {version}: i16) -> Result<Self, WireError> {{
-            let mut m = Self::default();\n{body}Ok(m)\n}}\n"
+            let {binding} = Self::default();\n{body}Ok(m)\n}}\n"
     )
 }
 

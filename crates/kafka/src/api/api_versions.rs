@@ -12,7 +12,7 @@ use crate::request::Request;
 /// of them is advertised. The dispatcher has an arm for every other API.
 macro_rules! not_served {
     () => {
-        ApiKey::SaslHandshake | ApiKey::SaslAuthenticate | ApiKey::AlterClientQuotas | ApiKey::AlterUserScramCredentials
+        ApiKey::SaslHandshake | ApiKey::SaslAuthenticate | ApiKey::AlterUserScramCredentials
     };
 }
 pub(crate) use not_served;
@@ -29,6 +29,7 @@ fn served() -> Vec<ApiVersion> {
                 | ApiKey::RecoverPartition
                 | ApiKey::DescribeBalance
                 | ApiKey::AlterBalance
+                | ApiKey::DescribeThrottling
         )
     });
     let version = |api: &ApiKey| {

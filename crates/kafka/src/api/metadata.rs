@@ -202,7 +202,7 @@ async fn auto_create(request: &Request, wanted: &[Wanted], allowed: bool) -> Has
         errors.extend(legal.into_iter().map(|name| (name, ErrorCode::UnknownTopicOrPartition)));
         return errors;
     }
-    let results = match request.submit(Command::CreateTopics(topics)).await {
+    let results = match Box::pin(request.submit_mutations(Command::CreateTopics(topics))).await {
         Ok(Reply::Topics(results)) => results,
         _ => legal.iter().map(|_| Err(TopicRefusal::Unavailable)).collect(),
     };

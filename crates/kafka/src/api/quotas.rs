@@ -1,54 +1,154 @@
-//! Handles requests about quotas.
+//! Handles DescribeClientQuotas, AlterClientQuotas, and DescribeThrottling, which only Ailurus has.
 
-use ailurus_base::HashSet;
-use ailurus_wire::ErrorCode;
-use ailurus_wire::describe_client_quotas::{ComponentData, DescribeClientQuotasRequest, DescribeClientQuotasResponse};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
+use ailurus_rt as rt;
+use ailurus_security::acl::Operation;
+use ailurus_security::quota::{Budget, Command, Entity, Filter, FilterError, Key, Match, Rate, Throttling};
+use ailurus_security::{self as security, Refusal};
+use ailurus_wire::alter_client_quotas::{self as alter, AlterClientQuotasRequest, AlterClientQuotasResponse};
+use ailurus_wire::describe_client_quotas::{
+    self as describe, DescribeClientQuotasRequest, DescribeClientQuotasResponse,
+};
+use ailurus_wire::describe_throttling::{DescribeThrottlingRequest, DescribeThrottlingResponse, ThrottledClient};
+use ailurus_wire::{ErrorCode, Str};
+
+use crate::entries::repeated;
+use crate::errors::{self, Explained};
 use crate::request::Request;
+use crate::throttling::accounts::ledger_time;
 
 /// The match types of DescribeClientQuotas.
 const EXACT: i8 = 0;
 const DEFAULT: i8 = 1;
 const SPECIFIED: i8 = 2;
 
+/// The most entities that one request changes. Their changes must fit into one record of the
+/// controller's log.
+const ALTERED_MAX: usize = 1000;
+
+fn denied() -> Explained {
+    let code = ErrorCode::ClusterAuthorizationFailed;
+    (code, code.message().to_owned())
+}
+
 pub(crate) async fn describe_client_quotas(
-    _: &mut Request,
+    request: &mut Request,
     body: DescribeClientQuotasRequest,
 ) -> DescribeClientQuotasResponse {
-    match check_filter(&body.components) {
-        Ok(()) => DescribeClientQuotasResponse { entries: Some(Vec::new()), ..Default::default() },
-        Err((error_code, text)) => DescribeClientQuotasResponse {
-            error_code,
-            error_message: Some(text.into()),
-            entries: None,
-            ..Default::default()
-        },
+    let filter = if request.allows_cluster(Operation::DescribeConfigs) { parse_filter(&body) } else { Err(denied()) };
+    let quotas = request.cluster().state().security().quotas().clone();
+    let entries = filter.map(|filter| quotas.iter().filter(|(entity, _)| filter.matches(entity)).map(entry).collect());
+    let (error_code, error_message) = errors::fields(entries.as_ref().err().cloned());
+    DescribeClientQuotasResponse { error_code, error_message, entries: entries.ok(), ..Default::default() }
+}
+
+fn parse_filter(body: &DescribeClientQuotasRequest) -> Result<Filter, Explained> {
+    let mut filter = Filter::new(body.strict);
+    let require = |component: &describe::ComponentData| {
+        let condition = match (component.match_type, &component.match_name) {
+            (EXACT, Some(name)) => Match::Exact(name.to_string()),
+            (DEFAULT, None) => Match::Default,
+            (SPECIFIED, None) => Match::Any,
+            (EXACT, None) => return Err(FilterError::Invalid("an exact match needs a name")),
+            (DEFAULT | SPECIFIED, Some(_)) => return Err(FilterError::Invalid("only an exact match takes a name")),
+            _ => return Err(FilterError::Invalid("the match type is unknown")),
+        };
+        filter.require(&component.entity_type, condition)
+    };
+    match body.components.iter().try_for_each(require) {
+        Ok(()) => Ok(filter),
+        Err(error @ FilterError::UnknownType) => Err((ErrorCode::UnsupportedVersion, error.to_string())),
+        Err(error) => Err((ErrorCode::InvalidRequest, error.to_string())),
     }
 }
 
-/// Checks the filter of a DescribeClientQuotas request by Kafka's rules.
-fn check_filter(components: &[ComponentData]) -> Result<(), (ErrorCode, String)> {
-    let invalid = |text: String| Err((ErrorCode::InvalidRequest, text));
-    let mut seen = HashSet::default();
-    for component in components {
-        let entity_type = &*component.entity_type;
-        match entity_type {
-            "user" | "client-id" | "ip" => {}
-            "" => return invalid("the type of an entity is empty".into()),
-            _ => return Err((ErrorCode::UnsupportedVersion, format!("unsupported entity type '{entity_type}'"))),
-        }
-        if !seen.insert(entity_type) {
-            return invalid(format!("the entity type {entity_type} is named more than once"));
-        }
-        match (component.match_type, &component.match_name) {
-            (EXACT, Some(_)) | (DEFAULT | SPECIFIED, None) => {}
-            (EXACT, None) => return invalid("an exact match needs a name".into()),
-            (DEFAULT | SPECIFIED, Some(_)) => return invalid("only an exact match takes a name".into()),
-            (unknown, _) => return invalid(format!("unknown match type {unknown}")),
-        }
+fn entry((entity, values): (&Entity, &BTreeMap<Key, Rate>)) -> describe::EntryData {
+    let component = |(entity_type, name): (&'static str, Option<&str>)| describe::EntityData {
+        entity_type: Str::from_static(entity_type),
+        entity_name: name.map(Str::from),
+    };
+    let value =
+        |(key, rate): (&Key, &Rate)| describe::ValueData { key: Str::from_static(key.name()), value: rate.get() };
+    describe::EntryData {
+        entity: entity.components().map(component).collect(),
+        values: values.iter().map(value).collect(),
     }
-    match seen.len() > 1 && seen.contains("ip") {
-        true => invalid("the entity type ip cannot be combined with others".into()),
-        false => Ok(()),
+}
+
+pub(crate) async fn alter_client_quotas(
+    request: &mut Request,
+    body: AlterClientQuotasRequest,
+) -> AlterClientQuotasResponse {
+    let count = body.entries.len();
+    let refusals = if !request.allows_cluster(Operation::AlterConfigs) {
+        vec![Some((ErrorCode::ClusterAuthorizationFailed, String::new())); count]
+    } else if count > ALTERED_MAX {
+        vec![Some((ErrorCode::PolicyViolation, format!("at most {ALTERED_MAX} per request"))); count]
+    } else {
+        alter(request, &body).await.into_iter().map(|result| result.err().map(of_refusal)).collect()
+    };
+    let result = |(entry, refusal): (alter::EntryData, Option<Explained>)| {
+        let (error_code, message) = errors::fields(refusal);
+        alter::EntryResult { error_code, error_message: message.filter(|text| !text.is_empty()), entity: entry.entity }
+    };
+    let entries = body.entries.into_iter().zip(refusals).map(result).collect();
+    AlterClientQuotasResponse { entries, ..Default::default() }
+}
+
+/// Validates the entries and carries out the valid ones. Returns the result of each.
+async fn alter(request: &Request, body: &AlterClientQuotasRequest) -> Vec<Result<(), Refusal>> {
+    let parsed: Vec<_> = body.entries.iter().map(parse_command).collect();
+    let twice = repeated(parsed.iter().flatten().map(|command| command.entity().clone()));
+    let unique = |command: Command| match twice.contains(command.entity()) {
+        true => Err(Refusal::Invalid("the entity is named more than once".into())),
+        false => Ok(security::Command::Quota(command)),
+    };
+    let commands: Vec<_> = parsed.into_iter().map(|command| command.and_then(unique)).collect();
+    let valid = commands.iter().flatten().cloned();
+    let results: Vec<_> = match body.validate_only {
+        true => valid.map(|command| request.cluster().state().security().decide(command)).collect(),
+        false => request.submit_security(valid.collect()).await,
+    };
+    let mut results = results.into_iter();
+    let result = |command: Result<_, _>| command.and_then(|_| results.next().expect("each command has a result"));
+    commands.into_iter().map(result).map(|changes| changes.map(drop)).collect()
+}
+
+fn parse_command(entry: &alter::EntryData) -> Result<Command, Refusal> {
+    let entity = Entity::parse(entry.entity.iter().map(|part| (&*part.entity_type, part.entity_name.as_deref())))?;
+    Command::parse(entity, entry.ops.iter().map(|op| (&*op.key, (!op.remove).then_some(op.value))))
+}
+
+fn of_refusal(refusal: Refusal) -> Explained {
+    let code = match refusal {
+        Refusal::Full(_) => ErrorCode::PolicyViolation,
+        Refusal::Unavailable => ErrorCode::RequestTimedOut,
+        _ => ErrorCode::InvalidRequest,
+    };
+    (code, refusal.to_string())
+}
+
+pub(crate) async fn describe_throttling(
+    request: &mut Request,
+    _: DescribeThrottlingRequest,
+) -> DescribeThrottlingResponse {
+    if !request.allows_cluster(Operation::DescribeConfigs) {
+        return DescribeThrottlingResponse { error_code: ErrorCode::ClusterAuthorizationFailed, ..Default::default() };
     }
+    let (now, now_ms, ms) = (ledger_time(), rt::unix_ms(), |time: Duration| time.as_millis() as i64);
+    let client = |(budget, waits): &(Budget, Throttling)| ThrottledClient {
+        client: budget.account.holder.to_string().into(),
+        quota: Str::from_static(budget.account.limit.name()),
+        rule: budget.account.limit.scope().into(),
+        limit: budget.configured_rate(),
+        is_for_new_connections: budget.account.is_for_first_requests,
+        since_ms: now_ms - ms(now.saturating_sub(waits.since)),
+        remaining_ms: ms(waits.until.saturating_sub(now)),
+        count: waits.count as i64,
+        waited_ms: ms(waits.time),
+    };
+    let clients = request.shard().accounts().ledger().throttled().map(client).collect();
+    DescribeThrottlingResponse { broker_id: request.cluster().node().0, clients, ..Default::default() }
 }

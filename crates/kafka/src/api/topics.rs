@@ -27,7 +27,7 @@ async fn submit(request: &Request, command: Command, count: usize) -> Vec<Result
     if count == 0 {
         return Vec::new();
     }
-    match request.submit(command).await {
+    match Box::pin(request.submit_mutations(command)).await {
         Ok(Reply::Topics(results)) => results,
         _ => vec![Err(TopicRefusal::Unavailable); count],
     }

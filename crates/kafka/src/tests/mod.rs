@@ -18,6 +18,7 @@ mod memory;
 mod nodes;
 mod partitions;
 mod produce;
+mod quotas;
 mod share;
 mod share_failover;
 mod share_member;

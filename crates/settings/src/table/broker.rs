@@ -218,8 +218,23 @@ settings! {
     max_connections_unauthenticated: i32 = "max.connections.unauthenticated" { scope: LIVE, default: Some("16384"), valid: AtLeast(1), example: "1000" }
     "Time within which a new connection must complete the TLS handshake and SASL."
     connection_authentication_timeout_ms: i32 = "connection.authentication.timeout.ms" { unit: Milliseconds, default: Some("10000"), valid: AtLeast(100), example: "30000" }
+    "New connections per second that the broker accepts, after a burst (see `quota.window.num`). Further ones are delayed, and closed if that would take more than 10 s. A listener can have its own rate in addition."
+    max_connection_creation_rate: i32 = "max.connection.creation.rate" { scope: LIVE, default: Some("2147483647"), valid: AtLeast(0), example: "500" }
     "Time without a sent or received byte after which a connection is closed. -1 means never."
     connections_max_idle_ms: i64 = "connections.max.idle.ms" { unit: Milliseconds, default: Some("600000"), valid: AtLeast(-1), example: "60000" }
+
+    "Number of windows over which quotas are measured. After a pause, a client may use the quota of all windows but one at once, and at least that of one."
+    quota_window_num: i32 = "quota.window.num" { default: Some("11"), valid: AtLeast(1), example: "3" }
+    "Length of a window of `quota.window.num` in seconds. It is also the longest throttle time that `request_percentage` reports."
+    quota_window_size_seconds: i32 = "quota.window.size.seconds" { default: Some("1"), valid: AtLeast(1), example: "2" }
+    "Number of windows of `controller_mutation_rate` that a client may use at once after a pause."
+    controller_quota_window_num: i32 = "controller.quota.window.num" { default: Some("11"), valid: AtLeast(1), example: "100" }
+    "Length of a window of `controller.quota.window.num` in seconds."
+    controller_quota_window_size_seconds: i32 = "controller.quota.window.size.seconds" { default: Some("1"), valid: AtLeast(1), example: "2" }
+    "Bytes per second that all clients together may produce to this broker. Users that want more get equal shares; without authentication, client ids do. Replication is not counted."
+    quota_broker_in_bytes_per_second: Option<i64> = "quota.broker.in.bytes.per.second" { unit: Bytes, scope: LIVE, valid: AtLeast(1024), example: "104857600" }
+    "Bytes per second that all clients together may fetch from this broker. It is shared like `quota.broker.in.bytes.per.second`."
+    quota_broker_out_bytes_per_second: Option<i64> = "quota.broker.out.bytes.per.second" { unit: Bytes, scope: LIVE, valid: AtLeast(1024), example: "314572800" }
 
     "Number of partitions of a topic that is created without a number."
     num_partitions: i32 = "num.partitions" { default: Some("1"), valid: AtLeast(1), example: "4" }

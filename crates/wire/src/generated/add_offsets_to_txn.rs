@@ -65,7 +65,15 @@ impl Message for AddOffsetsToTxnResponse {
     }
 }
 
-impl Response for AddOffsetsToTxnResponse {}
+impl Response for AddOffsetsToTxnResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`AddOffsetsToTxnRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -156,7 +156,15 @@ impl Message for AddPartitionsToTxnResponse {
     }
 }
 
-impl Response for AddPartitionsToTxnResponse {}
+impl Response for AddPartitionsToTxnResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`AddPartitionsToTxnRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -75,7 +75,15 @@ impl Message for AlterBalanceResponse {
     }
 }
 
-impl Response for AlterBalanceResponse {}
+impl Response for AlterBalanceResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`AlterBalanceRequest`].
 #[derive(Debug, Clone, PartialEq)]

@@ -142,7 +142,15 @@ impl Message for AlterClientQuotasResponse {
     }
 }
 
-impl Response for AlterClientQuotasResponse {}
+impl Response for AlterClientQuotasResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`AlterClientQuotasRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

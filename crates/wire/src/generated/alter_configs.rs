@@ -117,7 +117,15 @@ impl Message for AlterConfigsResponse {
     }
 }
 
-impl Response for AlterConfigsResponse {}
+impl Response for AlterConfigsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`AlterConfigsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

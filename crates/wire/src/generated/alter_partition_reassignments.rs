@@ -123,7 +123,15 @@ impl Message for AlterPartitionReassignmentsResponse {
     }
 }
 
-impl Response for AlterPartitionReassignmentsResponse {}
+impl Response for AlterPartitionReassignmentsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`AlterPartitionReassignmentsRequest`].
 #[derive(Debug, Clone, PartialEq)]

@@ -103,7 +103,15 @@ impl Message for AlterReplicaLogDirsResponse {
     }
 }
 
-impl Response for AlterReplicaLogDirsResponse {}
+impl Response for AlterReplicaLogDirsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`AlterReplicaLogDirsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -107,7 +107,15 @@ impl Message for AlterShareGroupOffsetsResponse {
     }
 }
 
-impl Response for AlterShareGroupOffsetsResponse {}
+impl Response for AlterShareGroupOffsetsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`AlterShareGroupOffsetsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -121,7 +121,15 @@ impl Message for AlterUserScramCredentialsResponse {
     }
 }
 
-impl Response for AlterUserScramCredentialsResponse {}
+impl Response for AlterUserScramCredentialsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`AlterUserScramCredentialsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

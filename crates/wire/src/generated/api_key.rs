@@ -158,6 +158,8 @@ pub enum ApiKey {
     DescribeBalance = 30003,
     /// Only Ailurus has this request. It carries the commands of an operator to the planner.
     AlterBalance = 30004,
+    /// Only Ailurus has this request. It lists the clients that one broker throttles.
+    DescribeThrottling = 30008,
 }
 
 impl ApiKey {
@@ -230,6 +232,7 @@ impl ApiKey {
         ApiKey::RecoverPartition,
         ApiKey::DescribeBalance,
         ApiKey::AlterBalance,
+        ApiKey::DescribeThrottling,
     ];
 
             #[rustfmt::skip]
@@ -302,6 +305,7 @@ ApiKey::DescribeHealth => Facts { name: "DescribeHealth", versions: (0, 0), adve
 ApiKey::RecoverPartition => Facts { name: "RecoverPartition", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::DescribeBalance => Facts { name: "DescribeBalance", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::AlterBalance => Facts { name: "AlterBalance", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+ApiKey::DescribeThrottling => Facts { name: "DescribeThrottling", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 }
             }
 }

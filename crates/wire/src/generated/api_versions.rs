@@ -66,7 +66,15 @@ impl Message for ApiVersionsResponse {
     }
 }
 
-impl Response for ApiVersionsResponse {}
+impl Response for ApiVersionsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ApiVersionsRequest`].
 #[derive(Debug, Clone, PartialEq)]

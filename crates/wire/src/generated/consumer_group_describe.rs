@@ -57,7 +57,15 @@ impl Message for ConsumerGroupDescribeResponse {
     }
 }
 
-impl Response for ConsumerGroupDescribeResponse {}
+impl Response for ConsumerGroupDescribeResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ConsumerGroupDescribeRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -139,7 +139,15 @@ impl Message for ConsumerGroupHeartbeatResponse {
     }
 }
 
-impl Response for ConsumerGroupHeartbeatResponse {}
+impl Response for ConsumerGroupHeartbeatResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ConsumerGroupHeartbeatRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

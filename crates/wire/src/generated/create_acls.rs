@@ -112,7 +112,15 @@ impl Message for CreateAclsResponse {
     }
 }
 
-impl Response for CreateAclsResponse {}
+impl Response for CreateAclsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`CreateAclsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -117,7 +117,15 @@ impl Message for CreatePartitionsResponse {
     }
 }
 
-impl Response for CreatePartitionsResponse {}
+impl Response for CreatePartitionsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`CreatePartitionsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

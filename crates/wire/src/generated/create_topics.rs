@@ -160,7 +160,15 @@ impl Message for CreateTopicsResponse {
     }
 }
 
-impl Response for CreateTopicsResponse {}
+impl Response for CreateTopicsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`CreateTopicsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

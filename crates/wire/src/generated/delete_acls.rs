@@ -112,7 +112,15 @@ impl Message for DeleteAclsResponse {
     }
 }
 
-impl Response for DeleteAclsResponse {}
+impl Response for DeleteAclsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DeleteAclsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -53,7 +53,15 @@ impl Message for DeleteGroupsResponse {
     }
 }
 
-impl Response for DeleteGroupsResponse {}
+impl Response for DeleteGroupsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DeleteGroupsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

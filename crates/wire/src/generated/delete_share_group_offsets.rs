@@ -78,7 +78,15 @@ impl Message for DeleteShareGroupOffsetsResponse {
     }
 }
 
-impl Response for DeleteShareGroupOffsetsResponse {}
+impl Response for DeleteShareGroupOffsetsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DeleteShareGroupOffsetsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

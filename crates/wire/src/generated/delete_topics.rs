@@ -96,7 +96,15 @@ impl Message for DeleteTopicsResponse {
     }
 }
 
-impl Response for DeleteTopicsResponse {}
+impl Response for DeleteTopicsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DeleteTopicsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -91,7 +91,15 @@ impl Message for DescribeAclsResponse {
     }
 }
 
-impl Response for DescribeAclsResponse {}
+impl Response for DescribeAclsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DescribeAclsRequest`].
 #[derive(Debug, Clone, PartialEq)]

@@ -58,7 +58,15 @@ impl Message for DescribeBalanceResponse {
     }
 }
 
-impl Response for DescribeBalanceResponse {}
+impl Response for DescribeBalanceResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DescribeBalanceRequest`].
 #[derive(Debug, Clone, PartialEq)]

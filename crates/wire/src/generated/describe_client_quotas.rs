@@ -92,7 +92,15 @@ impl Message for DescribeClientQuotasResponse {
     }
 }
 
-impl Response for DescribeClientQuotasResponse {}
+impl Response for DescribeClientQuotasResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DescribeClientQuotasRequest`].
 #[derive(Debug, Clone, PartialEq)]

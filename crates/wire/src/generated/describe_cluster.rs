@@ -79,7 +79,15 @@ impl Message for DescribeClusterResponse {
     }
 }
 
-impl Response for DescribeClusterResponse {}
+impl Response for DescribeClusterResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DescribeClusterRequest`].
 #[derive(Debug, Clone, PartialEq)]

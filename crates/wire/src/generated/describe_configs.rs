@@ -102,7 +102,15 @@ impl Message for DescribeConfigsResponse {
     }
 }
 
-impl Response for DescribeConfigsResponse {}
+impl Response for DescribeConfigsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DescribeConfigsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -66,7 +66,15 @@ impl Message for DescribeGroupsResponse {
     }
 }
 
-impl Response for DescribeGroupsResponse {}
+impl Response for DescribeGroupsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DescribeGroupsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

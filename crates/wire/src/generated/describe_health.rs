@@ -53,7 +53,15 @@ impl Message for DescribeHealthResponse {
     }
 }
 
-impl Response for DescribeHealthResponse {}
+impl Response for DescribeHealthResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DescribeHealthRequest`].
 #[derive(Debug, Clone, PartialEq)]

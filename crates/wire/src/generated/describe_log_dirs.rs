@@ -84,7 +84,15 @@ impl Message for DescribeLogDirsResponse {
     }
 }
 
-impl Response for DescribeLogDirsResponse {}
+impl Response for DescribeLogDirsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DescribeLogDirsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

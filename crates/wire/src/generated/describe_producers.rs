@@ -78,7 +78,15 @@ impl Message for DescribeProducersResponse {
     }
 }
 
-impl Response for DescribeProducersResponse {}
+impl Response for DescribeProducersResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DescribeProducersRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -109,7 +109,15 @@ impl Message for DescribeShareGroupOffsetsResponse {
     }
 }
 
-impl Response for DescribeShareGroupOffsetsResponse {}
+impl Response for DescribeShareGroupOffsetsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DescribeShareGroupOffsetsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -116,7 +116,15 @@ impl Message for DescribeTopicPartitionsResponse {
     }
 }
 
-impl Response for DescribeTopicPartitionsResponse {}
+impl Response for DescribeTopicPartitionsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`DescribeTopicPartitionsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -99,7 +99,15 @@ impl Message for ElectLeadersResponse {
     }
 }
 
-impl Response for ElectLeadersResponse {}
+impl Response for ElectLeadersResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ElectLeadersRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -65,7 +65,15 @@ impl Message for EndTxnResponse {
     }
 }
 
-impl Response for EndTxnResponse {}
+impl Response for EndTxnResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`EndTxnRequest`].
 #[derive(Debug, Clone, PartialEq)]

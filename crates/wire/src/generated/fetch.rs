@@ -360,7 +360,15 @@ impl Message for FetchResponse {
     }
 }
 
-impl Response for FetchResponse {}
+impl Response for FetchResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`FetchRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -80,7 +80,15 @@ impl Message for FindCoordinatorResponse {
     }
 }
 
-impl Response for FindCoordinatorResponse {}
+impl Response for FindCoordinatorResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`FindCoordinatorRequest`].
 #[derive(Debug, Clone, PartialEq)]

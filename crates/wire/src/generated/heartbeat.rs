@@ -71,7 +71,15 @@ impl Message for HeartbeatResponse {
     }
 }
 
-impl Response for HeartbeatResponse {}
+impl Response for HeartbeatResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`HeartbeatRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

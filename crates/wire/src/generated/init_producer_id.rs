@@ -82,7 +82,15 @@ impl Message for InitProducerIdResponse {
     }
 }
 
-impl Response for InitProducerIdResponse {}
+impl Response for InitProducerIdResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`InitProducerIdRequest`].
 #[derive(Debug, Clone, PartialEq)]

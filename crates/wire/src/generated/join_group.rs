@@ -139,7 +139,15 @@ impl Message for JoinGroupResponse {
     }
 }
 
-impl Response for JoinGroupResponse {}
+impl Response for JoinGroupResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`JoinGroupRequest`].
 #[derive(Debug, Clone, PartialEq)]

@@ -106,7 +106,15 @@ impl Message for LeaveGroupResponse {
     }
 }
 
-impl Response for LeaveGroupResponse {}
+impl Response for LeaveGroupResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`LeaveGroupRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

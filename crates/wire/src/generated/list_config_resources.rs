@@ -60,7 +60,15 @@ impl Message for ListConfigResourcesResponse {
     }
 }
 
-impl Response for ListConfigResourcesResponse {}
+impl Response for ListConfigResourcesResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ListConfigResourcesRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -69,7 +69,15 @@ impl Message for ListGroupsResponse {
     }
 }
 
-impl Response for ListGroupsResponse {}
+impl Response for ListGroupsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ListGroupsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

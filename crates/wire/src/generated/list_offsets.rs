@@ -142,7 +142,15 @@ impl Message for ListOffsetsResponse {
     }
 }
 
-impl Response for ListOffsetsResponse {}
+impl Response for ListOffsetsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ListOffsetsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

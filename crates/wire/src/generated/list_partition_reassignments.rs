@@ -88,7 +88,15 @@ impl Message for ListPartitionReassignmentsResponse {
     }
 }
 
-impl Response for ListPartitionReassignmentsResponse {}
+impl Response for ListPartitionReassignmentsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ListPartitionReassignmentsRequest`].
 #[derive(Debug, Clone, PartialEq)]

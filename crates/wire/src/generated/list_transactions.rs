@@ -90,7 +90,15 @@ impl Message for ListTransactionsResponse {
     }
 }
 
-impl Response for ListTransactionsResponse {}
+impl Response for ListTransactionsResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ListTransactionsRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

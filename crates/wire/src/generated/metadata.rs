@@ -141,7 +141,15 @@ impl Message for MetadataResponse {
     }
 }
 
-impl Response for MetadataResponse {}
+impl Response for MetadataResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`MetadataRequest`].
 #[derive(Debug, Clone, PartialEq)]

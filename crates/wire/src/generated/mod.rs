@@ -32,6 +32,7 @@ pub mod describe_log_dirs;
 pub mod describe_producers;
 pub mod describe_quorum;
 pub mod describe_share_group_offsets;
+pub mod describe_throttling;
 pub mod describe_topic_partitions;
 pub mod describe_transactions;
 pub mod describe_user_scram_credentials;
@@ -142,6 +143,7 @@ DescribeHealth describe_health DescribeHealthRequest DescribeHealthResponse,
 RecoverPartition recover_partition RecoverPartitionRequest RecoverPartitionResponse,
 DescribeBalance describe_balance DescribeBalanceRequest DescribeBalanceResponse,
 AlterBalance alter_balance AlterBalanceRequest AlterBalanceResponse,
+DescribeThrottling describe_throttling DescribeThrottlingRequest DescribeThrottlingResponse,
 
                 }
             };

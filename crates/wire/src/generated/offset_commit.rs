@@ -183,7 +183,15 @@ impl Message for OffsetCommitResponse {
     }
 }
 
-impl Response for OffsetCommitResponse {}
+impl Response for OffsetCommitResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`OffsetCommitRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

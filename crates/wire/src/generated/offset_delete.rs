@@ -97,7 +97,15 @@ impl Message for OffsetDeleteResponse {
     }
 }
 
-impl Response for OffsetDeleteResponse {}
+impl Response for OffsetDeleteResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`OffsetDeleteRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

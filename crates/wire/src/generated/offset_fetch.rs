@@ -209,7 +209,15 @@ impl Message for OffsetFetchResponse {
     }
 }
 
-impl Response for OffsetFetchResponse {}
+impl Response for OffsetFetchResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`OffsetFetchRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -128,7 +128,15 @@ impl Message for OffsetForLeaderEpochResponse {
     }
 }
 
-impl Response for OffsetForLeaderEpochResponse {}
+impl Response for OffsetForLeaderEpochResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`OffsetForLeaderEpochRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

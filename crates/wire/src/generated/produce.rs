@@ -130,7 +130,15 @@ impl Message for ProduceResponse {
     }
 }
 
-impl Response for ProduceResponse {}
+impl Response for ProduceResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ProduceRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -71,7 +71,15 @@ impl Message for PushTelemetryResponse {
     }
 }
 
-impl Response for PushTelemetryResponse {}
+impl Response for PushTelemetryResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`PushTelemetryRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -72,7 +72,15 @@ impl Message for RecoverPartitionResponse {
     }
 }
 
-impl Response for RecoverPartitionResponse {}
+impl Response for RecoverPartitionResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`RecoverPartitionRequest`].
 #[derive(Debug, Clone, PartialEq)]

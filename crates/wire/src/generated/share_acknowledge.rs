@@ -167,7 +167,15 @@ impl Message for ShareAcknowledgeResponse {
     }
 }
 
-impl Response for ShareAcknowledgeResponse {}
+impl Response for ShareAcknowledgeResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ShareAcknowledgeRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

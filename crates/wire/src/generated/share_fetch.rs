@@ -230,7 +230,15 @@ impl Message for ShareFetchResponse {
     }
 }
 
-impl Response for ShareFetchResponse {}
+impl Response for ShareFetchResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ShareFetchRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -57,7 +57,15 @@ impl Message for ShareGroupDescribeResponse {
     }
 }
 
-impl Response for ShareGroupDescribeResponse {}
+impl Response for ShareGroupDescribeResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ShareGroupDescribeRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -70,7 +70,15 @@ impl Message for ShareGroupHeartbeatResponse {
     }
 }
 
-impl Response for ShareGroupHeartbeatResponse {}
+impl Response for ShareGroupHeartbeatResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`ShareGroupHeartbeatRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

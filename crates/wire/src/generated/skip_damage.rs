@@ -73,7 +73,15 @@ impl Message for SkipDamageResponse {
     }
 }
 
-impl Response for SkipDamageResponse {}
+impl Response for SkipDamageResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`SkipDamageRequest`].
 #[derive(Debug, Clone, PartialEq)]

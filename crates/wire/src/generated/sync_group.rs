@@ -117,7 +117,15 @@ impl Message for SyncGroupResponse {
     }
 }
 
-impl Response for SyncGroupResponse {}
+impl Response for SyncGroupResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`SyncGroupRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

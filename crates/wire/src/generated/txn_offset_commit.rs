@@ -185,7 +185,15 @@ impl Message for TxnOffsetCommitResponse {
     }
 }
 
-impl Response for TxnOffsetCommitResponse {}
+impl Response for TxnOffsetCommitResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, time: i32) {
+        self.throttle_time_ms = time;
+    }
+}
 
 /// The answer to [`TxnOffsetCommitRequest`].
 #[derive(Debug, Clone, PartialEq, Default)]

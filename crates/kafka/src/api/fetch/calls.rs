@@ -2,7 +2,7 @@
 //! first answer ends the waits of the others.
 
 use std::future::poll_fn;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::Poll;
 
@@ -11,6 +11,7 @@ use ailurus_rt::{self as rt, Lane};
 
 use super::waits::{WaitKey, Waiting};
 use crate::shard::KafkaShard;
+use crate::throttling::payer::paid_by;
 
 /// A call to one owner. Dropping it before it is answered ends the owner's wait.
 pub(crate) struct OwnerCall<R> {
@@ -31,8 +32,9 @@ impl<R> OwnerCall<R> {
         R: Send + 'static,
     {
         let key = shard.waits().new_key();
+        let payer = shard.accounts().payer();
         let body = move |owner: Rc<KafkaShard>| async move {
-            let answer = work(owner.clone(), owner.waits().enter(key)).await;
+            let answer = paid_by(payer, pin!(work(owner.clone(), owner.waits().enter(key)))).await;
             owner.waits().leave(key);
             answer
         };

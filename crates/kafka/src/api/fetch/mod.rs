@@ -106,6 +106,8 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
     // Records are read only once all earlier responses have been sent. So a client that does not
     // read its responses holds no memory for further ones.
     rt::timeout(stay, request.until_next()).await.ok()?;
+    let Some(allowance) = request.fetch_allowance() else { return Some(throttled(&shard, &fetchable)) };
+    limits = limits.returning_at_most(allowance);
     loop {
         let (begun, relocations) = (rt::now(), shard.cluster().relocations());
         let (mut reads, held) = read_at_owners(&shard, &items, limits, &locality).await;
@@ -124,6 +126,16 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
         request.hold(held);
         return Some(respond(request, &fetchable, &items, trimmed(reads, limits.max_bytes), limits.read_committed));
     }
+}
+
+/// Returns the empty response of a throttled fetch. As in Kafka, it continues a session but opens
+/// none.
+fn throttled(shard: &KafkaShard, fetchable: &Fetchable) -> FetchResponse {
+    if fetchable.incremental {
+        return FetchResponse { session_id: fetchable.session, ..Default::default() };
+    }
+    shard.sessions().end(fetchable.session);
+    FetchResponse::default()
 }
 
 /// Returns whether a shard has refused a partition that this broker leads, while replicas were
@@ -150,6 +162,10 @@ impl Limits {
         let min_bytes = (body.min_bytes.max(0) as u64).min(max_bytes as u64);
         let wait = Duration::from_millis(u64::try_from(body.max_wait_ms).unwrap_or(0));
         Limits { min_bytes, max_bytes, wait, read_committed: body.isolation_level == READ_COMMITTED }
+    }
+
+    fn returning_at_most(self, bytes: usize) -> Self {
+        Limits { min_bytes: self.min_bytes.min(bytes as u64), max_bytes: self.max_bytes.min(bytes), ..self }
     }
 
     fn waiting_at_most(self, most: Duration) -> Self {

@@ -14,11 +14,10 @@ mod owner;
 mod response;
 pub(super) mod verify;
 
-use std::rc::Rc;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_cluster::Cluster;
 use ailurus_model::{Acks, PartitionId};
 use ailurus_rt::{self as rt, Foreign, Lane, Permit};
 use ailurus_wire::ErrorCode;
@@ -26,7 +25,9 @@ use ailurus_wire::produce::{LeaderIdAndEpoch, NodeEndpoint, ProduceRequest, Prod
 
 use crate::brokers::{Leader, Node, Redirects};
 use crate::request::Request;
+use crate::shard::KafkaShard;
 use crate::succession::until_succeeded;
+use crate::throttling::payer::paid_by;
 use owner::{Terms, append_all, before, late};
 use response::{Failure, ItemResult, Place, errors, fill};
 use verify::{Item, accept};
@@ -62,7 +63,7 @@ pub(crate) async fn produce(request: &mut Request, mut body: ProduceRequest) -> 
         Box::pin(request.cluster().until_relocated(|paused| items.iter().any(|item| item.target == paused))).await;
     }
     let permit = request.hand_over_permit();
-    let calls = send_to_owners(request.cluster(), items, terms, permit, &mut response);
+    let calls = send_to_owners(request.shard(), items, terms, permit, &mut response);
     request.end_turn();
     for (places, call) in calls {
         match before(deadline, call).await {
@@ -115,12 +116,13 @@ async fn name_leaders(request: &Request, response: &mut ProduceResponse) {
 /// Makes one call to each shard that owns some of the partitions. The batches of a call keep the
 /// order of the request. Enters the partitions that this broker does not have in `response`.
 fn send_to_owners(
-    cluster: &Rc<Cluster>,
+    shard: &KafkaShard,
     items: Vec<Item>,
     terms: Terms,
     permit: Option<Arc<Foreign<Permit>>>,
     response: &mut ProduceResponse,
 ) -> Vec<(Vec<Place>, rt::Call<Vec<ItemResult>>)> {
+    let (cluster, payer) = (shard.cluster(), shard.accounts().payer());
     let owned = items.into_iter().filter_map(|item| match cluster.shard_of(item.target) {
         Some(owner) => Some((owner, item.place, item)),
         None => {
@@ -128,6 +130,7 @@ fn send_to_owners(
             None
         }
     });
-    let append = move |owner, batches| append_all(owner, batches, terms, permit);
+    let append =
+        move |owner, batches| async move { paid_by(payer, pin!(append_all(owner, batches, terms, permit))).await };
     cluster.sharded().on_owners(Lane::Kafka, owned, append)
 }

@@ -109,6 +109,14 @@ async fn fetch(request: &mut Request, body: ShareFetchRequest) -> Result<ShareFe
     request.keep_of_frame(bytes, kept);
     // A client that does not read its responses gets no memory for further ones.
     request.until_next().await;
+    match request.fetch_allowance() {
+        Some(bytes) => {
+            limits.bytes_max = limits.bytes_max.min(bytes);
+            limits.bytes_min = limits.bytes_min.min(bytes as u64);
+        }
+        // A throttled fetch only acknowledges.
+        None => limits.records_max = 0,
+    }
     let mut deliveries = poll(request, &session, wanted, limits).await;
     let outcomes = outcomes.await;
     // After this error, the locks of the records that were acquired meanwhile are gone.

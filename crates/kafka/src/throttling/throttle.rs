@@ -1,0 +1,126 @@
+//! The state of quotas on one connection: its budgets, and the time until which it is muted.
+
+use std::cell::{Cell, RefCell};
+use std::sync::Arc;
+use std::time::Duration;
+
+use ailurus_model::Revision;
+use ailurus_rt::{self as rt, Instant};
+use ailurus_security::Principal;
+use ailurus_security::quota::{Budget, Budgets, NAME_BYTES_MAX};
+
+use super::accounts::Accounts;
+
+/// Frames up to this size do not wait for the budget of first Produce requests. Their API is not
+/// known before they are read, and a producer must not lock out the other clients of its user.
+const SMALL_FRAME_BYTES: usize = 1 << 10;
+
+/// The throttle time of one request.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Throttled {
+    /// The value of `throttle_time_ms`.
+    pub(super) told: Duration,
+    /// Set if the client has reconnected to avoid waits. It gets its response after the wait.
+    pub(super) is_evading: bool,
+}
+
+/// The budgets of a connection, and the facts from which they were found.
+#[derive(Clone)]
+struct Resolved {
+    revision: Revision,
+    principal: Principal,
+    client_id: String,
+    budgets: Arc<Budgets>,
+}
+
+/// The things that a connection has done under its present budgets.
+#[derive(Clone, Default)]
+pub(super) struct History {
+    pub(super) has_asked: Cell<bool>,
+    pub(super) has_produced: Cell<bool>,
+    pub(super) has_mutated: Cell<bool>,
+    /// The end of the wait of a throttled fetch. The next fetch that arrives after it gets records.
+    pub(super) fetch_turn: Cell<Option<Instant>>,
+}
+
+/// The state of quotas on one connection.
+#[derive(Clone, Default)]
+pub(crate) struct Throttle {
+    resolved: RefCell<Option<Box<Resolved>>>,
+    muted_until: Cell<Instant>,
+    pub(super) history: History,
+}
+
+impl Throttle {
+    /// Returns the time until which the client is required to wait.
+    pub(crate) fn muted_until(&self) -> Instant {
+        self.muted_until.get()
+    }
+
+    pub(super) fn mute_for(&self, time: Duration) {
+        self.muted_until.set(self.muted_until.get().max(rt::now() + time));
+    }
+
+    /// Returns the budgets for a request with this client id.
+    pub(super) fn budgets(&self, accounts: &Accounts, principal: &Principal, client_id: &str) -> Arc<Budgets> {
+        // The remainder of a longer client id has no effect on the budgets.
+        let client_id = &client_id[..client_id.ceil_char_boundary(client_id.len().min(NAME_BYTES_MAX + 1))];
+        let mut resolved = self.resolved.borrow_mut();
+        let is_same_client = |known: &Resolved| known.client_id == client_id && known.principal == *principal;
+        if let Some(known) = resolved.as_deref().filter(|it| it.revision == accounts.revision() && is_same_client(it)) {
+            return known.budgets.clone();
+        }
+        let budgets = Arc::new(accounts.rules().budgets(principal, client_id));
+        if let Some(known) = resolved.as_deref().filter(|known| known.budgets != budgets) {
+            let History { has_asked, has_produced, has_mutated, fetch_turn } = &self.history;
+            [has_asked, has_produced, has_mutated].iter().for_each(|fact| fact.set(false));
+            fetch_turn.set(None);
+            if is_same_client(known) {
+                // An operator has changed the quota, so the wait for the old one ends.
+                self.muted_until.set(Instant::ZERO);
+            }
+        }
+        let (revision, principal, client_id) = (accounts.revision(), principal.clone(), client_id.to_owned());
+        *resolved = Some(Box::new(Resolved { revision, principal, client_id, budgets: budgets.clone() }));
+        budgets
+    }
+
+    /// Returns the budgets for the client id of the latest request.
+    fn latest_budgets(&self, accounts: &Accounts, principal: &Principal) -> Arc<Budgets> {
+        let client_id = self.resolved.borrow().as_ref().map(|known| known.client_id.clone());
+        self.budgets(accounts, principal, &client_id.unwrap_or_default())
+    }
+
+    /// Waits until the connection is no longer muted, but at most for `most`.
+    pub(super) async fn until_unmuted(&self, accounts: &Accounts, principal: &Principal, most: Duration) {
+        let deadline = rt::now() + most;
+        let left = || self.muted_until().min(deadline) - rt::now();
+        while !left().is_zero() {
+            // This ends the wait if the rules have changed.
+            self.latest_budgets(accounts, principal);
+            accounts.sleep(left()).await;
+        }
+    }
+
+    /// Returns whether [`Throttle::until_readable`] may have to wait for a frame of `bytes` bytes.
+    pub(crate) fn may_delay(&self, bytes: usize) -> bool {
+        let History { has_asked, has_produced, .. } = &self.history;
+        !has_asked.get() || (bytes > SMALL_FRAME_BYTES && !has_produced.get()) || rt::now() < self.muted_until()
+    }
+
+    /// Waits until the connection may read a frame of `bytes` bytes.
+    pub(crate) async fn until_readable(&self, accounts: &Accounts, principal: Principal, bytes: usize) {
+        loop {
+            self.until_unmuted(accounts, &principal, Duration::MAX).await;
+            let budgets = self.latest_budgets(accounts, &principal);
+            let time = budgets.time.iter().filter(|_| !self.history.has_asked.get());
+            let produce =
+                budgets.produce.iter().filter(|_| bytes > SMALL_FRAME_BYTES && !self.history.has_produced.get());
+            let firsts: Vec<_> = time.chain(produce).map(Budget::for_first_requests).collect();
+            match accounts.wait_for(&firsts) {
+                Duration::ZERO => return,
+                wait => self.mute_for(wait),
+            }
+        }
+    }
+}

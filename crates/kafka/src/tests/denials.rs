@@ -90,6 +90,7 @@ fn a_denied_fetch_gets_no_session_and_does_not_wait() {
         let (eve, start) = (User::with(broker, "eve", &[]).await, rt::now());
         let response = eve.call(12, &opening(&["t"])).await;
         assert_eq!((response.session_id, fetched(&response)), (0, vec![("t", Denied, false)]));
+        assert_eq!(eve.call(12, &opening(&[])).await.session_id, 0);
         assert!(rt::now() - start < Duration::from_secs(1));
     });
 }

@@ -93,12 +93,13 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
         Err(error_code) => return Some(FetchResponse { error_code, ..Default::default() }),
     };
     let (items, planned_at) = (plan(request, &fetchable, is_replica), shard.cluster().state().revision());
-    // A client without rights must not take the sessions of others.
-    if request.has_authorizer() && items.iter().all(Item::lacks_right) {
+    // A client without rights must take neither sessions nor memory for waits from others.
+    let is_denied = request.has_authorizer() && items.iter().all(Item::lacks_right);
+    if is_denied {
         shard.sessions().end(std::mem::take(&mut fetchable.session));
     }
     let bytes = request.client_id().len() as u64 + kept_bytes(&items);
-    let kept = shard.admission().for_waits().try_acquire(bytes);
+    let kept = if is_denied { None } else { shard.admission().for_waits().try_acquire(bytes) };
     let mut limits = if kept.is_some() { limits } else { limits.waiting_at_most(WAIT_WITHOUT_MEMORY) };
     let stay = if kept.is_some() { Duration::MAX } else { STAY_WITHOUT_MEMORY };
     request.keep_of_frame(bytes, kept);

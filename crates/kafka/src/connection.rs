@@ -281,6 +281,9 @@ async fn read(
         replies.queue.borrow_mut().push_back(Reply { task, earlier: Some(earlier) });
         replies.changed.notify_all();
         let _dropped_is_the_message = turn_end.await;
+        if origin.has_sasl() && origin.session().has_failed() {
+            break;
+        }
         replies.changed.until(|| replies.has_space().then_some(())).await;
         if rt::active_shards() != active_shards && rx.ahead() == 0 && rt::now() >= retry_at {
             let is_answered = replies.changed.until(|| replies.queue.borrow().is_empty().then_some(()));

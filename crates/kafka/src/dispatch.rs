@@ -5,19 +5,22 @@ use std::pin::pin;
 use ailurus_rt as rt;
 use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 
-use crate::api::api_versions::not_served;
 use crate::api::{
     acls, api_versions, balance, configs, consumer_groups, damage, delete_records, fetch, find_coordinator, groups,
-    health, list_offsets, log_dirs, metadata, offsets, produce, producers, quorum, quotas, reassignments, share,
+    health, list_offsets, log_dirs, metadata, offsets, produce, producers, quorum, quotas, reassignments, sasl, share,
     telemetry, topics, transactions, users,
 };
-use crate::refusals::why_not_served;
 use crate::request::{Answer, Request};
+use crate::sasl::exchange;
 use crate::throttling::payer::paid_by;
 
 /// Calls the handler of a request and returns its outcome. This never fails: a request that cannot
 /// be decoded closes its connection.
 pub(crate) async fn answer(mut request: Request) -> Answer {
+    let origin = request.origin();
+    if origin.has_sasl() && !exchange::admits(request.shard(), origin, request.header().api(), request.received()) {
+        return Answer::Close;
+    }
     let Some(api) = served_api(request.header()) else { return unsupported(&request) };
     if reads_latest_state(api) {
         request.cluster().catch_up().await;
@@ -54,6 +57,7 @@ fn reads_latest_state(api: ApiKey) -> bool {
             | ApiKey::ListPartitionReassignments
             | ApiKey::DescribeBalance
             | ApiKey::AlterBalance
+            | ApiKey::DescribeUserScramCredentials
             | ApiKey::OffsetDelete
             | ApiKey::AlterShareGroupOffsets
             | ApiKey::DeleteShareGroupOffsets
@@ -77,7 +81,7 @@ fn unsupported(request: &Request) -> Answer {
         request.log_refusal(format!("{api} version {version} is not supported"));
         return Answer::Close;
     }
-    let response = api_versions::unsupported_version(request);
+    let response = api_versions::unsupported_version(request.shard());
     let encoded = encode_response(header.correlation_id, 0, &response);
     encoded.map_or(Answer::Close, |parts| Answer::Send(parts, Vec::new()))
 }
@@ -155,6 +159,9 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::AlterClientQuotas => Box::pin(async { handle!(quotas::alter_client_quotas) }).await,
         ApiKey::DescribeThrottling => Box::pin(async { handle!(quotas::describe_throttling) }).await,
         ApiKey::DescribeUserScramCredentials => handle!(users::describe_user_scram_credentials),
+        ApiKey::AlterUserScramCredentials => Box::pin(async { handle!(users::alter_user_scram_credentials) }).await,
+        ApiKey::SaslHandshake => Box::pin(async { handle!(sasl::sasl_handshake) }).await,
+        ApiKey::SaslAuthenticate => Box::pin(async { handle!(sasl::sasl_authenticate) }).await,
         ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry if !request.shard().settings().telemetry_enable => {
             request.log_refusal("the client sends telemetry, and telemetry.enable is false");
             Ok(Answer::Close)
@@ -184,13 +191,6 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::AlterShareGroupOffsets => Box::pin(async { handle!(share::offsets::alter_share_group_offsets) }).await,
         ApiKey::DeleteShareGroupOffsets => {
             Box::pin(async { handle!(share::offsets::delete_share_group_offsets) }).await
-        }
-        // The message table contains APIs that are not served yet. Such a request is treated like
-        // one of an unknown API. Every other API needs an arm above: the pattern names the APIs
-        // that are not served, so a missing arm is a compile error.
-        not_served!() => {
-            request.log_refusal(why_not_served(api));
-            Ok(Answer::Close)
         }
     }
 }

@@ -16,6 +16,7 @@ use ailurus_rt::{self as rt, Conn, ConnRx, ConnTx};
 
 use crate::liveness::Liveness;
 use crate::origin::Origin;
+use crate::sasl::opening::authenticate;
 use crate::shard::KafkaShard;
 use crate::stats::Handshake;
 
@@ -69,9 +70,4 @@ async fn steps(
         return Err((Handshake::SaslFailed, None));
     }
     Ok((rx, tx, origin))
-}
-
-async fn authenticate(shard: &Rc<KafkaShard>, origin: &Origin, _: &mut ConnRx, _: &mut ConnTx) -> bool {
-    shard.refusals().note(origin.address().ip(), None, "no SASL mechanism is enabled");
-    false
 }

@@ -21,6 +21,7 @@
 //!   `admission`: how the memory for requests is divided; `connections` and `addresses`: count
 //!   connections; `liveness` and `sweeper`: close connections that are idle or too slow.
 //! - `throttling`: applies quotas to connections and requests.
+//! - [`sasl`]: authenticates the client of a connection.
 //! - `request`: a request that is being handled; `dispatch`: the handler of each API; `api`: the
 //!   handlers, one module for each family of APIs.
 //! - `checks`: the forms in which handlers check rights.
@@ -53,6 +54,7 @@ mod origin;
 mod partitions;
 mod refusals;
 mod request;
+pub mod sasl;
 pub mod server;
 pub mod shard;
 pub mod stats;

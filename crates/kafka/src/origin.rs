@@ -1,11 +1,12 @@
 //! The client at the other end of a connection.
 
-use std::cell::{Cell, Ref, RefCell};
+use std::cell::{Cell, Ref, RefCell, RefMut};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ailurus_rt::{self as rt, Instant};
 use ailurus_security::Principal;
+use ailurus_security::sasl::Session;
 
 use crate::listener::ClientListener;
 use crate::throttling::throttle::Throttle;
@@ -21,6 +22,8 @@ pub(crate) struct Origin {
     connected_at: Instant,
     listener: Arc<ClientListener>,
     principal: RefCell<Principal>,
+    /// Set on listeners with SASL.
+    session: Option<Box<RefCell<Session>>>,
     /// The name and the version from the latest ApiVersions request (KIP-511).
     software: RefCell<Option<(String, String)>>,
     share_tag: Cell<Option<u64>>,
@@ -32,6 +35,7 @@ impl Origin {
         Origin {
             address,
             connected_at,
+            session: listener.protocol.has_sasl().then(Box::default),
             listener,
             principal: RefCell::new(Principal::ANONYMOUS),
             software: RefCell::new(None),
@@ -48,6 +52,19 @@ impl Origin {
     /// Borrows the client's identity. The borrow must not be held across an await.
     pub(crate) fn principal(&self) -> Ref<'_, Principal> {
         self.principal.borrow()
+    }
+
+    /// Returns whether the client must authenticate with SASL.
+    pub(crate) fn has_sasl(&self) -> bool {
+        self.session.is_some()
+    }
+
+    /// Borrows the state of SASL. The borrow must not be held across an await.
+    ///
+    /// # Panics
+    /// On a listener without SASL.
+    pub(crate) fn session(&self) -> RefMut<'_, Session> {
+        self.session.as_ref().expect("the listener has SASL").borrow_mut()
     }
 
     /// Records that the client has authenticated.

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::net::IpAddr;
 
 use ailurus_rt::{LogLimit, log_excerpt};
-use ailurus_wire::{ApiKey, LENGTH_BYTES};
+use ailurus_wire::LENGTH_BYTES;
 
 /// Limits the log lines about refused clients of one shard.
 pub(crate) struct Refusals(LogLimit<Refusal>);
@@ -44,15 +44,6 @@ pub(crate) fn why_too_large(length: [u8; LENGTH_BYTES]) -> &'static str {
     }
 }
 
-/// Returns the reason why a request that the broker can decode, but does not serve, closes its
-/// connection.
-pub(crate) fn why_not_served(api: ApiKey) -> Cow<'static, str> {
-    match api {
-        ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => "SASL is not supported yet".into(),
-        _ => format!("{} is not supported yet", api.name()).into(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -62,10 +53,5 @@ mod tests {
         assert!(why_too_large([0x16, 0x03, 0x01, 0x02]).contains("TLS"));
         assert!(why_too_large(*b"GET ").contains("HTTP"));
         assert!(why_too_large([0x7f, 0xff, 0xff, 0xff]).contains("socket.request.max.bytes"));
-    }
-
-    #[test]
-    fn requests_that_are_not_served_have_a_reason() {
-        assert_eq!(why_not_served(ApiKey::SaslHandshake), "SASL is not supported yet");
     }
 }

@@ -14,6 +14,7 @@ use ailurus_rt::{self as rt, Lane, Listener, Sharded};
 use crate::connection;
 use crate::listener::{BoundListener, ClientListener};
 use crate::nodes::Nodes;
+use crate::sasl::{self, Download};
 use crate::shard::KafkaShard;
 use crate::sweeper;
 use crate::throttling::accounts::Accounts;
@@ -49,6 +50,7 @@ impl KafkaServer {
         }
         let nodes = Arc::new(Nodes::new(cluster.local().node(), is_direct, endpoints));
         let shards = start_shards(cluster, groups, nodes.clone(), listeners.clone()).await;
+        sasl::startup::start(&shards.local()).await;
         let local_addrs = sockets.iter().map(|sockets| sockets[0].local_addr()).collect();
         for (listener, sockets) in listeners.into_iter().zip(sockets) {
             for (shard, socket) in (0..).map(ShardId).zip(sockets) {
@@ -57,6 +59,12 @@ impl KafkaServer {
             }
         }
         KafkaServer { shards, nodes, local_addrs }
+    }
+
+    /// Starts to load the public keys for bearer tokens. Until then, OAUTHBEARER accepts no client.
+    /// Must be called once, on shard 0.
+    pub fn load_token_keys(&self, download: Download) {
+        sasl::refresh::start(&self.shards.local(), download);
     }
 
     /// Returns the address of each listener's first socket.
@@ -81,6 +89,7 @@ impl KafkaServer {
         self.shards.map_async(Lane::Kafka, stop_accepting).await;
         let close = move |shard: Rc<KafkaShard>| async move { close_connections(&shard, patience).await };
         self.shards.map_async(Lane::Kafka, close).await;
+        self.shards.local().sasl().stop().await;
         // A fetch that is dropped sends the owners of its partitions a message that ends the waits
         // there, and nothing waits for that message to arrive. The shards must still exist when it
         // does, so a call from each shard to all shards is sent behind these messages.

@@ -24,6 +24,7 @@ use crate::denials::{DenialCounts, Denials};
 use crate::listener::ClientListener;
 use crate::nodes::Nodes;
 use crate::refusals::Refusals;
+use crate::sasl::state::{SaslCounts, SaslState};
 use crate::stats::KafkaStats;
 use crate::telemetry::{self, Instances};
 use crate::throttling::accounts::Accounts;
@@ -49,6 +50,7 @@ pub struct KafkaShard {
     all_accounts: Sharded<Accounts>,
     stats: KafkaStats,
     refusals: Refusals,
+    sasl: SaslState,
     /// Used only on the shard [`telemetry::OWNER`].
     telemetry: RefCell<Instances>,
 }
@@ -92,6 +94,7 @@ impl KafkaShard {
             all_accounts,
             stats: KafkaStats::default(),
             refusals: Refusals::new(),
+            sasl: SaslState::new(),
         }
     }
 
@@ -194,6 +197,15 @@ impl KafkaShard {
 
     pub(crate) fn transactions(&self) -> Transactions {
         self.transactions
+    }
+
+    pub(crate) fn sasl(&self) -> &SaslState {
+        &self.sasl
+    }
+
+    /// Returns the metrics of SASL on this shard.
+    pub fn sasl_counts(&self) -> SaslCounts {
+        self.sasl.counts()
     }
 
     pub(crate) fn refusals(&self) -> &Refusals {

@@ -21,9 +21,6 @@ pub const USERS_MAX: usize = 10_000;
 /// Maximum length of a user's name in bytes. Connections, ACLs and audit records repeat it.
 pub const NAME_BYTES_MAX: usize = 255;
 
-/// Maximum length of a salt in bytes. The longest one that a known client makes has 64.
-const SALT_BYTES_MAX: usize = 256;
-
 /// A request to change the credentials of one user.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Command {
@@ -87,7 +84,7 @@ impl Users {
     pub(crate) fn decide(&self, command: Command) -> Result<Vec<Change>, Refusal> {
         let Command { user, set, remove, only_as_first, decoy_key } = command;
         check_name(&user)?;
-        set.iter().try_for_each(check_credential)?;
+        set.iter().try_for_each(|credential| credential::check(credential.iterations, &credential.salt))?;
         let before = self.credentials(&user);
         let mut after: BTreeMap<_, _> = before.iter().map(|credential| (credential.hash, credential.clone())).collect();
         if let Some(hash) = remove.into_iter().find(|hash| after.remove(hash).is_none()) {
@@ -132,17 +129,6 @@ impl Users {
 pub fn check_name(user: &str) -> Result<(), Refusal> {
     match user.is_empty() || user.len() > NAME_BYTES_MAX || user.contains(char::is_control) {
         true => Err(Refusal::Invalid(format!("a user name has 1 to {NAME_BYTES_MAX} bytes and no control characters"))),
-        false => Ok(()),
-    }
-}
-
-fn check_credential(credential: &Credential) -> Result<(), Refusal> {
-    if !ITERATIONS.contains(&credential.iterations) {
-        let (least, most) = ITERATIONS.into_inner();
-        return Err(Refusal::Invalid(format!("the iterations must be from {least} to {most}")));
-    }
-    match credential.salt.len() > SALT_BYTES_MAX {
-        true => Err(Refusal::Invalid(format!("a salt has at most {SALT_BYTES_MAX} bytes"))),
         false => Ok(()),
     }
 }

@@ -6,16 +6,9 @@ use ailurus_wire::api_versions::{
 };
 use ailurus_wire::{ApiKey, ErrorCode, Str};
 
+use crate::origin::Origin;
 use crate::request::Request;
-
-/// A pattern for the APIs that the message table contains and this broker does not serve yet. None
-/// of them is advertised. The dispatcher has an arm for every other API.
-macro_rules! not_served {
-    () => {
-        ApiKey::SaslHandshake | ApiKey::SaslAuthenticate | ApiKey::AlterUserScramCredentials
-    };
-}
-pub(crate) use not_served;
+use crate::shard::KafkaShard;
 
 /// Returns the APIs that the response lists. The requests that only Ailurus has are left out: only
 /// Ailurus's own client knows their keys, and it sends them without asking for the versions.
@@ -23,8 +16,7 @@ fn served() -> Vec<ApiVersion> {
     let apis = ApiKey::ALL.iter().filter(|api| {
         !matches!(
             api,
-            not_served!()
-                | ApiKey::SkipDamage
+            ApiKey::SkipDamage
                 | ApiKey::DescribeHealth
                 | ApiKey::RecoverPartition
                 | ApiKey::DescribeBalance
@@ -41,9 +33,9 @@ fn served() -> Vec<ApiVersion> {
 
 /// Returns the APIs that this broker offers with its settings. Clients send telemetry to every
 /// broker that advertises it.
-fn advertised(request: &Request) -> Vec<ApiVersion> {
+fn advertised(shard: &KafkaShard) -> Vec<ApiVersion> {
     let mut apis = served();
-    if !request.shard().settings().telemetry_enable {
+    if !shard.settings().telemetry_enable {
         let telemetry = [ApiKey::GetTelemetrySubscriptions, ApiKey::PushTelemetry].map(ApiKey::code);
         apis.retain(|api| !telemetry.contains(&api.api_key));
     }
@@ -96,30 +88,36 @@ fn finalized_features(transaction_version: i16) -> Vec<FinalizedFeatureKey> {
 }
 
 pub(crate) async fn api_versions(request: &mut Request, body: ApiVersionsRequest) -> ApiVersionsResponse {
+    respond(request.shard(), request.origin(), request.version(), &body)
+}
+
+/// Answers a request, also one of a client that has not authenticated yet.
+pub(crate) fn respond(
+    shard: &KafkaShard,
+    origin: &Origin,
+    version: i16,
+    body: &ApiVersionsRequest,
+) -> ApiVersionsResponse {
     let named = |text: &str| is_software_name(text);
-    if request.version() >= 3 && !(named(&body.client_software_name) && named(&body.client_software_version)) {
+    if version >= 3 && !(named(&body.client_software_name) && named(&body.client_software_version)) {
         return ApiVersionsResponse { error_code: ErrorCode::InvalidRequest, ..Default::default() };
     }
-    if request.version() >= 3 {
-        request.origin().set_software(&body.client_software_name, &body.client_software_version);
+    if version >= 3 {
+        origin.set_software(&body.client_software_name, &body.client_software_version);
     }
     ApiVersionsResponse {
-        api_keys: advertised(request),
-        supported_features: supported_features(request.version()),
+        api_keys: advertised(shard),
+        supported_features: supported_features(version),
         // Clients keep the levels of the highest epoch that they have seen.
-        finalized_features_epoch: request.cluster().state().revision().0 as i64,
-        finalized_features: finalized_features(request.cluster().settings().transaction_version),
+        finalized_features_epoch: shard.cluster().state().revision().0 as i64,
+        finalized_features: finalized_features(shard.cluster().settings().transaction_version),
         ..Default::default()
     }
 }
 
 /// Returns the response to a request of an unknown version. It is sent in version 0 (KIP-511).
-pub(crate) fn unsupported_version(request: &Request) -> ApiVersionsResponse {
-    ApiVersionsResponse {
-        error_code: ErrorCode::UnsupportedVersion,
-        api_keys: advertised(request),
-        ..Default::default()
-    }
+pub(crate) fn unsupported_version(shard: &KafkaShard) -> ApiVersionsResponse {
+    ApiVersionsResponse { error_code: ErrorCode::UnsupportedVersion, api_keys: advertised(shard), ..Default::default() }
 }
 
 /// Returns whether `text` is a valid name or version of client software by Kafka's rule: letters,
@@ -151,7 +149,7 @@ mod tests {
         let served = served();
         let advertised = |api: ApiKey| served.iter().find(|served| served.api_key == api.code());
         assert!(advertised(ApiKey::Produce).is_some_and(|api| api.min_version == 0));
-        assert_eq!(advertised(ApiKey::SaslHandshake), None);
+        assert_eq!(advertised(ApiKey::DescribeHealth), None);
     }
 
     #[test]

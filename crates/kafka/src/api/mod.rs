@@ -23,6 +23,7 @@ pub(crate) mod producers;
 pub(crate) mod quorum;
 pub(crate) mod quotas;
 pub(crate) mod reassignments;
+pub(crate) mod sasl;
 pub(crate) mod share;
 pub(crate) mod telemetry;
 pub(crate) mod topics;

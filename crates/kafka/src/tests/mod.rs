@@ -19,6 +19,7 @@ mod nodes;
 mod partitions;
 mod produce;
 mod quotas;
+mod sasl;
 mod share;
 mod share_failover;
 mod share_member;

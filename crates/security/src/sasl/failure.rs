@@ -25,6 +25,9 @@ pub enum Failure {
     /// The token is invalid for another reason.
     #[error("{0}")]
     Token(&'static str),
+    /// The client has sent a request after the end of its session.
+    #[error("the session has expired, and the client has not authenticated again")]
+    Expired,
     /// A re-authentication would change the principal or the mechanism.
     #[error("a re-authentication must keep the {0}")]
     Changed(&'static str),

@@ -13,8 +13,14 @@ use std::str::Chars;
 use subtle::ConstantTimeEq;
 
 use super::failure::Failure;
-use super::mechanism::Mechanism;
 use crate::users::{ScramHash, check_name};
+
+/// The classes whose behavior the broker has. Any other one may check something that it does not.
+const LOGIN_MODULES: [&str; 3] = [
+    "org.apache.kafka.common.security.plain.PlainLoginModule",
+    "org.apache.kafka.common.security.scram.ScramLoginModule",
+    "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule",
+];
 
 const SYNTAX: &str = r#"must have the form MODULE required NAME="VALUE" ...;"#;
 
@@ -55,19 +61,19 @@ pub struct ListedUsers {
 }
 
 impl ListedUsers {
-    /// Reads the value of `sasl.jaas.config` for a mechanism. Only PLAIN has users. Other options
-    /// are those with which Kafka's brokers log in to each other, and are ignored.
+    /// Reads the options `user_NAME` of `sasl.jaas.config`. Other options are those with which
+    /// Kafka's brokers log in to each other, and are ignored.
     ///
     /// # Errors
     /// The end of a sentence that begins with the name of the setting.
-    pub fn parse(text: &str, mechanism: Mechanism) -> Result<ListedUsers, &'static str> {
+    pub fn parse(text: &str) -> Result<ListedUsers, &'static str> {
         let JaasEntry { module, options } = JaasEntry::parse(text)?;
-        if module != login_module(mechanism) {
-            return Err("must name Kafka's own login module of the mechanism; Ailurus cannot load Java classes");
+        if !LOGIN_MODULES.contains(&&*module) {
+            return Err("must name one of Kafka's own login modules; Ailurus cannot load Java classes");
         }
         let mut digests = BTreeMap::new();
         for (name, value) in &options {
-            if let Some(user) = name.strip_prefix("user_").filter(|_| mechanism == Mechanism::Plain) {
+            if let Some(user) = name.strip_prefix("user_") {
                 check_name(user).map_err(|_| "has a user whose name is empty, too long, or not printable")?;
                 digests.insert(user.to_owned(), digest(value));
             }
@@ -93,14 +99,6 @@ impl ListedUsers {
 
 fn digest(password: &str) -> Vec<u8> {
     ScramHash::Sha256.digest(password.as_bytes()).as_ref().to_vec()
-}
-
-fn login_module(mechanism: Mechanism) -> &'static str {
-    match mechanism {
-        Mechanism::Plain => "org.apache.kafka.common.security.plain.PlainLoginModule",
-        Mechanism::ScramSha256 | Mechanism::ScramSha512 => "org.apache.kafka.common.security.scram.ScramLoginModule",
-        Mechanism::OAuthBearer => "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule",
-    }
 }
 
 enum Token {

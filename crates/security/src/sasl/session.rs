@@ -9,8 +9,8 @@
 //!                              +-------- SaslHandshake (KIP-368) -----------+
 //! ```
 //!
-//! Every failure leads to `Failed`, which admits nothing. Times are read from a monotonic clock with
-//! any origin.
+//! Every failure leads to `Failed`, which admits nothing. Times are read from a monotonic clock
+//! with any origin.
 //!
 //! Invariants:
 //! - Other requests are admitted only in the state `Authenticated`, and before the session expires.
@@ -125,7 +125,10 @@ impl Session {
             (State::Failed, _) => "the client sends a request after its authentication has failed",
             (_, RequestKind::Sasl) => return Ok(()),
             (State::Authenticated { expires_at }, _) if expires_at.is_none_or(|end| now < end) => return Ok(()),
-            (State::Authenticated { .. }, _) => "the session has expired, and the client has not authenticated again",
+            (State::Authenticated { .. }, _) => {
+                self.state = State::Failed;
+                return Err(Failure::Expired);
+            }
             (State::Opening { version_requests }, RequestKind::Versions)
                 if *version_requests < VERSION_REQUESTS_MAX =>
             {

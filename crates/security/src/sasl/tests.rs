@@ -166,7 +166,7 @@ fn requests_are_admitted_only_between_success_and_expiry() {
 fn users_are_read_from_jaas_settings() {
     let parse = |options: &str| {
         let text = format!("org.apache.kafka.common.security.plain.PlainLoginModule {options}");
-        ListedUsers::parse(&text, Mechanism::Plain)
+        ListedUsers::parse(&text)
     };
     let listed = parse(r#"required username="x" password="y" user_a="p;\"=" user_b-1 = 'q' user_c=r;"#).unwrap();
     let checked = [("a", "p;\"="), ("b-1", "q"), ("c", "r"), ("c", "q"), ("x", "y")].map(|(u, p)| listed.check(u, p));
@@ -175,7 +175,7 @@ fn users_are_read_from_jaas_settings() {
     for options in ["required", "user_a=p;", "required user_a;", "required user_a=\"p;", "required; Other required;"] {
         assert!(parse(options).is_err(), "{options}");
     }
-    assert!(ListedUsers::parse("com.example.Ldap required;", Mechanism::Plain).is_err());
+    assert!(ListedUsers::parse("com.example.Ldap required;").is_err());
 }
 
 fn rules() -> TokenRules {

@@ -9,9 +9,14 @@ use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
+use crate::refusal::Refusal;
+
 /// The numbers of iterations that Kafka allows. The upper bound limits the CPU time that the check
 /// of one password takes.
 pub const ITERATIONS: RangeInclusive<u32> = 4096..=16384;
+
+/// Maximum length of a salt or a salted password in bytes. Known clients send at most 64.
+const SALT_BYTES_MAX: usize = 256;
 
 /// The hash function of a SCRAM mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -108,6 +113,23 @@ impl Credential {
         }
     }
 
+    /// Like [`Credential::new`], for the values that a client has sent.
+    ///
+    /// # Errors
+    /// A value is out of range.
+    pub fn checked(
+        hash: ScramHash,
+        iterations: u32,
+        salt: &[u8],
+        salted_password: &[u8],
+    ) -> Result<Credential, Refusal> {
+        check(iterations, salt)?;
+        if salted_password.is_empty() || salted_password.len() > SALT_BYTES_MAX {
+            return Err(Refusal::Invalid(format!("a salted password has 1 to {SALT_BYTES_MAX} bytes")));
+        }
+        Ok(Credential::new(hash, iterations, salt, salted_password))
+    }
+
     /// Creates the credential for a password. This is as slow as [`ScramHash::salt_password`].
     pub fn of_password(hash: ScramHash, iterations: u32, salt: &[u8], password: &str) -> Credential {
         Credential::new(hash, iterations, salt, &hash.salt_password(password, salt, iterations))
@@ -135,5 +157,17 @@ impl fmt::Debug for Credential {
             .field("hash", &self.hash)
             .field("iterations", &self.iterations)
             .finish_non_exhaustive()
+    }
+}
+
+/// Checks the parameters of a credential that is to be stored.
+pub(super) fn check(iterations: u32, salt: &[u8]) -> Result<(), Refusal> {
+    if !ITERATIONS.contains(&iterations) {
+        let (least, most) = ITERATIONS.into_inner();
+        return Err(Refusal::Invalid(format!("the iterations must be from {least} to {most}")));
+    }
+    match salt.len() > SALT_BYTES_MAX {
+        true => Err(Refusal::Invalid(format!("a salt has at most {SALT_BYTES_MAX} bytes"))),
+        false => Ok(()),
     }
 }

@@ -1,0 +1,36 @@
+//! Handles SaslHandshake and SaslAuthenticate on a connection that already serves requests. On a
+//! listener with SASL, they are a re-authentication (KIP-368). The first authentication is in
+//! `sasl::opening`.
+//!
+//! Both handlers keep their turn until they end, so no later request is read before the outcome is
+//! known.
+
+use ailurus_wire::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
+use ailurus_wire::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
+use ailurus_wire::{ErrorCode, Str};
+
+use crate::request::Request;
+use crate::sasl::exchange;
+
+pub(crate) async fn sasl_handshake(request: &mut Request, body: SaslHandshakeRequest) -> SaslHandshakeResponse {
+    let reason = if !request.origin().has_sasl() {
+        "the client uses SASL, and this listener does not"
+    } else if request.version() == 0 {
+        "a re-authentication needs SaslHandshake version 1"
+    } else {
+        return exchange::handshake(request.shard(), request.origin(), &body.mechanism).await;
+    };
+    request.log_refusal(reason);
+    SaslHandshakeResponse { error_code: ErrorCode::IllegalSaslState, mechanisms: Vec::new() }
+}
+
+pub(crate) async fn sasl_authenticate(
+    request: &mut Request,
+    body: SaslAuthenticateRequest,
+) -> SaslAuthenticateResponse {
+    if request.origin().has_sasl() {
+        return exchange::step(request.shard(), request.origin(), &body.auth_bytes).await;
+    }
+    let error_message = Some(Str::from_static("this listener does not use SASL"));
+    SaslAuthenticateResponse { error_code: ErrorCode::IllegalSaslState, error_message, ..Default::default() }
+}

@@ -1,0 +1,107 @@
+//! The steps of an authentication. The first one of a connection and all later ones use the same
+//! steps. After each, the caller must close the connection if its session has failed.
+
+use std::time::Duration;
+
+use ailurus_rt::{self as rt, Instant};
+use ailurus_security::sasl::{Failure, RequestKind, Step};
+use ailurus_wire::sasl_authenticate::SaslAuthenticateResponse;
+use ailurus_wire::sasl_handshake::SaslHandshakeResponse;
+use ailurus_wire::{ApiKey, ErrorCode, Str};
+
+use super::outcome::report;
+use super::verify;
+use crate::origin::Origin;
+use crate::shard::KafkaShard;
+
+/// Returns whether a request of a connection with SASL may be handled. If not, the connection must
+/// be closed.
+pub(crate) fn admits(shard: &KafkaShard, origin: &Origin, api: Option<ApiKey>, now: Instant) -> bool {
+    let kind = match api {
+        Some(ApiKey::ApiVersions) => RequestKind::Versions,
+        Some(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate) => RequestKind::Sasl,
+        _ => RequestKind::Other,
+    };
+    let admitted = origin.session().admit(kind, session_time(now));
+    admitted.inspect_err(|failure| report(shard, origin, is_repeated(origin), Err(*failure))).is_ok()
+}
+
+/// Fails the authentication without a response.
+pub(crate) fn abort(shard: &KafkaShard, origin: &Origin, failure: Failure) {
+    origin.session().fail(failure);
+    report(shard, origin, is_repeated(origin), Err(failure));
+}
+
+/// Answers SaslHandshake.
+pub(crate) async fn handshake(shard: &KafkaShard, origin: &Origin, mechanism: &str) -> SaslHandshakeResponse {
+    let enabled = &shard.sasl().config(origin.listener().index).mechanisms;
+    let mechanisms = enabled.iter().map(|mechanism| Str::from_static(mechanism.name())).collect();
+    let begun = origin.session().handshake(mechanism, enabled);
+    if let Err(failure) = begun {
+        fail(shard, origin, failure).await;
+    }
+    SaslHandshakeResponse { error_code: begun.err().map_or(ErrorCode::None, error_code), mechanisms }
+}
+
+/// Answers the next message of the mechanism.
+pub(crate) async fn step(shard: &KafkaShard, origin: &Origin, message: &[u8]) -> SaslAuthenticateResponse {
+    match try_step(shard, origin, message).await {
+        Ok(response) => response,
+        Err(failure) => fail(shard, origin, failure).await.map_or_else(|| refusal(failure), challenge),
+    }
+}
+
+async fn try_step(shard: &KafkaShard, origin: &Origin, message: &[u8]) -> Result<SaslAuthenticateResponse, Failure> {
+    let config = shard.sasl().config(origin.listener().index);
+    if message.len() > config.message_bytes_max {
+        return Err(Failure::Protocol("a SASL message is larger than sasl.server.max.receive.size"));
+    }
+    let step = origin.session().step(message, shard.cluster().state().security().users(), rt::secret_bytes())?;
+    let grant = match step {
+        Step::Challenge(message) => return Ok(challenge(message)),
+        Step::Acknowledged(failure) => return Ok(refusal(failure)),
+        Step::Verify(proof) => verify::proof(shard, origin, proof).await?,
+    };
+    let lifetime_max = origin.session().mechanism().and_then(|mechanism| config.lifetime_max(mechanism));
+    let (principal, lifetime) = origin.session().succeed(&grant, lifetime_max, session_time(rt::now()))?;
+    let is_repeated = is_repeated(origin);
+    origin.set_principal(principal);
+    report(shard, origin, is_repeated, Ok(()));
+    // The protocol uses 0 for a session that never expires.
+    let session_lifetime_ms = lifetime.map_or(0, |lifetime| lifetime.as_millis().max(1) as i64);
+    Ok(SaslAuthenticateResponse { session_lifetime_ms, ..challenge(grant.message) })
+}
+
+/// Fails the authentication, and waits until the client may be told. Returns the message that the
+/// mechanism sends in place of the error, if it has one.
+async fn fail(shard: &KafkaShard, origin: &Origin, failure: Failure) -> Option<Vec<u8>> {
+    let message = origin.session().fail(failure);
+    report(shard, origin, is_repeated(origin), Err(failure));
+    rt::sleep(shard.sasl().config(origin.listener().index).failure_delay).await;
+    message
+}
+
+fn is_repeated(origin: &Origin) -> bool {
+    !origin.principal().is_anonymous()
+}
+
+fn session_time(now: Instant) -> Duration {
+    Duration::from_nanos(now.as_nanos())
+}
+
+fn challenge(message: Vec<u8>) -> SaslAuthenticateResponse {
+    SaslAuthenticateResponse { auth_bytes: message.into(), error_message: None, ..Default::default() }
+}
+
+fn refusal(failure: Failure) -> SaslAuthenticateResponse {
+    let error_message = Some(failure.for_client().into());
+    SaslAuthenticateResponse { error_code: error_code(failure), error_message, ..Default::default() }
+}
+
+fn error_code(failure: Failure) -> ErrorCode {
+    match failure {
+        Failure::OutOfOrder(_) => ErrorCode::IllegalSaslState,
+        Failure::MechanismNotEnabled => ErrorCode::UnsupportedSaslMechanism,
+        _ => ErrorCode::SaslAuthenticationFailed,
+    }
+}

@@ -1,0 +1,133 @@
+//! Serves a connection until its client has authenticated for the first time.
+//!
+//! This loop reads one frame, answers it, and only then reads the next. It knows three APIs and has
+//! no access to the handlers of any other. Requests that a client sends ahead stay in the socket
+//! until the authentication has ended. The caller limits the time and the number of connections.
+
+use ailurus_base::sync::Units;
+use ailurus_rt::{ConnRx, ConnTx};
+use ailurus_security::sasl::Failure;
+use ailurus_wire::api_versions::ApiVersionsRequest;
+use ailurus_wire::sasl_authenticate::SaslAuthenticateRequest;
+use ailurus_wire::sasl_handshake::SaslHandshakeRequest;
+use ailurus_wire::{ApiKey, ErrorCode, LENGTH_BYTES, Message, RequestHeader, WireError, encode_response};
+use bytes::Bytes;
+
+use super::exchange;
+use crate::api::api_versions;
+use crate::origin::Origin;
+use crate::shard::KafkaShard;
+
+/// Maximum size of a frame in bytes, unless it contains a bearer token. Most tokens fit too. Each
+/// connection may hold this much without a grant.
+const SMALL_FRAME_BYTES: usize = 16 << 10;
+
+/// The reason why the loop ends early.
+enum End {
+    /// The connection is gone, or the failure is reported already.
+    Closed,
+    Refused(Failure),
+}
+
+impl From<WireError> for End {
+    fn from(_: WireError) -> End {
+        End::Refused(Failure::Protocol("a request is malformed"))
+    }
+}
+
+/// Authenticates the client of a new connection, and sets the principal of `origin`. Returns false
+/// if the connection must be closed.
+pub(crate) async fn authenticate(shard: &KafkaShard, origin: &Origin, rx: &mut ConnRx, tx: &mut ConnTx) -> bool {
+    let ended = Opening { shard, origin, is_raw: false }.run(rx, tx).await;
+    if let Err(End::Refused(failure)) = ended {
+        exchange::abort(shard, origin, failure);
+    }
+    ended.is_ok()
+}
+
+struct Opening<'a> {
+    shard: &'a KafkaShard,
+    origin: &'a Origin,
+    /// Set by SaslHandshake version 0. After it, frames are bare messages of the mechanism.
+    is_raw: bool,
+}
+
+impl Opening<'_> {
+    async fn run(&mut self, rx: &mut ConnRx, tx: &mut ConnTx) -> Result<(), End> {
+        while !self.origin.session().is_authenticated() {
+            let (frame, memory) = self.read(rx).await?;
+            let response = if self.is_raw { self.answer_raw(frame).await? } else { self.answer(frame).await? };
+            drop(memory);
+            if tx.write(response).await.is_err() || self.origin.session().has_failed() {
+                return Err(End::Closed);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads a frame. A large one comes with its share of the shard's memory for such frames.
+    async fn read(&self, rx: &mut ConnRx) -> Result<(Bytes, Option<Units>), End> {
+        let prefix = receive(rx, LENGTH_BYTES).await?[..].try_into().expect("as many bytes as were asked for");
+        let length = u32::from_be_bytes(prefix) as usize;
+        if length <= SMALL_FRAME_BYTES {
+            return Ok((receive(rx, length).await?, None));
+        }
+        let sasl = self.shard.sasl();
+        if !self.origin.session().awaits_token() || length > sasl.config(self.origin.listener().index).message_bytes_max
+        {
+            return Err(End::Refused(Failure::Protocol(why_too_large(prefix))));
+        }
+        let memory = sasl.large_frames.acquire(length as u64).await;
+        Ok((receive(rx, length).await?, Some(memory)))
+    }
+
+    async fn answer(&mut self, mut frame: Bytes) -> Result<Vec<Bytes>, End> {
+        let (shard, origin) = (self.shard, self.origin);
+        let header = RequestHeader::decode(&mut frame)?;
+        let (id, version) = (header.correlation_id, header.api_version);
+        if !exchange::admits(shard, origin, header.api(), ailurus_rt::now()) {
+            return Err(End::Closed);
+        }
+        Ok(match header.supported_api().filter(|api| version <= *api.advertised().end()) {
+            Some(ApiKey::ApiVersions) => {
+                let body = ApiVersionsRequest::decode(&mut frame, version)?;
+                encode_response(id, version, &api_versions::respond(shard, origin, version, &body))?
+            }
+            Some(ApiKey::SaslHandshake) => {
+                let body = SaslHandshakeRequest::decode(&mut frame, version)?;
+                self.is_raw = version == 0;
+                encode_response(id, version, &exchange::handshake(shard, origin, &body.mechanism).await)?
+            }
+            Some(ApiKey::SaslAuthenticate) => {
+                let body = SaslAuthenticateRequest::decode(&mut frame, version)?;
+                encode_response(id, version, &exchange::step(shard, origin, &body.auth_bytes).await)?
+            }
+            _ if header.api() == Some(ApiKey::ApiVersions) => {
+                encode_response(id, 0, &api_versions::unsupported_version(shard))?
+            }
+            _ => return Err(End::Refused(Failure::Protocol("the version of a SASL request is not supported"))),
+        })
+    }
+
+    /// Answers a bare message. This form cannot carry an error, so a failure closes the connection.
+    async fn answer_raw(&self, message: Bytes) -> Result<Vec<Bytes>, End> {
+        let response = exchange::step(self.shard, self.origin, &message).await;
+        if response.error_code != ErrorCode::None {
+            return Err(End::Closed);
+        }
+        let length = (response.auth_bytes.len() as u32).to_be_bytes();
+        Ok(vec![Bytes::copy_from_slice(&length), response.auth_bytes])
+    }
+}
+
+async fn receive(rx: &mut ConnRx, length: usize) -> Result<Bytes, End> {
+    rx.read(length).await.ok().flatten().ok_or(End::Closed)
+}
+
+fn why_too_large(prefix: [u8; LENGTH_BYTES]) -> &'static str {
+    match prefix {
+        // The start of a TLS record: a handshake of protocol version 3.x.
+        [0x16, 0x03, ..] => "the client speaks TLS, and this listener is SASL_PLAINTEXT",
+        _ => "a request is too large for a client that has not authenticated",
+    }
+}

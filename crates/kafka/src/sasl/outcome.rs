@@ -1,0 +1,35 @@
+//! Reports the end of an authentication.
+
+use ailurus_rt::log_excerpt;
+use ailurus_security::sasl::{Failure, Mechanism};
+
+use super::state::Counted;
+use crate::origin::Origin;
+use crate::shard::KafkaShard;
+
+/// Reports a success or a failure, once for each authentication. After a success, `origin` has the
+/// principal. `is_repeated` says whether the connection had authenticated before.
+pub(super) fn report(shard: &KafkaShard, origin: &Origin, is_repeated: bool, outcome: Result<(), Failure>) {
+    let (listener, session) = (origin.listener(), origin.session());
+    let mechanism = session.mechanism();
+    let event = match outcome {
+        Err(Failure::Expired) => Counted::Expiry,
+        _ => Counted::Authentication { mechanism, is_repeated, succeeded: outcome.is_ok() },
+    };
+    shard.sasl().count(listener.index, event);
+    let (host, mechanism) = (origin.address().ip(), mechanism.map_or("SASL", Mechanism::name));
+    match outcome {
+        Ok(()) => tracing::debug!(%host, mechanism, principal = %origin.principal(), "client authenticated"),
+        Err(failure) => {
+            // Only the name of a user that exists is logged. Any other name may be a password that
+            // was typed into the wrong field.
+            let user = session.claimed_user().filter(|_| failure == Failure::WrongPassword);
+            let user = user.map_or_else(String::new, |user| format!(" for user {}", log_excerpt(user)));
+            shard.refusals().note(
+                host,
+                None,
+                format!("listener {}: {mechanism} failed{user}: {failure}", listener.name),
+            );
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! The state of SASL on one shard.
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use ailurus_base::sync::Semaphore;
+use ailurus_rt as rt;
+use ailurus_security::sasl::Mechanism;
+
+use super::config::SaslConfig;
+use super::keys::Keys;
+use super::passwords::Passwords;
+
+/// Bytes that the frames with large tokens may take on one shard before authentication. This is the
+/// highest value of `sasl.server.max.receive.size`.
+const LARGE_FRAMES_BYTES: u64 = 1 << 20;
+
+/// An event that the metrics count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Counted {
+    /// An authentication has ended.
+    Authentication {
+        /// `None` if the client has not chosen an enabled mechanism.
+        mechanism: Option<Mechanism>,
+        /// Whether the connection had authenticated before.
+        is_repeated: bool,
+        /// Whether the client was accepted.
+        succeeded: bool,
+    },
+    /// A connection was closed because its session had expired.
+    Expiry,
+    /// A load of the keys for tokens has ended.
+    KeyLoad {
+        /// Whether the keys were replaced.
+        succeeded: bool,
+    },
+}
+
+/// The number of events since the broker started, by the index of their listener.
+pub type SaslCounts = BTreeMap<(usize, Counted), u64>;
+
+/// The part of [`KafkaShard`](crate::KafkaShard) that authenticates clients.
+pub(crate) struct SaslState {
+    /// The settings and the keys of each listener, by its index.
+    listeners: OnceCell<Vec<(Arc<SaslConfig>, Keys)>>,
+    pub(super) passwords: Passwords,
+    pub(super) large_frames: Rc<Semaphore>,
+    counts: RefCell<SaslCounts>,
+    /// The tasks that load keys and create the first user.
+    tasks: RefCell<Vec<rt::Task<()>>>,
+}
+
+impl SaslState {
+    pub(crate) fn new() -> Self {
+        SaslState {
+            listeners: OnceCell::new(),
+            passwords: Passwords::default(),
+            large_frames: Semaphore::new(LARGE_FRAMES_BYTES),
+            counts: RefCell::default(),
+            tasks: RefCell::default(),
+        }
+    }
+
+    /// Sets the settings of all listeners. Must be called once, before the first connection.
+    pub(super) fn configure(&self, configs: &[Arc<SaslConfig>]) {
+        let listeners = configs.iter().map(|config| (config.clone(), Keys::new())).collect();
+        assert!(self.listeners.set(listeners).is_ok(), "a shard is started once");
+    }
+
+    pub(crate) fn config(&self, listener: usize) -> &SaslConfig {
+        &self.listener(listener).0
+    }
+
+    pub(super) fn keys(&self, listener: usize) -> &Keys {
+        &self.listener(listener).1
+    }
+
+    fn listener(&self, index: usize) -> &(Arc<SaslConfig>, Keys) {
+        &self.listeners.get().expect("SASL is configured before the first connection")[index]
+    }
+
+    pub(super) fn count(&self, listener: usize, event: Counted) {
+        *self.counts.borrow_mut().entry((listener, event)).or_default() += 1;
+    }
+
+    pub(crate) fn counts(&self) -> SaslCounts {
+        self.counts.borrow().clone()
+    }
+
+    /// Runs `work` in the background, until [`SaslState::stop`].
+    pub(super) fn spawn(&self, work: impl Future<Output = ()> + 'static) {
+        self.tasks.borrow_mut().push(rt::spawn(rt::TaskClass::Admin, work));
+    }
+
+    pub(crate) async fn stop(&self) {
+        for task in self.tasks.take() {
+            task.cancel().await;
+        }
+    }
+}

@@ -16,13 +16,15 @@
 //! # Reading order
 //!
 //! `metric` (the data that a source returns), `text` (its text formats), `http` (from request
-//! to response), `server` (the thread).
+//! to response), `server` (the thread). [`download`] is the broker's only HTTP client.
 
+mod download;
 mod http;
 mod metric;
 mod server;
 mod text;
 
+pub use download::download;
 pub use http::{Facts, Need, Request, Response, Verdict, answer, need};
 pub use metric::{Family, Histogram, Kind, Number, Sample};
 pub use server::{Admin, AdminError, Bound, Gather, Health, Probe, Source, Sources, Unanswered};

@@ -15,7 +15,7 @@ use ailurus_cluster::{ClientLimits, Cluster, ClusterOptions, Rescue};
 use ailurus_coordinator::Groups;
 use ailurus_kafka::listener::registration;
 use ailurus_kafka::nodes::why_not_direct;
-use ailurus_kafka::{BoundListener, ClientListener, KafkaServer};
+use ailurus_kafka::{BoundListener, ClientListener, KafkaServer, sasl};
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, Layer};
@@ -27,7 +27,7 @@ use crate::banner::{Banner, Files, ListenerLine, Mode};
 use crate::broken::{Broken, cannot_listen};
 use crate::certificates::Certificates;
 use crate::memory::{MemoryPlan, Part};
-use crate::{listeners, metrics, peering};
+use crate::{listeners, metrics, peering, secrets};
 
 /// Time that connections have to end when the broker stops.
 const GOODBYE: Duration = Duration::from_secs(3);
@@ -62,6 +62,8 @@ pub(crate) struct Broker {
     cluster: rt::Sharded<Cluster>,
     groups: Groups,
     kafka: KafkaServer,
+    /// The task that waits for the first secret.
+    protection: rt::Task<()>,
     admin: Option<Admin>,
     data_dir: PathBuf,
     files: Files,
@@ -89,6 +91,7 @@ pub(crate) async fn prepare(plan: &Plan, rescue: Rescue) -> Result<Prepared, Bro
     }
     let settings = with_unauthenticated_max(plan)?;
     let certificates = Certificates::default();
+    sasl::startup::check(&settings).await.map_err(Broken::settings)?;
     let listeners = listeners::open(&settings, plan.mode, connections_max(plan)).await?;
     let admin = match &config.admin_listener {
         Some(addr) => Some(Admin::start(listen_admin(addr).await?)?),
@@ -127,12 +130,14 @@ pub(crate) async fn up(plan: &Plan) -> Result<Broker, Broken> {
         node::stop(cluster).await;
         return Err(cannot_listen(addr, &error, "--kafka-addr"));
     }
+    let protection = rt::spawn(rt::TaskClass::Admin, secrets::protect_when_needed(cluster.local()));
     let kafka = KafkaServer::start(cluster, groups, listeners, config.shard_direct).await;
+    kafka.load_token_keys(|url| Box::pin(ailurus_admin::download(url)));
     let files = files(config, &data_dir).await;
     if let Some(admin) = &admin {
         admin.attach(metrics::sources(cluster, kafka.shards(), &certificates));
     }
-    Ok(Broker { cluster, groups, kafka, admin, data_dir, files, cluster_ip, _certificates: certificates })
+    Ok(Broker { cluster, groups, kafka, admin, data_dir, files, cluster_ip, _certificates: certificates, protection })
 }
 
 /// Checks that each shard of this broker can have its own node id.
@@ -154,6 +159,7 @@ impl Broker {
             rt::run_blocking(move || admin.stop()).await;
         }
         self.kafka.stop(GOODBYE).await;
+        self.protection.cancel().await;
         self.groups.stop().await;
         node::stop(self.cluster).await;
     }

@@ -4,7 +4,7 @@ use clap::{Parser, Subcommand};
 
 use crate::flags::Global;
 use crate::{
-    balance, cluster, config, consume, doctor, group, pages, partition, produce, quota, start, topic, transaction,
+    balance, cluster, config, consume, doctor, group, pages, partition, produce, quota, start, topic, transaction, user,
 };
 
 /// An event-streaming broker that Kafka clients can use, and a command line for any Kafka broker.
@@ -61,6 +61,9 @@ pub(crate) enum Command {
     /// Limit the share of a broker that clients use, and show who is throttled.
     #[command(subcommand, visible_alias = "quotas", arg_required_else_help = true)]
     Quota(quota::Quota),
+    /// Create, list and delete users, and change their passwords.
+    #[command(subcommand, visible_alias = "users", arg_required_else_help = true)]
+    User(user::User),
     /// Test whether this machine is suitable for a broker: I/O, limits, disk, clock, addresses.
     Doctor(doctor::Doctor),
     /// Print the completion script for a shell.

@@ -19,6 +19,7 @@
 //!   [`peering`], [`access`], [`memory`], [`banner`], [`probes`], [`metrics`] with [`gather`],
 //!   [`lag`], [`cluster_metrics`] and [`listener_metrics`].
 //! - TLS: [`keystore`], [`certificates`].
+//! - Authentication: [`user`], [`secrets`], [`sasl_metrics`].
 //! - Other kinds of start: [`dev_cluster`], [`rescue`].
 
 mod access;
@@ -63,12 +64,15 @@ mod quota_metrics;
 mod report;
 mod rescue;
 mod resolve;
+mod sasl_metrics;
+mod secrets;
 mod session;
 mod start;
 mod template;
 mod topic;
 mod transaction;
 mod units;
+mod user;
 
 use std::io::IsTerminal;
 use std::process::ExitCode;
@@ -100,6 +104,7 @@ fn main() -> ExitCode {
         Command::Cluster(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Explain(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Config(verb) => session::run(global, async move |session| verb.run(&session).await),
+        Command::User(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Completions(shell) => session::finish(shell.run(Cli::command())),
         Command::Man(pages) => session::finish(pages.run(Cli::command())),
     }

@@ -20,7 +20,7 @@ use ailurus_wire::ApiKey;
 
 use crate::certificates::Certificates;
 use crate::gather::gather;
-use crate::{client_metrics, cluster_metrics, lag, listener_metrics, probes, quota_metrics};
+use crate::{client_metrics, cluster_metrics, lag, listener_metrics, probes, quota_metrics, sasl_metrics};
 
 /// The first bucket of a histogram of times, up to 2^10 ns, about a microsecond.
 const BUCKET_FIRST: usize = 9;
@@ -99,6 +99,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, cer
     let clients = outside.clone();
     let handshakes = outside.clone();
     let quotas = outside.clone();
+    let sessions = outside.clone();
     let (shards, faces, groups, health) = (outside.clone(), outside.clone(), outside.clone(), outside);
     let process: Source =
         Box::new(|| Box::pin(async { Ok(process_families(&proc_file("stat"), &proc_file("status"))) }));
@@ -115,6 +116,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, cer
             ("telemetry", Box::new(move || client_metrics::gather_all(clients.clone(), kafka))),
             ("listeners", Box::new(move || listener_metrics::gather_all(handshakes.clone(), kafka))),
             ("quotas", Box::new(move || quota_metrics::gather_all(quotas.clone(), kafka))),
+            ("sasl", Box::new(move || sasl_metrics::gather_all(sessions.clone(), kafka))),
             ("kafka", Box::new(move || gather(faces.clone(), kafka, async |part| ask_face(&part), face_families))),
         ],
         health: probes::serving(cluster),
@@ -597,6 +599,8 @@ fn seconds(times: &rt::Histogram) -> Histogram {
 
 #[cfg(test)]
 mod tests {
+    use ailurus_kafka::sasl::Counted;
+
     use ailurus_admin::Kind;
     use ailurus_cluster::health::Health;
     use ailurus_coordinator::{GroupLag, TopicLag};
@@ -635,6 +639,9 @@ mod tests {
         families.extend(face_families(vec![face]));
         let ended = vec![("SSL".to_owned(), ailurus_kafka::stats::Handshake::Succeeded, 0)];
         families.extend(listener_metrics::families(vec![listener_metrics::Handshakes { in_progress: 0, ended }]));
+        let authentication = Counted::Authentication { mechanism: None, is_repeated: false, succeeded: false };
+        let events = [authentication, Counted::Expiry, Counted::KeyLoad { succeeded: true }];
+        families.extend(sasl_metrics::families(vec![events.map(|event| ("SASL".to_owned(), event, 0)).into()]));
         let mut shard = Shard { topics: [("t".to_owned(), TopicCounts::default())].into(), ..Shard::default() };
         shard.reactor.disk[0].flush_ns.record(1);
         shard.damages.push(Damaged::default());

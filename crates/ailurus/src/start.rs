@@ -22,10 +22,11 @@ use crate::flags::{Global, hidden_connection};
 use crate::memory::{self, MemoryPlan, Part};
 use crate::report::{Output, print, tell};
 use crate::units::show_bytes;
-use crate::{dev_cluster, rescue, session};
+use crate::{dev_cluster, rescue, secrets, session, user};
 
 /// Environment variables with the prefix `AILURUS_` that are not settings.
-const NOT_SETTINGS: &[&str] = &["AILURUS_BOOTSTRAP", "AILURUS_CONFIG", "AILURUS_LOG", "AILURUS_MODE"];
+const NOT_SETTINGS: &[&str] =
+    &["AILURUS_BOOTSTRAP", "AILURUS_CONFIG", "AILURUS_LOG", "AILURUS_MODE", user::PASSWORD_VARIABLE];
 
 /// Further signals within this time after the first one count as the same signal.
 const ECHO: Duration = Duration::from_millis(500);
@@ -168,6 +169,7 @@ pub(crate) fn run(global: &Global, start: &Start) -> ExitCode {
 impl Start {
     fn perform(&self, plan: Plan, output: Output) -> Result<ExitCode, Broken> {
         raise_file_limit();
+        secrets::protect_at_start(&plan.settings)?;
         self.parent.map_or(Ok(()), dev_cluster::end_with)?;
         match self.children() {
             Some(_) if self.mode != ModeArg::Dev => Err(Broken::settings("--brokers needs --mode dev")
@@ -213,7 +215,9 @@ impl Start {
             set.map_err(|error| Broken::settings(format!("{flag}: {error}")))?;
         }
         for pair in &self.sets {
-            settings.set_pair(pair).map_err(|error| Broken::settings(format!("--set {pair}: {error}")))?;
+            // The value may be a secret, even if the name is misspelled.
+            let name = pair.split('=').next().unwrap_or_default();
+            settings.set_pair(pair).map_err(|error| Broken::settings(format!("--set {name}: {error}")))?;
         }
         settings.check().map_err(wrong)?;
         Ok(settings)

@@ -6,13 +6,14 @@ mod support;
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 
 use ailurus_wire::ErrorCode;
 use ailurus_wire::join_group::JoinGroupRequest;
 use support::client::Client;
-use support::{Broker, fresh, until};
+use support::{Broker, failed_start, fresh, until};
 
 /// Returns the lines of a log without time and module. Ids that differ between runs are replaced by
 /// `#`.
@@ -149,4 +150,70 @@ fn the_service_manager_is_notified_of_start_and_stop() {
     assert_eq!(told(), "READY=1");
     assert!(broker.end("-TERM").success());
     assert_eq!(told(), "STOPPING=1");
+}
+
+fn forbids_core_dumps(broker: &Broker) -> bool {
+    let limits = std::fs::read_to_string(format!("/proc/{}/limits", broker.id())).unwrap();
+    let limit = limits.lines().find_map(|line| line.strip_prefix("Max core file size")).unwrap();
+    limit.split_whitespace().take(2).eq(["0", "0"])
+}
+
+#[test]
+fn users_are_managed_and_their_credentials_are_protected() {
+    let dir = fresh("users");
+    let broker = Broker::start(&dir, &[]);
+    let mode = |path: &str| std::fs::metadata(dir.join(path)).unwrap().permissions().mode() & 0o007;
+    assert_eq!((mode("journal"), mode("node.properties")), (0, 0));
+    std::fs::set_permissions(dir.join("journal"), PermissionsExt::from_mode(0o755)).unwrap();
+
+    assert_eq!(broker.feed(&["user", "create", "alice", "--password-stdin"], "one\n"), "created user alice\n");
+    until("the credentials are protected", || forbids_core_dumps(&broker) && mode("journal") == 0);
+    broker.feed(
+        &["user", "create", "bob", "--password-stdin", "--mechanism", "scram-sha-512", "--iterations", "8192"],
+        "x",
+    );
+    broker.feed(&["user", "password", "bob", "--password-stdin"], "two\n");
+    assert!(broker.fault(&["user", "create", "alice"]).1.contains("exists already"));
+    assert!(broker.fault(&["user", "password", "alice"]).1.contains("--password-stdin"));
+    assert!(broker.fault(&["user", "delete", "carol", "--yes"]).1.contains("does not exist"));
+    broker.out(&["user", "delete", "alice", "--yes"]);
+    assert!(broker.end("-TERM").success());
+
+    let broker = Broker::start(&dir, &["--set", "sasl.bootstrap.user=late", "--set", "sasl.bootstrap.password=x"]);
+    assert_eq!(broker.out(&["user", "list"]), "USER  MECHANISM      ITERATIONS\nbob   SCRAM-SHA-512        8192\n");
+}
+
+#[test]
+fn secrets_in_settings_are_never_shown() {
+    const SECRET: &str = "hunter2";
+    let (dir, log) = (fresh("log-secrets"), fresh("log-secrets.log"));
+    let jaas = "listener.name.sasl_plaintext.plain.sasl.jaas.config";
+    let module = "org.apache.kafka.common.security.plain.PlainLoginModule";
+    let settings = [
+        "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0".to_owned(),
+        "sasl.enabled.mechanisms=PLAIN".to_owned(),
+        "sasl.bootstrap.user=admin".to_owned(),
+        format!("sasl.bootstrap.password={SECRET}"),
+        format!("{jaas}={module} required user_a={SECRET};"),
+    ];
+    let flags: Vec<&str> = settings.iter().flat_map(|setting| ["--set", setting]).collect();
+    let broker = Broker::with_log("trace", &log, &dir, &flags);
+    assert!(forbids_core_dumps(&broker));
+    let described = broker.out(&["config", "describe", "broker", "--format", "json"]);
+    assert!(described.contains(jaas) && described.contains("sasl.bootstrap.password"));
+    let mut shown = vec![described, broker.banner.to_string(), broker.get("/metrics")];
+    assert!(broker.end("-TERM").success());
+    shown.push(std::fs::read_to_string(&log).unwrap());
+
+    let mistakes = [
+        (format!("sasl.bootstrap.pasword={SECRET}"), "did you mean sasl.bootstrap.password?"),
+        (format!("{jaas}={module} user_a={SECRET}"), "sasl.jaas.config of PLAIN must have the form"),
+        ("sasl.enabled.mechanisms=OAUTHBEARER".to_owned(), "needs sasl.oauthbearer.jwks.endpoint.url"),
+    ];
+    for (setting, advice) in mistakes {
+        let (code, said) = failed_start(&dir, &[&flags[..], &["--set", &setting]].concat());
+        assert!(code == 64 && said.contains(advice), "{said}");
+        shown.push(said);
+    }
+    assert_eq!(shown.iter().find(|text| text.contains(SECRET)), None);
 }

@@ -45,6 +45,7 @@ mod replicas;
 pub mod share_groups;
 mod transactional;
 pub mod transactions;
+pub mod users;
 
 pub use client::{Client, ClientConfig, ConnectionChange, Target};
 pub use consumer_member::ConsumerMember;

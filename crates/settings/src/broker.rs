@@ -175,6 +175,13 @@ impl BrokerSettings {
         self.with_own(own)
     }
 
+    /// Returns whether any value is a secret, or the location of a private key.
+    pub fn has_secrets(&self) -> bool {
+        let is_secret = |row: &Setting| row.is_sensitive() || row.name.ends_with("ssl.keystore.location");
+        let mut all = self.fixed.iter().chain([&self.cluster, &self.own]).flatten();
+        all.any(|(name, value)| !value.is_empty() && row_of(name).is_some_and(is_secret))
+    }
+
     /// Returns the overrides for listeners with their values. Later ones take precedence.
     pub(crate) fn overrides(&self) -> impl Iterator<Item = (Override<'_>, &str, Source)> {
         let fixed = self.fixed.iter().map(|layer| (layer, Source::StaticBroker));

@@ -1,0 +1,123 @@
+//! Downloads a small document over HTTP or HTTPS, such as the public keys of a token issuer.
+//!
+//! Each download has a thread of its own, so that it blocks neither a shard nor the thread pool,
+//! and does not delay the end of the process. Redirects are not followed.
+
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, Empty, Limited};
+use hyper::header::{ACCEPT, HOST, USER_AGENT};
+use hyper::{Request, StatusCode, Uri};
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio::sync::oneshot;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
+
+/// Time limit for a whole download.
+const TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Maximum size of a document in bytes. A key set has a few kilobytes.
+const BYTES_MAX: usize = 1 << 20;
+
+type Failure = Box<dyn Error + Send + Sync>;
+
+/// Returns the JSON document at `url`. An HTTPS server needs a certificate from one of the system's
+/// certificate authorities, or from those in the file that `SSL_CERT_FILE` names.
+///
+/// # Errors
+/// The reason, for the log.
+pub async fn download(url: String) -> Result<Vec<u8>, String> {
+    let (sender, receiver) = oneshot::channel();
+    let work = move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+        // The result is sent before the runtime is dropped, which waits for a name lookup to end.
+        Ok(runtime) => sender.send(runtime.block_on(get_in_time(&url))),
+        Err(error) => sender.send(Err(error.into())),
+    };
+    ailurus_rt::start_thread("download", work).map_err(|error| error.to_string())?;
+    receiver.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+}
+
+async fn get_in_time(url: &str) -> Result<Vec<u8>, Failure> {
+    let late = |_| format!("no complete answer within {} s", TIME_MAX.as_secs());
+    tokio::time::timeout(TIME_MAX, get(url)).await.map_err(late)?
+}
+
+async fn get(url: &str) -> Result<Vec<u8>, Failure> {
+    let url: Uri = url.parse()?;
+    let host = url.host().ok_or("the URL has no host")?.trim_matches(['[', ']']);
+    let is_plain = url.scheme_str() == Some("http");
+    let socket = TcpStream::connect((host, url.port_u16().unwrap_or(if is_plain { 80 } else { 443 }))).await?;
+    match is_plain {
+        true => request(socket, &url).await,
+        false => request(connector()?.connect(host.to_owned().try_into()?, socket).await?, &url).await,
+    }
+}
+
+/// The certificates are read for each download, so that a change needs no restart.
+fn connector() -> Result<TlsConnector, Failure> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    if roots.is_empty() {
+        return Err("this system trusts no certificate authority: set SSL_CERT_FILE".into());
+    }
+    #[allow(deprecated, reason = "ring has no post-quantum key exchange, and these documents are public")]
+    let provider = crypto::ring::default_provider();
+    let config = ClientConfig::builder_with_provider(Arc::new(provider))
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    Ok(Arc::new(config).into())
+}
+
+async fn request(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, url: &Uri) -> Result<Vec<u8>, Failure> {
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+    tokio::spawn(connection);
+    let request = Request::get(url.path_and_query().map_or("/", |path| path.as_str()))
+        .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
+        .header(ACCEPT, "application/json")
+        .header(USER_AGENT, "ailurus")
+        .body(Empty::<Bytes>::new())?;
+    let response = sender.send_request(request).await?;
+    if response.status() != StatusCode::OK {
+        return Err(format!("the server answers {}", response.status()).into());
+    }
+    Ok(Limited::new(response.into_body(), BYTES_MAX).collect().await?.to_bytes().into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead, BufReader, Write};
+
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    /// Downloads from a server that answers with this status and this many bytes.
+    async fn download_from(status: &'static str, bytes: usize) -> Result<usize, String> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let downloaded = tokio::spawn(download(format!("http://{}/keys?a=b", listener.local_addr().unwrap())));
+        let mut socket = listener.accept().await.unwrap().0.into_std().unwrap();
+        socket.set_nonblocking(false).unwrap();
+        let head: Vec<_> =
+            BufReader::new(&socket).lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+        assert_eq!(head[0], "GET /keys?a=b HTTP/1.1");
+        // The client closes the connection early if the document is too large.
+        _ = socket
+            .write_all(format!("HTTP/1.1 {status}\r\nContent-Length: {bytes}\r\n\r\n{}", "x".repeat(bytes)).as_bytes());
+        downloaded.await.unwrap().map(|document| document.len())
+    }
+
+    #[test]
+    fn only_complete_documents_of_limited_size_are_returned() {
+        tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
+            assert_eq!(download_from("200 OK", BYTES_MAX).await, Ok(BYTES_MAX));
+            assert_eq!(download_from("200 OK", BYTES_MAX + 1).await, Err("length limit exceeded".into()));
+            assert_eq!(download_from("302 Found", 0).await, Err("the server answers 302 Found".into()));
+        });
+    }
+}

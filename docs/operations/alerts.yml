@@ -71,6 +71,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.consumergroup }} is {{ $value }} records behind in {{ $labels.topic }}, and the lag grows"
+      - alert: AilurusAuditStalled
+        expr: ailurus_audit_wait_seconds > 30
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write audit records to the {{ $labels.output }}; its log says why"
+      - alert: AilurusAuditDropsEvents
+        expr: increase(ailurus_audit_dropped_events_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} dropped audit events ({{ $labels.category }}); records of the type dropped name their sources"
       - alert: AilurusClientsRefused
         expr: sum by (instance) (increase(ailurus_connections_refused_total[10m])) > 0
         labels: { severity: info }

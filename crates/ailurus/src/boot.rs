@@ -99,6 +99,8 @@ pub(crate) async fn prepare(plan: &Plan, rescue: Rescue) -> Result<Prepared, Bro
     };
     let peering = peering::prepare(config, listeners[0].sockets[0].local_addr(), &certificates, rescue).await?;
     let cluster_ip = peering.listen.ip();
+    let files = ailurus_kafka::audit::files::check(config).await;
+    files.map_err(|error| Broken::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
     let data_dir = data_dir(config).await?;
     let options = ClusterOptions {
         settings: Arc::new(settings),
@@ -152,6 +154,7 @@ impl Broker {
         // Start flushing the records that `write.caching` acknowledged from memory before waiting
         // for clients and scrapes. A second signal in that time would otherwise lose them.
         node::hasten(self.cluster);
+        self.kafka.hasten().await;
         self.hand_over().await;
         if let Some(admin) = self.admin {
             // Stopping the admin server blocks, and may wait for a scrape that needs this shard. So

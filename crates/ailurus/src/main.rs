@@ -24,6 +24,7 @@
 
 mod access;
 mod addresses;
+mod audit_metrics;
 mod balance;
 mod banner;
 mod boot;

@@ -20,7 +20,9 @@ use ailurus_wire::ApiKey;
 
 use crate::certificates::Certificates;
 use crate::gather::gather;
-use crate::{client_metrics, cluster_metrics, lag, listener_metrics, probes, quota_metrics, sasl_metrics};
+use crate::{
+    audit_metrics, client_metrics, cluster_metrics, lag, listener_metrics, probes, quota_metrics, sasl_metrics,
+};
 
 /// The first bucket of a histogram of times, up to 2^10 ns, about a microsecond.
 const BUCKET_FIRST: usize = 9;
@@ -117,6 +119,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, cer
             ("listeners", Box::new(move || listener_metrics::gather_all(handshakes.clone(), kafka))),
             ("quotas", Box::new(move || quota_metrics::gather_all(quotas.clone(), kafka))),
             ("sasl", Box::new(move || sasl_metrics::gather_all(sessions.clone(), kafka))),
+            ("audit", audit_metrics::source(kafka)),
             ("kafka", Box::new(move || gather(faces.clone(), kafka, async |part| ask_face(&part), face_families))),
         ],
         health: probes::serving(cluster),
@@ -637,6 +640,8 @@ mod tests {
         let stat = "1 (x) S 1 2 3 4 5 6 7 8 9 10 1 1";
         let mut families = process_families(stat, "VmRSS: 1 kB");
         families.extend(face_families(vec![face]));
+        let audited = audit_metrics::Shard { outputs: vec![("topic", Default::default())], refused: 0 };
+        families.extend(audit_metrics::families(vec![Some(audited)]));
         let ended = vec![("SSL".to_owned(), ailurus_kafka::stats::Handshake::Succeeded, 0)];
         families.extend(listener_metrics::families(vec![listener_metrics::Handshakes { in_progress: 0, ended }]));
         let authentication = Counted::Authentication { mechanism: None, is_repeated: false, succeeded: false };

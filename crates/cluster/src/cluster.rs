@@ -341,14 +341,7 @@ impl Cluster {
     /// # Errors
     /// [`Unavailable`]. Some of the orders may have been carried out.
     pub async fn order(&self, orders: Vec<Order>) -> Result<Vec<Result<(), TopicRefusal>>, Unavailable> {
-        let mut results = Vec::new();
-        for part in orders.chunks(ORDERS_MAX) {
-            let Reply::Orders(decided) = self.submit(Command::Orders(part.to_vec(), rt::unix_ms())).await? else {
-                return Err(Unavailable);
-            };
-            results.extend(decided);
-        }
-        Ok(results)
+        order_through(orders, |command| self.submit(command)).await
     }
 
     /// Waits until this shard has applied all changes that were committed before this call, through
@@ -542,6 +535,24 @@ fn position(state: &ClusterState, replica: &Replica) -> ReplicaPosition {
         lost_voters: replica.members().voters.iter().filter(is_replaced).count(),
         refoundings: ailurus_replica::refoundings(log),
     }
+}
+
+/// Like [`Cluster::order`], but each command is sent by `submit`.
+///
+/// # Errors
+/// [`Unavailable`]. Some of the orders may have been carried out.
+pub async fn order_through<F: Future<Output = Result<Reply, Unavailable>>>(
+    orders: Vec<Order>,
+    submit: impl Fn(Command) -> F,
+) -> Result<Vec<Result<(), TopicRefusal>>, Unavailable> {
+    let mut results = Vec::new();
+    for part in orders.chunks(ORDERS_MAX) {
+        let Reply::Orders(decided) = submit(Command::Orders(part.to_vec(), rt::unix_ms())).await? else {
+            return Err(Unavailable);
+        };
+        results.extend(decided);
+    }
+    Ok(results)
 }
 
 /// Returns the topic of a coordinator. It is compacted, and has fewer replicas as long as there are

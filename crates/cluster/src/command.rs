@@ -5,7 +5,6 @@ use ailurus_security as security;
 use ailurus_settings::{AlterError, Alteration, BrokerSettings, Brokers, Texts, TopicConfig};
 use serde::{Deserialize, Serialize};
 
-use crate::admission;
 use crate::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::change::Change;
 use crate::named::{NamedConfig, NamedKind};
@@ -13,6 +12,7 @@ use crate::orders::{self, Order};
 use crate::plan::{self, Defaults, NewTopic, TopicRefusal};
 use crate::replica_ids::ReplicaIds;
 use crate::state::{ClusterState, FACTOR_SETTING, Topic};
+use crate::{admission, audit_topic};
 
 /// Maximum number of producer ids that another broker may reserve at a time, so they never run out.
 const PRODUCER_IDS_MAX: i64 = 1 << 16;
@@ -203,11 +203,12 @@ impl Decision<'_> {
                 Err(reason) => Reply::Refused(reason),
             },
             Command::CreateTopics(topics) => each_topic(topics, |topic| {
-                let id = new_id();
+                let (id, topic) = (new_id(), audit_topic::as_defined(topic, defaults.broker()));
                 self.attempt(|head, ids| plan::create_topic(head, &topic, id, ids, defaults)).map(|()| id)
             }),
             Command::DeleteTopics(topics) => each_topic(topics, |topic| {
-                let id = find(self.head, &topic)?.id;
+                let found = find(self.head, &topic)?;
+                let id = audit_topic::check_deletion(found, defaults.broker()).map(|()| found.id)?;
                 self.attempt(|head, _| find(head, &topic).map(plan::delete_topic)).map(|()| id)
             }),
             Command::CreatePartitions(topics) => each_topic(topics, |more| {
@@ -307,6 +308,8 @@ pub fn alter_configs(
                 HowToAlter::Replace(pairs) => ailurus_settings::replace_topic(pairs, settings),
             };
             let altered = altered.map_err(ConfigRefusal::Refused)?;
+            audit_topic::check_settings(topic, differences(&topic.configs, altered.texts()), settings)
+                .map_err(ConfigRefusal::Refused)?;
             let change = |(name, value)| Change::TopicConfigSet { topic: topic.id.0, name, value };
             let released = release_for_factor(state, topic, &altered.config(settings))?;
             Ok(differences(&topic.configs, altered.texts()).map(change).chain(released).collect())

@@ -28,6 +28,7 @@
 //!    (start and stop), `housekeeping`, [`balancing`], [`damage`], [`survey`] (for operators).
 
 mod admission;
+mod audit_topic;
 pub mod balancing;
 pub mod brokers;
 pub mod change;

@@ -23,7 +23,8 @@ pub(crate) fn log_config(topic: &Topic, config: &TopicConfig, broker: &BrokerCon
         min_cleanable_dirty_permille: (config.min_cleanable_dirty_ratio * 1000.0) as u32,
         max_message_bytes: config.max_message_bytes as u32,
         write_caching: config.write_caching.then(|| write_caching(config)),
-        internal: topic.is_internal(),
+        // Clients cause audit records, so these must not use the reserve of a full disk.
+        internal: topic.is_internal() && *topic.name != *ailurus_security::audit::TOPIC,
     }
 }
 

@@ -55,6 +55,11 @@ impl<'a> Defaults<'a> {
         Defaults { settings, broker: settings.config(), plain, unreachable: &[] }
     }
 
+    /// Returns the settings of the broker.
+    pub(crate) fn broker(&self) -> &BrokerConfig {
+        &self.broker
+    }
+
     /// Places new replicas on the `unreachable` brokers only if there are too few others.
     pub fn avoiding(self, unreachable: &'a [NodeId]) -> Self {
         Defaults { unreachable, ..self }

@@ -53,7 +53,7 @@ mod lag;
 mod pattern;
 mod pending;
 mod request;
-mod routing;
+pub mod routing;
 mod runtime;
 pub mod share;
 mod slice;

@@ -26,13 +26,15 @@ const SERVE_TIME_MAX: Duration = Duration::from_secs(3);
 const CALL_TIME_MAX: Duration = Duration::from_secs(4);
 
 /// The part of a service on one shard.
-pub(crate) trait Service: Sized + 'static {
+pub trait Service: Sized + 'static {
     /// The channel between brokers that this service uses alone.
     const CHANNEL: Channel;
     /// Maximum size of one encoded response, in bytes. A connection reserves this much for each
     /// request, out of 8 MiB.
     const RESPONSE_BYTES_MAX: u32;
+    /// A request for one partition.
     type Request: Serialize + DeserializeOwned + Send + 'static;
+    /// The response to a request.
     type Response: Serialize + DeserializeOwned + Send + 'static;
 
     /// Returns this shard's view of the cluster.
@@ -52,7 +54,7 @@ type Requests<S> = Vec<(TopicIdPartition, <S as Service>::Request)>;
 type Responses<S> = Vec<Option<<S as Service>::Response>>;
 
 /// Serves the requests of other brokers that arrive at this shard, until the service's gate closes.
-pub(crate) fn listen<S: Service>(parts: Sharded<S>) {
+pub fn listen<S: Service>(parts: Sharded<S>) {
     let local = parts.local();
     let service = Rc::downgrade(&local);
     local.cluster().rpc().on_requests(S::CHANNEL, move |connection, request, _| {
@@ -66,15 +68,15 @@ pub(crate) fn listen<S: Service>(parts: Sharded<S>) {
 }
 
 /// Stops the service on all shards, whose gates must be closed.
-pub(crate) async fn stop<S: Service>(parts: Sharded<S>) {
+pub async fn stop<S: Service>(parts: Sharded<S>) {
     // The calls of dropped requests may still be in the queues between shards. A call from each
     // shard to all shards in the same lane arrives behind them.
     parts.map_async(Lane::Cluster, move |_| async move { parts.map(Lane::Kafka, |_| ()).await }).await;
     parts.stop().await;
 }
 
-/// Sends one request to the leader of `partition`; see [`ask_leaders`].
-pub(crate) async fn ask_leader<S: Service>(
+/// Sends one request to the leader of `partition`. Does not try again.
+pub async fn ask_leader<S: Service>(
     parts: Sharded<S>,
     partition: TopicIdPartition,
     request: S::Request,

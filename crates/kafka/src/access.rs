@@ -4,6 +4,7 @@
 //! whether the resource exists. `docs/reference/rights.md` lists the rights that each API needs.
 
 use ailurus_security::acl::{CLUSTER_NAME, Caller, Operation, ResourceType, WILDCARD};
+use ailurus_security::audit::{Action, Verdict};
 
 use crate::denials::Denial;
 use crate::request::Request;
@@ -15,11 +16,18 @@ impl Request {
         self.cluster().authorizer().is_some()
     }
 
+    /// Returns whether [`Request::allows`] has anything to decide or to record.
+    #[inline]
+    pub(crate) fn is_watched(&self) -> bool {
+        self.has_authorizer() || self.shard().recorder().is_some()
+    }
+
     /// Returns whether the client may perform `operation` on a resource. A denial is logged and
-    /// counted.
+    /// counted. The decision is audited; if `audit.lossless` is set and this is not possible, the
+    /// result is false, and the request is not answered.
     #[inline]
     pub(crate) fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
-        !self.has_authorizer() || self.check(operation, resource_type, Some(name))
+        !self.is_watched() || self.check(operation, resource_type, Some(name))
     }
 
     /// Like [`Request::allows`], for an operation on the cluster.
@@ -62,7 +70,13 @@ impl Request {
 
     /// Checks the right on the resource `name`, or on any resource if it is `None`.
     fn check(&self, operation: Operation, resource_type: ResourceType, name: Option<&str>) -> bool {
-        let Some(authorizer) = self.cluster().authorizer() else { return true };
+        let verdict = self.decide(operation, resource_type, name);
+        let action = Action::Authorization(operation, resource_type, name.unwrap_or(WILDCARD), verdict);
+        self.witness().is_none_or(|witness| witness.note(action)) && verdict != Verdict::Denied
+    }
+
+    fn decide(&self, operation: Operation, resource_type: ResourceType, name: Option<&str>) -> Verdict {
+        let Some(authorizer) = self.cluster().authorizer() else { return Verdict::Allowed };
         let state = self.cluster().state();
         let acls = state.security().acls();
         self.as_caller(|caller| {
@@ -71,7 +85,7 @@ impl Request {
                 None => authorizer.allows_any(acls, caller, operation, resource_type),
             };
             if is_granted {
-                return true;
+                return Verdict::Allowed;
             }
             let is_enforced = self.cluster().enforces_acls();
             let denial = Denial { caller, operation, resource_type, name: name.unwrap_or(WILDCARD), is_enforced };
@@ -79,7 +93,7 @@ impl Request {
                 Some(name) => authorizer.explain(acls, caller, operation, resource_type, name).to_string(),
                 None => "no ACL allows this operation on any resource of the type".to_owned(),
             });
-            !is_enforced
+            if is_enforced { Verdict::Denied } else { Verdict::WouldDeny }
         })
     }
 

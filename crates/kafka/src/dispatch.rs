@@ -28,15 +28,31 @@ pub(crate) async fn answer(mut request: Request) -> Answer {
     let has_quotas = request.shard().accounts().is_active();
     let payer = if has_quotas { request.charge_arrival(api) } else { None };
     let handled = paid_by(payer, pin!(handle(api, &mut request))).await;
-    let answer = handled.unwrap_or_else(|error| {
+    let mut answer = handled.unwrap_or_else(|error| {
         request.log_refusal(format!("a request is malformed: {} {}: {error}", api.name(), request.version()));
         Answer::Close
     });
+    if !request.origin().trail().is_settled() {
+        answer = Box::pin(once_audited(&mut request, answer)).await;
+    }
     request.shard().stats().count(api, rt::now() - request.received());
     if request.shard().accounts().is_active() {
         Box::pin(request.settle(api, &answer)).await;
     }
     answer
+}
+
+/// Holds an answer back until the audit records of its request are durable. If they cannot be
+/// written, the connection is closed instead: no error code means this to all APIs and clients.
+async fn once_audited(request: &mut Request, answer: Answer) -> Answer {
+    request.let_go_of_frame();
+    if request.until_audited().await {
+        return answer;
+    }
+    drop(answer);
+    request.log_refusal("audit.lossless is set, and the audit log takes no further record at the moment");
+    request.witness().expect("only the audit log holds connections back").refuse().await;
+    Answer::Close
 }
 
 /// Returns whether requests of `api` should see a change that their client has just made through

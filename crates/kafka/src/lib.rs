@@ -29,6 +29,7 @@
 //!   their leaders; `entries`: requests that name an item more than once; `errors`: Kafka's code
 //!   for each refusal; `succession`: responses wait for the next leader of a partition.
 //! - [`telemetry`]: the metrics that clients send; `origin`: the client of a connection.
+//! - [`audit`]: the records of who did what.
 //! - [`stats`]: metrics; `refusals`: log lines about refused clients; [`in_process`]: requests
 //!   without sockets, for benchmarks.
 
@@ -36,6 +37,7 @@ mod access;
 mod addresses;
 mod admission;
 mod api;
+pub mod audit;
 mod brokers;
 mod checks;
 mod connection;

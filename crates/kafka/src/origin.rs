@@ -8,6 +8,7 @@ use ailurus_rt::{self as rt, Instant};
 use ailurus_security::Principal;
 use ailurus_security::sasl::Session;
 
+use crate::audit::trail::Trail;
 use crate::listener::ClientListener;
 use crate::throttling::throttle::Throttle;
 
@@ -28,6 +29,7 @@ pub(crate) struct Origin {
     software: RefCell<Option<(String, String)>>,
     share_tag: Cell<Option<u64>>,
     throttle: Throttle,
+    trail: Trail,
 }
 
 impl Origin {
@@ -41,6 +43,7 @@ impl Origin {
             software: RefCell::new(None),
             share_tag: Cell::new(None),
             throttle: Throttle::default(),
+            trail: Trail::default(),
         }
     }
 
@@ -80,6 +83,11 @@ impl Origin {
     /// Returns the address that the client connects from.
     pub(crate) fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Returns the audit records that the connection's answers wait for.
+    pub(crate) fn trail(&self) -> &Trail {
+        &self.trail
     }
 
     /// Returns when the connection was accepted.

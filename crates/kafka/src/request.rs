@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
 use ailurus_cluster::Cluster;
+use ailurus_cluster::cluster::order_through;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::controller::Unavailable;
 use ailurus_cluster::orders;
@@ -24,6 +25,8 @@ use ailurus_security as security;
 use ailurus_wire::{Message, Reader, RequestHeader, Response, WireError, encode_response};
 use bytes::Bytes;
 
+use crate::audit::recorder::Recorder;
+use crate::audit::witness::Witness;
 use crate::brokers::Brokers;
 use crate::listener::ClientListener;
 use crate::nodes::Nodes;
@@ -233,15 +236,40 @@ impl Request {
         self.closes.set(true);
     }
 
+    /// Returns the audit log for the events of this request, if `audit.enable` is set.
+    pub(crate) fn witness(&self) -> Option<Witness<'_>> {
+        Some(self.witness_for(self.shard.recorder()?))
+    }
+
+    fn witness_for<'a>(&'a self, recorder: &'a Recorder) -> Witness<'a> {
+        Witness::new(recorder, &self.origin, Some(&self.header))
+    }
+
+    /// Waits until the audit records of this request are durable, if `audit.lossless` requires it.
+    /// If this returns false, the request must do nothing more; it will not be answered.
+    pub(crate) async fn until_audited(&self) -> bool {
+        self.origin.trail().is_settled() || Box::pin(self.settle_trail()).await
+    }
+
+    async fn settle_trail(&self) -> bool {
+        self.witness().expect("only the audit log holds connections back").settle().await
+    }
+
     /// Sends a command to the controller, unless this broker is cut off.
     pub(crate) async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
-        if self.close_if_cut_off() { Err(Unavailable) } else { self.cluster().submit(command).await }
+        if self.close_if_cut_off() {
+            return Err(Unavailable);
+        }
+        match self.shard.recorder() {
+            None => self.cluster().submit(command).await,
+            Some(recorder) => Box::pin(async { self.witness_for(recorder).submit(command).await }).await,
+        }
     }
 
     /// Like [`Request::submit`], for orders that change the plan. Returns the result of each.
     pub(crate) async fn order(&self, orders: Vec<orders::Order>) -> Vec<Result<(), TopicRefusal>> {
         let unavailable = vec![Err(TopicRefusal::Unavailable); orders.len()];
-        if self.close_if_cut_off() { unavailable } else { self.cluster().order(orders).await.unwrap_or(unavailable) }
+        order_through(orders, |command| self.submit(command)).await.unwrap_or(unavailable)
     }
 
     /// Like [`Request::submit`], for changes of ACLs, roles, users and quotas. Returns the changes

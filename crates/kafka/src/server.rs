@@ -11,6 +11,7 @@ use ailurus_coordinator::transaction::Transactions;
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Lane, Listener, Sharded};
 
+use crate::audit::log::AuditLog;
 use crate::connection;
 use crate::listener::{BoundListener, ClientListener};
 use crate::nodes::Nodes;
@@ -82,8 +83,15 @@ impl KafkaServer {
         self.shards
     }
 
+    /// Begins to write the audit events that wait to be merged. Call this early in a stop: if all
+    /// brokers stop together, the audit topic soon has no majority.
+    pub async fn hasten(&self) {
+        self.shards.local().audit_log().hasten().await;
+    }
+
     /// Stops accepting connections, closes all open ones and waits until they have ended, for at
-    /// most `patience`. Then waits as long again, at most, for fetches between shards to end.
+    /// most `patience`. Then waits as long again, at most, for fetches between shards to end,
+    /// and for each batch of audit records.
     pub async fn stop(self, patience: Duration) {
         let stop_accepting = |shard: Rc<KafkaShard>| async move { shard.connections().stop_accepting().await };
         self.shards.map_async(Lane::Kafka, stop_accepting).await;
@@ -98,6 +106,7 @@ impl KafkaServer {
         self.shards.map_async(Lane::Kafka, behind).await;
         let finish = move |shard: Rc<KafkaShard>| async move { finish_waits(&shard, patience).await };
         self.shards.map_async(Lane::Kafka, finish).await;
+        self.shards.local().audit_log().stop(patience).await;
         self.shards.local().transactions().stop().await;
         self.shards.stop().await;
     }
@@ -121,9 +130,11 @@ pub(crate) async fn start_shards(
     listeners: Vec<Arc<ClientListener>>,
 ) -> Sharded<KafkaShard> {
     let transactions = Transactions::start(groups).await;
+    let audit = AuditLog::start(cluster).await;
     let accounts = Sharded::start(|_| Accounts::default()).await;
-    let make =
-        move |_| KafkaShard::new(cluster.local(), groups, transactions, nodes.clone(), listeners.clone(), accounts);
+    let make = move |_| {
+        KafkaShard::new(cluster.local(), groups, transactions, audit, nodes.clone(), listeners.clone(), accounts)
+    };
     let shards = Sharded::start(make).await;
     let start = move |shard: &Rc<KafkaShard>| {
         shard.join(shards);

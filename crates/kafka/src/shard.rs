@@ -18,6 +18,8 @@ use crate::admission::Admission;
 use crate::api::fetch::session::Sessions;
 use crate::api::fetch::waits::Waits;
 use crate::api::share::table::SessionTable;
+use crate::audit::log::AuditLog;
+use crate::audit::recorder::Recorder;
 use crate::brokers::Brokers;
 use crate::connections::Connections;
 use crate::denials::{DenialCounts, Denials};
@@ -51,6 +53,8 @@ pub struct KafkaShard {
     stats: KafkaStats,
     refusals: Refusals,
     sasl: SaslState,
+    audit_log: AuditLog,
+    recorder: Option<Rc<Recorder>>,
     /// Used only on the shard [`telemetry::OWNER`].
     telemetry: RefCell<Instances>,
 }
@@ -60,6 +64,7 @@ impl KafkaShard {
         cluster: Rc<Cluster>,
         groups: Groups,
         transactions: Transactions,
+        audit_log: AuditLog,
         nodes: Arc<Nodes>,
         listeners: Vec<Arc<ClientListener>>,
         all_accounts: Sharded<Accounts>,
@@ -95,6 +100,8 @@ impl KafkaShard {
             stats: KafkaStats::default(),
             refusals: Refusals::new(),
             sasl: SaslState::new(),
+            audit_log,
+            recorder: audit_log.recorder(),
         }
     }
 
@@ -210,6 +217,15 @@ impl KafkaShard {
 
     pub(crate) fn refusals(&self) -> &Refusals {
         &self.refusals
+    }
+
+    pub(crate) fn audit_log(&self) -> AuditLog {
+        self.audit_log
+    }
+
+    /// Returns the recorder of this shard's audit events, if `audit.enable` is set.
+    pub fn recorder(&self) -> Option<&Recorder> {
+        self.recorder.as_deref()
     }
 
     /// Borrows the clients that send metrics. The borrow must not be held across an await.

@@ -15,12 +15,14 @@ pub enum Channel {
     Transactions,
     /// Requests of the leaders of partitions to the coordinators of share groups.
     Shares,
+    /// Records for the leader of the audit topic.
+    Audit,
 }
 
 impl Channel {
     /// All channels, in the order of their numbers in a frame, which begin at 1.
-    pub const ALL: [Channel; 5] =
-        [Channel::Raft, Channel::CatchUp, Channel::Controller, Channel::Transactions, Channel::Shares];
+    pub const ALL: [Channel; 6] =
+        [Channel::Raft, Channel::CatchUp, Channel::Controller, Channel::Transactions, Channel::Shares, Channel::Audit];
 
     /// Returns the task class in which requests are served.
     pub fn class(self) -> TaskClass {
@@ -28,7 +30,7 @@ impl Channel {
             Channel::Raft => TaskClass::Raft,
             Channel::CatchUp => TaskClass::Recovery,
             Channel::Controller => TaskClass::Cluster,
-            Channel::Transactions | Channel::Shares => TaskClass::Kafka,
+            Channel::Transactions | Channel::Shares | Channel::Audit => TaskClass::Kafka,
         }
     }
 

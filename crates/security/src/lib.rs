@@ -10,9 +10,11 @@
 //! - `principal`: the identity of a client; `protocol`: the protection of a listener.
 //! - [`users`]: credentials; [`sasl`]: authentication; [`acl`]: rights; [`quota`]: limits.
 //! - [`tls`]: keys, certificates and the configurations of rustls.
+//! - [`audit`]: the records of who did what.
 //! - `state`: all stored rules, and the commands that change them; `refusal`: why a command fails.
 
 pub mod acl;
+pub mod audit;
 mod principal;
 mod protocol;
 pub mod quota;

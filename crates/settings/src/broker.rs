@@ -55,7 +55,8 @@ pub enum Layer {
 impl BrokerConfig {
     /// Returns the number of partitions that the internal topics have together.
     pub fn internal_partitions(&self) -> u64 {
-        self.offsets_topic_num_partitions as u64 + self.transaction_state_log_num_partitions as u64
+        let coordinators = self.offsets_topic_num_partitions as u64 + self.transaction_state_log_num_partitions as u64;
+        coordinators + u64::from(self.audit_enable)
     }
 
     /// Interval at which a shard checks its logs for retention and compaction: the shorter of the

@@ -114,6 +114,7 @@ fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
         (Part::Requests, value("queued.max.request.bytes").map(requests_part)),
         (Part::Replication, replication_part(settings, shards)),
         (Part::Telemetry, telemetry_part(settings, limit)),
+        (Part::Audit, audit_part(settings, shards)),
         (Part::Tails, each("storage.tail.max.bytes")),
         (Part::Cache, each("storage.cache.bytes")),
         (Part::Journal, each("storage.write.caching.max.bytes").map(|bytes| bytes.saturating_mul(JOURNAL_COMMITS))),
@@ -133,6 +134,13 @@ fn replication_part(settings: &BrokerSettings, shards: u64) -> Option<u64> {
     let peers = config.cluster_seeds.len().max(3) as u64 - 1;
     let is_member = config.cluster_listener.is_some() || !config.cluster_seeds.is_empty();
     is_member.then(|| shards * ailurus_cluster::replication_bytes(peers))
+}
+
+/// Returns the memory for audit events if auditing is enabled.
+fn audit_part(settings: &BrokerSettings, shards: u64) -> Option<u64> {
+    let config = settings.config();
+    let outputs = 1 + u64::from(config.audit_file_dir.is_some());
+    config.audit_enable.then(|| config.audit_memory_bytes as u64 * outputs * shards)
 }
 
 /// Returns the memory for the metrics of clients if telemetry is enabled.

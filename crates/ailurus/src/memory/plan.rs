@@ -83,11 +83,13 @@ pub(crate) enum Part {
     /// The metrics that clients have sent, and their copies in a scrape: `telemetry.memory.bytes`.
     /// Only a broker with `telemetry.enable` has it.
     Telemetry,
+    /// Audit events: `audit.memory.bytes`. Only a broker with `audit.enable` has it.
+    Audit,
 }
 
 impl Part {
     /// All parts, in display order.
-    pub(crate) const ALL: [Part; 15] = [
+    pub(crate) const ALL: [Part; 16] = [
         Part::Program,
         Part::Partitions,
         Part::Connections,
@@ -103,6 +105,7 @@ impl Part {
         Part::Transactions,
         Part::Replication,
         Part::Telemetry,
+        Part::Audit,
     ];
 
     /// Returns the name of the part in reports and in JSON output.
@@ -122,6 +125,7 @@ impl Part {
             Part::Transactions => "transactions",
             Part::Replication => "replication",
             Part::Telemetry => "telemetry",
+            Part::Audit => "audit",
             Part::Partitions => "partitions",
         }
     }
@@ -148,7 +152,7 @@ impl Part {
             Part::Sessions => each([1, 1, 8, 48]),
             Part::Producers => each([1, 2, 16, 64]),
             Part::Transactions => whole(1, 1, 32, 128),
-            Part::Replication | Part::Telemetry => [0; 4],
+            Part::Replication | Part::Telemetry | Part::Audit => [0; 4],
             // This part also receives memory that no other part can use.
             Part::Partitions => [3, 32, 256, 512].map(|mib| mib * MIB),
         }

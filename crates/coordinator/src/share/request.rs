@@ -110,7 +110,7 @@ pub struct DescribedShareMember {
 
 /// A request of a partition's leader about one share-partition. It may arrive twice or late.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct LeaderRequest {
+pub struct LeaderRequest {
     pub(crate) group_id: String,
     pub(crate) partition: TopicIdPartition,
     pub(crate) claim: Claim,
@@ -121,7 +121,7 @@ pub(crate) struct LeaderRequest {
 
 /// The reply to [`LeaderVerb::Claim`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct Claimed {
+pub struct Claimed {
     pub(crate) state_epoch: u32,
     pub(crate) progress: Option<Progress>,
 }

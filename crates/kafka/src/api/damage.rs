@@ -21,6 +21,9 @@ pub(crate) async fn skip_damage(request: &mut Request, body: SkipDamageRequest) 
     if let Err(error_code) = request.check_cluster(Operation::Alter) {
         return SkipDamageResponse { error_code, ..Default::default() };
     }
+    if !request.until_audited().await {
+        return SkipDamageResponse::default();
+    }
     let cluster = request.cluster().clone();
     let at = (body.offset >= 0).then_some(Offset(body.offset));
     let wanted =

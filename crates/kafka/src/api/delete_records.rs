@@ -39,6 +39,9 @@ pub(crate) async fn delete_records(request: &mut Request, body: DeleteRecordsReq
             rt::yield_if_needed().await;
         }
     }
+    if !request.until_audited().await {
+        return DeleteRecordsResponse::default();
+    }
     let results = enqueued(request, ask_leaders(&cluster, wanted, Some(deadline), delete_before)).await;
     let mut results = results.into_iter();
     let mut response = DeleteRecordsResponse::default();

@@ -275,6 +275,9 @@ pub(crate) async fn delete_groups(
 ) -> delete_groups::DeleteGroupsResponse {
     let mut ids = body.groups_names;
     let denied = request.take_denied(Operation::Delete, ResourceType::Group, &mut ids, Str::as_str);
+    if !request.until_audited().await {
+        return delete_groups::DeleteGroupsResponse::default();
+    }
     let results = request.groups().delete(ids.iter().map(text).collect()).await;
     let result = |(group_id, result): (Str, Result<(), CoordinatorError>)| delete_groups::DeletableGroupResult {
         group_id,

@@ -94,7 +94,7 @@ pub(crate) async fn recover_partition(
     if let Err(error_code) = request.check_cluster(Operation::Alter) {
         return RecoverPartitionResponse { error_code, ..Default::default() };
     }
-    recover(request.cluster(), &body).await.unwrap_or_else(|(error_code, message)| RecoverPartitionResponse {
+    recover(request, &body).await.unwrap_or_else(|(error_code, message)| RecoverPartitionResponse {
         error_code,
         error_message: message.map(Into::into),
         ..Default::default()
@@ -103,9 +103,10 @@ pub(crate) async fn recover_partition(
 
 /// Plans the recovery, and performs it if the request contains the same plan.
 async fn recover(
-    cluster: &Cluster,
+    request: &Request,
     body: &RecoverPartitionRequest,
 ) -> Result<RecoverPartitionResponse, (ErrorCode, Option<String>)> {
+    let cluster = request.cluster();
     let refuse = |why: &str| (ErrorCode::InvalidRequest, Some(why.to_owned()));
     let id = partitions::find(cluster, &body.topic, body.partition_index).map_err(|code| (code, None))?;
     let positions = cluster.positions(vec![id]).await;
@@ -121,7 +122,7 @@ async fn recover(
             return Err(refuse("the replicas have changed since the plan was made; nothing was changed"));
         }
         let command = Command::RecoverPartitions(vec![(id, survivor.broker)]);
-        let Ok(Reply::Topics(outcomes)) = cluster.submit(command).await else {
+        let Ok(Reply::Topics(outcomes)) = request.submit(command).await else {
             return Err((ErrorCode::RequestTimedOut, Some("the controller has not confirmed the recovery".to_owned())));
         };
         outcomes.iter().try_for_each(|outcome| outcome.as_ref().map(|_| ()).map_err(errors::of_topic))?;

@@ -12,6 +12,7 @@ use ailurus_coordinator::transaction::{
 };
 use ailurus_partition::Outcome;
 use ailurus_security::acl::{Operation, ResourceType};
+use ailurus_security::audit;
 use ailurus_wire::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use ailurus_wire::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
@@ -190,6 +191,7 @@ async fn write_marker(
 ) -> WritableTxnMarkerResult {
     let producer = Producer { id: marker.producer_id, epoch: marker.producer_epoch };
     let find = |topic: &str, number| match producer.id >= 0 && producer.epoch >= 0 {
+        true if topic == audit::TOPIC => Err(ErrorCode::InvalidTopicException),
         true => partitions::find(request.cluster(), topic, number),
         false => Err(ErrorCode::InvalidRequest),
     };

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod admin;
+mod audit;
 mod balance;
 mod brokers;
 mod caching;

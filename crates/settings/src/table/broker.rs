@@ -38,6 +38,10 @@ settings! {
     security_inter_broker_protocol: String = "security.inter.broker.protocol" { default: Some("PLAINTEXT"), valid: OneOfAnyCase(&["plaintext", "ssl", "sasl_plaintext", "sasl_ssl"]), example: "SSL" }
     "Address on which the broker serves metrics and health checks over HTTP. If empty, they are not served."
     admin_listener: Option<String> = "admin.listener" { default: Some("127.0.0.1:9644"), example: "0.0.0.0:9644" }
+    "The addresses from which the admin listener serves requests without credentials. The probes `/livez` and `/healthz` never need any."
+    admin_anonymous_access: String = "admin.anonymous.access" { default: Some("loopback"), valid: OneOf(&["none", "loopback", "all"]), example: "all" }
+    "Whether the admin listener uses TLS, with the settings `ssl.*`. The prefix `listener.name.admin.` overrides them."
+    admin_tls_enable: bool = "admin.tls.enable" { default: Some("false"), example: "true" }
     "The data directory. There is only one; to use several disks, join them in one file system."
     log_dirs: Vec<String> = "log.dirs" { default: Some("ailurus-data"), valid: NotEmpty, synonyms: &[("log.dir", 1)], example: "/var/lib/ailurus" }
 
@@ -343,6 +347,35 @@ settings! {
     transaction_state_log_segment_bytes: i32 = "transaction.state.log.segment.bytes" { unit: Bytes, default: Some("104857600"), valid: AtLeast(14), example: "16777216" }
     "The level of the feature `transaction.version` that clients are told. With 2, each transaction of a client that supports this has an epoch of its own (KIP-890). Use the same value on all brokers. Kafka sets the level with `kafka-features` instead."
     transaction_version: i16 = "transaction.version" { default: Some("2"), valid: Between(1, 2), example: "1" }
+
+    "Whether this broker records who did what, and what was refused, in the topic `__audit_log`."
+    audit_enable: bool = "audit.enable" { default: Some("false"), example: "true" }
+    "The classes of events that are recorded. Changes of brokers and of `__audit_log` are always recorded."
+    audit_classes: Vec<String> = "audit.classes" { scope: LIVE, default: Some("authentication,management,refusals"), valid: OneOf(&["authentication", "management", "describe", "produce", "consume", "refusals"]), example: "management,produce" }
+    "Principals whose events are not recorded, separated by semicolons."
+    audit_excluded_principals: String = "audit.excluded.principals" { scope: LIVE, example: "User:monitor;User:backup" }
+    "Topics whose events are not recorded. A name that ends with `*` is a prefix."
+    audit_excluded_topics: Vec<String> = "audit.excluded.topics" { scope: LIVE, example: "heartbeats,tmp-*" }
+    "The first event of its kind is written at once. Equal events within this time are merged into one further record."
+    audit_merge_ms: i32 = "audit.merge.ms" { unit: Milliseconds, scope: LIVE, default: Some("10000"), valid: Between(0, 3_600_000), example: "60000" }
+    "Whether an audited request is answered only after its record is durable. If false, events that find no memory are dropped and counted."
+    audit_lossless: bool = "audit.lossless" { scope: LIVE, default: Some("false"), example: "true" }
+    "Time after which a write to the audit log counts as stalled. With `audit.lossless`, the connections that wait for it are then closed."
+    audit_timeout_ms: i32 = "audit.timeout.ms" { unit: Milliseconds, scope: LIVE, default: Some("5000"), valid: Between(100, 600_000), example: "15000" }
+    "Principals that may manage the cluster although `audit.lossless` is set and the audit log is stalled, separated by semicolons. If unset, those of `super.users`."
+    audit_operators: Option<String> = "audit.operators" { example: "User:admin" }
+    "Memory of each shard for audit events. With `audit.file.dir`, the files take as much again."
+    audit_memory_bytes: i64 = "audit.memory.bytes" { unit: Bytes, default: Some("8388608"), valid: Between(1 << 20, 1 << 32), example: "33554432" }
+    "The `retention.ms` with which `__audit_log` is created. Clients cannot set a shorter one."
+    audit_retention_ms: i64 = "audit.retention.ms" { unit: Milliseconds, default: Some("2592000000"), valid: AtLeast(60_000), example: "31536000000" }
+    "Number of replicas of `__audit_log` when it is created. If there are fewer brokers, each has one replica."
+    audit_replication_factor: i16 = "audit.replication.factor" { default: Some("3"), valid: AtLeast(1), example: "5" }
+    "Directory to which this broker also writes its audit records, one in each line. Refusals and failed authentications have their own files."
+    audit_file_dir: Option<String> = "audit.file.dir" { example: "/var/log/ailurus" }
+    "Size at which an audit file is rotated."
+    audit_file_bytes: i64 = "audit.file.bytes" { unit: Bytes, default: Some("104857600"), valid: AtLeast(1024), example: "10485760" }
+    "Number of rotated files that are kept beside each of the two audit files."
+    audit_file_count: i32 = "audit.file.count" { default: Some("4"), valid: Between(1, 1000), example: "20" }
 
     "Whether clients are asked for their metrics (KIP-714), which then appear in `/metrics`. Subscriptions select the clients and the metrics; `kafka-client-metrics` creates them. Kafka has no such setting, and needs a plugin instead."
     telemetry_enable: bool = "telemetry.enable" { default: Some("false"), example: "true" }

@@ -242,7 +242,7 @@ fn plan(request: &Request, fetchable: &Fetchable, is_replica: bool) -> Vec<Item>
         topic.ok_or(ErrorCode::UnknownTopicOrPartition)
     };
     // In a session, the partitions of a topic do not stay together.
-    let mut found = (fetchable.incremental && request.has_authorizer()).then(HashMap::default);
+    let mut found = (fetchable.incremental && request.is_watched()).then(HashMap::default);
     let mut items = Vec::with_capacity(fetchable.partitions.len());
     for run in fetchable.partitions.chunk_by(|((one, _), _), ((next, _), _)| one == next) {
         let ((key, _), _) = &run[0];

@@ -51,6 +51,9 @@ pub(crate) async fn produce(request: &mut Request, mut body: ProduceRequest) -> 
     let timeout = Duration::from_millis(u64::try_from(body.timeout_ms).unwrap_or(0));
     let transactional_id = body.transactional_id.take();
     let mut items = accept(request, body, transactional_id.as_deref(), acks, &mut response).await;
+    if !request.until_audited().await {
+        return Produced::Close;
+    }
     if items.iter().any(|item| item.batch.header.is_transactional()) {
         items = Box::pin(enlist::enlist(request, transactional_id.as_deref(), items, &mut response)).await;
     }

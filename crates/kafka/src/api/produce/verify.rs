@@ -6,6 +6,7 @@ use ailurus_partition::{Refusal, Verified};
 use ailurus_record::{BatchHeader, Codec, Limits, VerifiedBatch, Workspace, verify_in};
 use ailurus_rt::{self as rt, Permit};
 use ailurus_security::acl::Operation;
+use ailurus_security::audit;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::{ProduceRequest, ProduceResponse};
 use bytes::Bytes;
@@ -87,8 +88,8 @@ fn topic_for(cluster: &Cluster, request: &Request, name: &str, id: TopicId) -> R
     request.check_topic(Operation::Write, topic.map_or(name, |topic| &topic.name))?;
     let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     // As in Kafka, only clients with this client id, which Kafka's own tools use, may write to
-    // internal topics.
-    if topic.is_internal() && request.client_id() != "__admin_client" {
+    // internal topics. Nobody may write to the audit topic.
+    if topic.is_internal() && (request.client_id() != "__admin_client" || *topic.name == *audit::TOPIC) {
         return Err(ErrorCode::InvalidTopicException);
     }
     let bytes_max = cluster.topic_config(topic).max_message_bytes as usize;

@@ -1,0 +1,210 @@
+//! Describes the items of a command to the controller, and their outcomes, without secrets.
+
+use ailurus_cluster::command::{Command, ConfigChange, ConfigResource, HowToAlter, Reply, TopicRef};
+use ailurus_cluster::moves::BrokerMode;
+use ailurus_cluster::named::NamedKind;
+use ailurus_cluster::orders::Order;
+use ailurus_cluster::plan::NewTopic;
+use ailurus_cluster::state::ClusterState;
+use ailurus_model::{NodeId, TopicId, TopicIdPartition};
+use ailurus_security::acl::{self, Acl};
+use ailurus_security::audit::Alteration;
+use ailurus_security::{self as security, quota, users};
+use ailurus_settings::{Operation, Setting, registry};
+use serde_json::{Map, Value, json};
+
+use crate::errors;
+
+/// The part of a setting's value that is recorded, in bytes. A long value must not crowd out the
+/// other settings of its change.
+const VALUE_BYTES_MAX: usize = 1024;
+
+/// A copy of a command. Its items are described one at a time, which takes far less memory.
+pub(super) struct Items(Command);
+
+impl Items {
+    pub(super) fn of(command: &Command, state: &ClusterState) -> Items {
+        let mut copy = command.clone();
+        // After the deletion, the names can no longer be looked up.
+        if let Command::DeleteTopics(topics) = &mut copy {
+            topics.iter_mut().for_each(|topic| *topic = TopicRef::Name(name_of(topic, state)));
+        }
+        Items(copy)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        match &self.0 {
+            Command::CreateTopics(all) => all.len(),
+            Command::DeleteTopics(all) => all.len(),
+            Command::CreatePartitions(all) => all.len(),
+            Command::AlterConfigs(all) => all.len(),
+            Command::Orders(all, _) => all.len(),
+            Command::RecoverPartitions(all) => all.len(),
+            Command::Security(all) => all.len(),
+            Command::RegisterBroker(_)
+            | Command::ReserveProducerIds(_)
+            | Command::Found(_)
+            | Command::Admit(_)
+            | Command::RenewReplicas(_)
+            | Command::KeepOnly(_)
+            | Command::CatchUp => 0,
+        }
+    }
+
+    pub(super) fn describe(&self, place: usize, state: &ClusterState) -> Alteration {
+        match &self.0 {
+            Command::CreateTopics(all) => created(&all[place]),
+            Command::DeleteTopics(all) => change("Delete", "Topic", name_of(&all[place], state), Value::Null),
+            Command::CreatePartitions(all) => {
+                change("AddPartitions", "Topic", &all[place].name, json!({ "partitions": all[place].count }))
+            }
+            Command::AlterConfigs(all) => configured(&all[place]),
+            Command::Orders(all, _) => ordered(&all[place], state),
+            Command::RecoverPartitions(all) => of_partition("Recover", all[place].0, &[all[place].1], state),
+            Command::Security(all) => secured(&all[place]),
+            _ => unreachable!("only brokers send the other commands, which have no items"),
+        }
+    }
+}
+
+/// Returns whether an item has succeeded, or the reason why not. `None` if this is not known.
+pub(super) fn outcome(reply: &Reply, place: usize) -> Option<Result<(), String>> {
+    let explained = |refusal| {
+        let (code, text) = errors::of_topic(refusal);
+        text.unwrap_or_else(|| code.message().to_owned())
+    };
+    Some(match reply {
+        Reply::Topics(all) => all.get(place)?.as_ref().map(drop).map_err(explained),
+        Reply::Orders(all) => all.get(place)?.as_ref().map(drop).map_err(explained),
+        Reply::Configs(all) => all.get(place)?.clone().map_err(|refusal| errors::of_config(refusal).1),
+        Reply::Security(all) => all.get(place)?.as_ref().map(drop).map_err(ToString::to_string),
+        _ => return None,
+    })
+}
+
+fn change(operation: &'static str, resource_type: &'static str, name: impl ToString, details: Value) -> Alteration {
+    Alteration { operation, resource_type, resource: name.to_string(), details }
+}
+
+fn name_of(topic: &TopicRef, state: &ClusterState) -> String {
+    match topic {
+        TopicRef::Name(name) => name.clone(),
+        TopicRef::Id(id) => name_by_id(*id, state),
+    }
+}
+
+fn name_by_id(id: TopicId, state: &ClusterState) -> String {
+    state.topic_by_id(id).map_or_else(|| id.to_string(), |topic| topic.name.to_string())
+}
+
+fn created(topic: &NewTopic) -> Alteration {
+    let partitions = topic.partitions.or((!topic.assignments.is_empty()).then_some(topic.assignments.len() as i32));
+    let shown = |(name, value): (&String, &String)| (name.clone(), shown(registry::topic(name), Some(value)));
+    let settings: Map<_, _> = topic.configs.iter().map(shown).collect();
+    let details = json!({ "partitions": partitions, "replication_factor": topic.replication_factor, "set": settings });
+    change("Create", "Topic", &topic.name, details)
+}
+
+fn configured(ConfigChange { resource, how }: &ConfigChange) -> Alteration {
+    let (resource_type, name, row): (_, _, fn(&str) -> Option<&'static Setting>) = match resource {
+        ConfigResource::Topic(name) => ("Topic", name.clone(), registry::topic),
+        ConfigResource::Broker(id) => ("Broker", id.map_or("*".to_owned(), |id| id.to_string()), registry::broker),
+        ConfigResource::Named(NamedKind::Group, name) => ("Group", name.clone(), registry::group),
+        ConfigResource::Named(NamedKind::Subscription, name) => ("Subscription", name.clone(), registry::subscription),
+    };
+    let mut details = json!({});
+    let mut add =
+        |verb: &str, name: &str, value: &Option<String>| details[verb][name] = shown(row(name), value.as_ref());
+    let operation = match how {
+        HowToAlter::Incremental(all) => {
+            all.iter().for_each(|it| add(verb(it.operation), &it.name, &it.value));
+            "AlterConfigs"
+        }
+        HowToAlter::Replace(all) => {
+            all.iter().for_each(|(name, value)| add("set", name, value));
+            "ReplaceConfigs"
+        }
+    };
+    change(operation, resource_type, name, details)
+}
+
+fn verb(operation: Operation) -> &'static str {
+    match operation {
+        Operation::Set => "set",
+        Operation::Delete => "delete",
+        Operation::Append => "append",
+        Operation::Subtract => "subtract",
+    }
+}
+
+/// Returns the value of a setting as it is recorded. An unknown name may be that of a secret with a
+/// typing error, or of a secret of Kafka.
+fn shown(row: Option<&Setting>, value: Option<&String>) -> Value {
+    match (value, row) {
+        (None, _) => Value::Null,
+        (Some(value), Some(row)) if !row.is_sensitive() => value[..value.floor_char_boundary(VALUE_BYTES_MAX)].into(),
+        (Some(_), _) => "[hidden]".into(),
+    }
+}
+
+fn ordered(order: &Order, state: &ClusterState) -> Alteration {
+    let of_broker = |operation, broker: &NodeId| change(operation, "Broker", broker, Value::Null);
+    match order {
+        Order::Begin(step) => of_partition("Move", step.partition, &step.target, state),
+        Order::Place(partition, brokers) => of_partition("Move", *partition, brokers, state),
+        Order::Cancel(partition) => of_partition("CancelMove", *partition, &[], state),
+        Order::Release(partition) => of_partition("Release", *partition, &[], state),
+        Order::End(partition, _) => of_partition("EndMove", *partition, &[], state),
+        Order::Recover(partition, _, broker) => of_partition("Recover", *partition, &[*broker], state),
+        Order::SetMode(broker, Some(BrokerMode::Drained)) => of_broker("Drain", broker),
+        Order::SetMode(broker, Some(BrokerMode::Decommissioning)) => of_broker("Decommission", broker),
+        Order::SetMode(broker, None) => of_broker("Resume", broker),
+        Order::CountShards(broker, _) => of_broker("CountShards", broker),
+        Order::Remove(broker) => of_broker("Remove", broker),
+    }
+}
+
+fn of_partition(operation: &'static str, at: TopicIdPartition, brokers: &[NodeId], state: &ClusterState) -> Alteration {
+    let brokers: Vec<i32> = brokers.iter().map(|broker| broker.0).collect();
+    change(operation, "Topic", name_by_id(at.topic, state), json!({ "partition": at.partition.0, "brokers": brokers }))
+}
+
+fn secured(command: &security::Command) -> Alteration {
+    match command {
+        security::Command::Acl(command) => match command {
+            acl::Command::Create(acl) => of_acl("Create", acl),
+            acl::Command::Delete(acl) => of_acl("Delete", acl),
+            acl::Command::Join(it) => change("AddMember", "Role", &it.role, json!({ "member": it.member })),
+            acl::Command::Leave(it) => change("RemoveMember", "Role", &it.role, json!({ "member": it.member })),
+        },
+        security::Command::User(command) => of_user(command),
+        security::Command::Quota(command) => of_quota(command),
+    }
+}
+
+fn of_acl(operation: &'static str, acl: &Acl) -> Alteration {
+    let details = json!({
+        "permission": if acl.allows { "Allow" } else { "Deny" },
+        "principal": acl.principal,
+        "host": acl.host,
+        "operation": acl.operation,
+        "resource_type": acl.resource_type,
+        "pattern_type": if acl.is_prefix { "Prefixed" } else { "Literal" },
+    });
+    change(operation, "Acl", &acl.name, details)
+}
+
+fn of_user(command: &users::Command) -> Alteration {
+    let set: Map<_, _> =
+        command.set.iter().map(|it| (it.hash().name().to_owned(), json!({ "iterations": it.iterations() }))).collect();
+    let deleted: Vec<_> = command.remove.iter().map(|hash| hash.name()).collect();
+    change("Alter", "User", &command.user, json!({ "set": set, "delete": deleted }))
+}
+
+fn of_quota(command: &quota::Command) -> Alteration {
+    let values = || command.values().iter();
+    let set: Map<_, _> =
+        values().filter_map(|(key, rate)| Some((key.name().to_owned(), (*rate)?.get().into()))).collect();
+    let deleted: Vec<_> = values().filter(|(_, rate)| rate.is_none()).map(|(key, _)| key.name()).collect();
+    change("Alter", "Quota", command.entity(), json!({ "set": set, "delete": deleted }))
+}

@@ -1,0 +1,28 @@
+//! The audit log of a broker: collects the events of each shard, and writes them to the audit topic
+//! and to files. `ailurus_security::audit` selects, merges and encodes them.
+//!
+//! ```text
+//! Witness --> Recorder --+--> Output --writer--> leader of the topic, on any broker
+//!    ^                   +--> Output --writer--> files, on shard 0
+//!    +-- waits for its ticket, if `audit.lossless` is set
+//! ```
+//!
+//! `docs/operations/audit.md` states what is guaranteed.
+//!
+//! Reading order:
+//! - `witness`: reports the events of a request, and holds the request back; `trail`: the state of
+//!   a connection for this; `changes`: the details of commands.
+//! - `recorder`: the part on one shard; `output`: the events that wait for one destination.
+//! - `log`: starts and stops the writers; `topic` and `files`: the destinations.
+
+mod changes;
+pub mod files;
+pub(crate) mod log;
+pub(crate) mod output;
+pub(crate) mod recorder;
+mod topic;
+pub(crate) mod trail;
+pub(crate) mod witness;
+
+pub use output::OutputStats;
+pub use recorder::Recorder;

@@ -1,0 +1,138 @@
+//! Reports the events of one client, and holds its requests back if `audit.lossless` is set.
+//!
+//! With that setting, each event leaves its ticket in the connection's trail. A request *settles*
+//! the trail before it is answered, and before it does something that cannot be undone.
+
+use std::time::Duration;
+
+use ailurus_cluster::command::{Command, Reply};
+use ailurus_cluster::controller::Unavailable;
+use ailurus_rt as rt;
+use ailurus_security::Principal;
+use ailurus_security::audit::{Action, Actor, Alteration, Event, Progress};
+use ailurus_wire::{ApiKey, RequestHeader};
+
+use super::changes::{self, Items};
+use super::recorder::Recorder;
+use crate::origin::Origin;
+
+/// Delay before a connection is closed for lack of records. Clients would reconnect at once.
+const REFUSAL_DELAY: Duration = Duration::from_millis(500);
+
+/// The audit log as one request, or one connection, uses it.
+pub(crate) struct Witness<'a> {
+    recorder: &'a Recorder,
+    origin: &'a Origin,
+    principal: Principal,
+    header: Option<&'a RequestHeader>,
+}
+
+impl<'a> Witness<'a> {
+    pub(crate) fn new(recorder: &'a Recorder, origin: &'a Origin, header: Option<&'a RequestHeader>) -> Self {
+        Witness { recorder, origin, principal: origin.principal().clone(), header }
+    }
+
+    /// Records an action of the client. Returns false if the action must not be carried out,
+    /// because its record is required and cannot be written. Nothing more is answered then.
+    pub(crate) fn note(&self, action: Action<'_>) -> bool {
+        let (event, trail, topic) = (self.event(action), self.origin.trail(), self.recorder.topic());
+        if !self.recorder.selects(&event) {
+            return true;
+        }
+        let ticket = self.recorder.add(&event);
+        if self.recorder.is_lossless() {
+            match ticket {
+                Some(ticket) if topic.has_written(ticket) => {}
+                Some(ticket) if topic.waiting() < self.recorder.patience() => trail.extend_to(ticket),
+                _ if self.is_exempt() => {}
+                _ => trail.break_off(),
+            }
+        }
+        !trail.is_broken()
+    }
+
+    /// Waits until the records of the connection are durable. Returns false if the connection must
+    /// be closed instead.
+    pub(crate) async fn settle(&self) -> bool {
+        let (trail, topic) = (self.origin.trail(), self.recorder.topic());
+        let ticket = trail.awaited();
+        let may_go_on = || topic.has_written(ticket) || !self.recorder.is_lossless();
+        if topic.until(self.recorder.patience(), may_go_on).await {
+            trail.settle_up_to(ticket);
+        } else if !self.is_exempt() {
+            trail.break_off();
+        }
+        !trail.is_broken()
+    }
+
+    /// Counts a request that is not answered, and delays the end of its connection.
+    pub(crate) async fn refuse(&self) {
+        self.recorder.count_refusal();
+        rt::sleep(REFUSAL_DELAY).await;
+    }
+
+    /// Sends a command to the controller. Each of its items is recorded before and afterwards: the
+    /// client may hang up in between, and the change is made nevertheless.
+    pub(crate) async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
+        let cluster = self.recorder.cluster();
+        let (items, first) = (Items::of(&command, &cluster.state()), rt::random_u64());
+        let number = |place: usize| first.wrapping_add(place as u64);
+        for place in 0..items.len() {
+            let change = items.describe(place, &cluster.state());
+            if !self.note_change(number(place), &change, Progress::Requested).await {
+                break;
+            }
+        }
+        if !self.settle().await {
+            return Err(Unavailable);
+        }
+        let reply = cluster.submit(command).await;
+        for place in 0..items.len() {
+            let change = items.describe(place, &cluster.state());
+            let outcome = reply.as_ref().ok().and_then(|reply| changes::outcome(reply, place));
+            let progress = match &outcome {
+                Some(Ok(())) => Progress::Succeeded,
+                Some(Err(reason)) => Progress::Failed(reason),
+                None => Progress::Unknown,
+            };
+            self.note_change(number(place), &change, progress).await;
+        }
+        reply
+    }
+
+    /// Like [`Witness::note`], but waits for room as long as the outputs make progress. A client
+    /// therefore cannot hide a change among many others.
+    async fn note_change(&self, number: u64, change: &Alteration, progress: Progress<'_>) -> bool {
+        rt::yield_if_needed().await;
+        let (action, patience) = (Action::Change(number, change, progress), self.recorder.patience());
+        let event = self.event(action);
+        let lacks_room = || self.recorder.outputs().find(|it| it.waiting() < patience && !it.has_room_for(&event));
+        while self.recorder.selects(&event)
+            && let Some(full) = lacks_room()
+        {
+            full.until(patience, || full.has_room_for(&event)).await;
+        }
+        self.note(action)
+    }
+
+    /// Returns whether the client may continue without durable records, to repair the cluster.
+    fn is_exempt(&self) -> bool {
+        let moves_records = matches!(self.api(), Some(ApiKey::Produce | ApiKey::Fetch | ApiKey::ShareFetch));
+        !moves_records && self.recorder.is_operator(&self.principal)
+    }
+
+    fn api(&self) -> Option<ApiKey> {
+        self.header?.api()
+    }
+
+    fn event<'b>(&'b self, action: Action<'b>) -> Event<'b> {
+        let actor = Actor {
+            principal: &self.principal,
+            address: self.origin.address().ip(),
+            listener: &self.origin.listener().name,
+            client_id: self.header.and_then(|header| header.client_id.as_deref()),
+            api: self.api().map(ApiKey::name),
+        };
+        Event { actor, action }
+    }
+}

@@ -1,0 +1,338 @@
+//! The audit log: its records, the protection of its topic, and what it guarantees through faults.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_client::{Client, ClientConfig, Target};
+use ailurus_record::{BatchBuilder, Batches, Limits, records};
+use ailurus_rt as rt;
+use ailurus_rt::sim::World;
+use ailurus_security::audit::TOPIC;
+use ailurus_wire::create_topics::{CreatableTopic, CreateTopicsRequest};
+use ailurus_wire::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
+use ailurus_wire::delete_topics::DeleteTopicsRequest;
+use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest};
+use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic};
+use ailurus_wire::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ailurus_wire::{ErrorCode, Request};
+use bytes::Bytes;
+use serde_json::{Value, json};
+
+use super::fetch::fetch;
+use super::trio::{Trio, on_three};
+use super::user::User;
+use super::{PORT, on_shards_with};
+
+const TOPIC_RESOURCE: i8 = 2;
+const BROKER_RESOURCE: i8 = 4;
+
+/// The host of a broker that is alone.
+const ALONE: &str = "localhost";
+
+/// Sends a request on a new connection. Returns `None` if it is not answered.
+async fn ask<R: Request>(host: &str, client_id: &str, version: i16, request: &R) -> Option<R::Response> {
+    let (bootstrap, client_id) = (vec![format!("{host}:{PORT}")], client_id.to_owned());
+    let client = Client::new(ClientConfig { bootstrap, client_id, ..ClientConfig::default() });
+    client.call_in(Target::Any, version..=version, request).await.ok()
+}
+
+/// Returns the records of the first partition of `topic`, which `host` leads.
+async fn values(host: &str, topic: &str) -> Vec<Bytes> {
+    let mut values = Vec::new();
+    loop {
+        let mut request = fetch(&[(0, values.len() as i64)], 0);
+        request.topics[0].topic = topic.into();
+        let mut response = ask(host, "reader", 11, &request).await.unwrap();
+        let partition = response.responses[0].partitions.remove(0);
+        assert_eq!(partition.error_code, ErrorCode::None);
+        let all = partition.records.unwrap_or_default().to_bytes();
+        if all.is_empty() {
+            return values;
+        }
+        for batch in Batches::new(&all) {
+            let batch = all.slice_ref(batch.unwrap().1);
+            values.extend(records(&batch, &Limits::STORED).unwrap().map(|record| record.unwrap().value.unwrap()));
+        }
+    }
+}
+
+async fn log(host: &str) -> Vec<Value> {
+    values(host, TOPIC).await.iter().map(|value| serde_json::from_slice(value).unwrap()).collect()
+}
+
+/// Returns the records that have all fields of `pattern`.
+fn matching<'a>(log: &'a [Value], pattern: &Value) -> Vec<&'a Value> {
+    let fields = pattern.as_object().unwrap();
+    log.iter().filter(|record| fields.iter().all(|(name, value)| record[name] == *value)).collect()
+}
+
+fn count(log: &[Value], pattern: &Value) -> u64 {
+    matching(log, pattern).iter().map(|record| record["count"].as_u64().unwrap()).sum()
+}
+
+fn create(name: &str, replication_factor: i16) -> CreateTopicsRequest {
+    let topic = CreatableTopic { name: name.into(), num_partitions: 1, replication_factor, ..Default::default() };
+    CreateTopicsRequest { topics: vec![topic], timeout_ms: 5000, ..Default::default() }
+}
+
+fn delete(names: impl Iterator<Item = String>) -> DeleteTopicsRequest {
+    DeleteTopicsRequest { topic_names: names.map(Into::into).collect(), timeout_ms: 5000, ..Default::default() }
+}
+
+fn produce(topic: &str, value: &str) -> ProduceRequest {
+    let mut batch = BatchBuilder::new();
+    batch.push(rt::unix_ms(), None, Some(value.as_bytes()), &[]);
+    let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.build()) }];
+    let topic_data = vec![TopicProduceData { name: topic.into(), partition_data, ..Default::default() }];
+    ProduceRequest { acks: -1, timeout_ms: 5000, topic_data, ..Default::default() }
+}
+
+async fn set(host: &str, (resource_type, resource): (i8, &str), name: &str, value: &str) -> Option<ErrorCode> {
+    let configs = vec![AlterableConfig { name: name.into(), value: Some(value.into()), ..Default::default() }];
+    let resources = vec![AlterConfigsResource { resource_type, resource_name: resource.into(), configs }];
+    let request = IncrementalAlterConfigsRequest { resources, ..Default::default() };
+    Some(ask(host, "admin", 1, &request).await?.responses[0].error_code)
+}
+
+/// Returns the broker that leads the first partition of `topic`, or `None` if the topic is unknown.
+async fn leader(host: &str, topic: &str) -> Option<i32> {
+    let topics = Some(vec![MetadataRequestTopic { name: Some(topic.into()), ..Default::default() }]);
+    let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
+    Some(ask(host, "reader", 9, &request).await.unwrap().topics[0].partitions.first()?.leader_id)
+}
+
+fn host(broker: i32) -> String {
+    format!("b{broker}")
+}
+
+async fn pause(seconds: u64) {
+    rt::sleep(Duration::from_secs(seconds)).await;
+}
+
+#[test]
+fn changes_are_recorded_with_details_and_without_secrets() {
+    on_shards_with(2, &[("audit.enable", "true")], |_| async {
+        ask(ALONE, "admin", 5, &create("t", 1)).await.unwrap();
+        set(ALONE, (TOPIC_RESOURCE, "t"), "retention.ms", "5000").await.unwrap();
+        for name in ["sasl.jaas.config", "pasword"] {
+            assert!(set(ALONE, (BROKER_RESOURCE, ""), name, "hunter2").await.unwrap().is_error());
+        }
+        ask(ALONE, "admin", 5, &delete(["t".to_owned()].into_iter())).await.unwrap();
+        pause(1).await;
+        let log = log(ALONE).await;
+        let steps = |pattern| -> Vec<_> { matching(&log, &pattern).iter().map(|it| it["outcome"].clone()).collect() };
+        let about =
+            |operation| json!({ "type": "change", "operation": operation, "resource": "t", "client_id": "admin" });
+        for operation in ["Create", "AlterConfigs", "Delete"] {
+            assert_eq!(steps(about(operation)), ["requested", "succeeded"], "{operation}");
+        }
+        assert_eq!(steps(json!({ "details": { "set": { "retention.ms": "5000" } } })).len(), 2);
+        assert_eq!(steps(json!({ "details": { "set": { "pasword": "[hidden]" } } })), ["requested", "failed"]);
+        assert!(!json!(log).to_string().contains("hunter2"));
+        assert_eq!(count(&log, &json!({ "type": "started" })), 1);
+    });
+}
+
+#[test]
+fn no_client_changes_the_records_of_the_audit_topic() {
+    let settings =
+        &[("audit.enable", "true"), ("audit.classes", "refusals"), ("log.retention.check.interval.ms", "1000")];
+    on_shards_with(1, settings, |_| async {
+        pause(1).await;
+        let produced = ask(ALONE, "__admin_client", 9, &produce(TOPIC, "{}")).await.unwrap();
+        assert_eq!(produced.responses[0].partition_responses[0].error_code, ErrorCode::InvalidTopicException);
+        let deleted = ask(ALONE, "admin", 5, &delete([TOPIC.to_owned()].into_iter())).await.unwrap();
+        assert_eq!(deleted.responses[0].error_code, ErrorCode::PolicyViolation);
+        let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset: -1 }];
+        let topics = vec![DeleteRecordsTopic { name: TOPIC.into(), partitions }];
+        let cut = ask(ALONE, "admin", 2, &DeleteRecordsRequest { topics, timeout_ms: 1000 }).await.unwrap();
+        assert_eq!(cut.topics[0].partitions[0].error_code, ErrorCode::InvalidTopicException);
+        let settings = [
+            ("retention.ms", "1000", ErrorCode::InvalidConfig),
+            ("retention.bytes", "1", ErrorCode::InvalidConfig),
+            ("cleanup.policy", "compact", ErrorCode::InvalidConfig),
+            ("max.message.bytes", "100", ErrorCode::InvalidConfig),
+            ("retention.ms", "-1", ErrorCode::None),
+        ];
+        for (name, value, code) in settings {
+            assert_eq!(set(ALONE, (TOPIC_RESOURCE, TOPIC), name, value).await, Some(code), "{name}");
+        }
+        for name in ["log.retention.ms", "log.retention.bytes", "message.max.bytes"] {
+            assert_eq!(set(ALONE, (BROKER_RESOURCE, ""), name, "1").await, Some(ErrorCode::None));
+        }
+        pause(20).await;
+        // These attempts are recorded although their class is not selected.
+        let log = log(ALONE).await;
+        assert_eq!(count(&log, &json!({ "resource": TOPIC, "outcome": "failed" })), 5);
+        assert_eq!(count(&log, &json!({ "resource_type": "Broker", "outcome": "succeeded" })), 3);
+    });
+}
+
+#[test]
+fn a_change_cannot_hide_among_many_and_files_are_bounded() {
+    let settings = &[
+        ("audit.enable", "true"),
+        ("audit.memory.bytes", "1MiB"),
+        ("audit.file.dir", "/audit"),
+        ("audit.file.bytes", "100000"),
+        ("audit.file.count", "2"),
+    ];
+    on_shards_with(2, settings, |broker| async move {
+        broker.create("t", 1, &[]).await;
+        let names = (0..600).map(|number| format!("decoy-{number}")).chain(["t".to_owned()]);
+        ask(ALONE, "admin", 5, &delete(names)).await.unwrap();
+        broker.shards.local().audit_log().stop(Duration::from_secs(3)).await;
+        let log = log(ALONE).await;
+        assert_eq!(count(&log, &json!({ "type": "change", "outcome": "requested" })), 601);
+        assert_eq!(count(&log, &json!({ "resource": "t", "outcome": "succeeded" })), 1);
+        assert_eq!(log.last().unwrap()["type"], "stopped");
+        let files = rt::fs::read_dir("/audit".as_ref()).await.unwrap();
+        assert_eq!(files.len(), 3);
+        let newest = String::from_utf8(rt::fs::read("/audit/audit.jsonl".as_ref()).await.unwrap()).unwrap();
+        let lines: Vec<Value> = newest.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        assert!(newest.len() <= 100_000 && lines.last().unwrap()["type"] == "stopped");
+    });
+}
+
+#[test]
+fn repeated_requests_are_merged_and_a_stop_writes_their_count() {
+    let settings = &[("audit.enable", "true"), ("audit.classes", "produce"), ("audit.merge.ms", "1h")];
+    on_shards_with(1, settings, |broker| async move {
+        broker.create("t", 1, &[]).await;
+        for _ in 0..50 {
+            broker.produce("t", 0, &[(None, b"v")]).await;
+        }
+        broker.shards.local().audit_log().stop(Duration::from_secs(3)).await;
+        let (log, writes) = (log(ALONE).await, json!({ "operation": "Write", "resource": "t", "api": "Produce" }));
+        assert_eq!((matching(&log, &writes).len(), count(&log, &writes)), (2, 50));
+    });
+}
+
+#[test]
+fn a_flood_of_refusals_is_counted_and_hides_no_other_client() {
+    let settings = &[
+        ("audit.enable", "true"),
+        ("audit.memory.bytes", "1MiB"),
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("super.users", "User:ANONYMOUS"),
+    ];
+    on_shards_with(1, settings, |broker| async move {
+        let (mallory, bob) = (User::with(broker, "mallory", &[]).await, User::with(broker, "bob", &[]).await);
+        let topics = |count| {
+            (0..count)
+                .map(|number| MetadataRequestTopic { name: Some(format!("t{number}").into()), ..Default::default() })
+        };
+        mallory.call(9, &MetadataRequest { topics: Some(topics(1000).collect()), ..Default::default() }).await;
+        bob.call(9, &produce("t", "v")).await;
+        pause(11).await;
+        let log = log(ALONE).await;
+        let recorded = count(&log, &json!({ "outcome": "denied", "principal": "User:mallory" }));
+        let dropped = count(&log, &json!({ "type": "dropped", "category": "refusal", "source": "User:mallory" }));
+        assert!((1..20).contains(&recorded) && recorded + dropped == 1000, "{recorded} {dropped}");
+        assert_eq!(count(&log, &json!({ "outcome": "denied", "principal": "User:bob", "operation": "Write" })), 1);
+    });
+}
+
+/// Writes numbers to the topic `t` through `broker`, each under its own client id, and creates a
+/// topic for some of them. Ends when the broker does not answer, or at `until`.
+async fn act(broker: i32, until: rt::Instant) {
+    for number in (0..).take_while(|_| rt::now() < until) {
+        let name = format!("n{broker}-{number}");
+        if ask(&host(broker), &name, 9, &produce("t", &name)).await.is_none() {
+            return;
+        }
+        if number % 8 == 0 {
+            ask(&host(broker), &name, 5, &create(&name, 3)).await;
+        }
+        rt::sleep(Duration::from_millis(rt::random_below(40))).await;
+    }
+}
+
+#[test]
+fn in_lossless_mode_every_effect_has_its_record_after_a_crash_of_the_leader() {
+    let settings = &[("audit.enable", "true"), ("audit.lossless", "true"), ("audit.classes", "management,produce")];
+    on_three(settings, |trio| async move {
+        ask("b1", "admin", 5, &create("t", 3)).await.unwrap();
+        let victim = leader("b1", TOPIC).await.unwrap();
+        let others: Vec<i32> = (1..=3).filter(|broker| *broker != victim).collect();
+        let until = rt::now() + Duration::from_secs(6);
+        let actors: Vec<_> = (1..=3).map(|broker| rt::spawn(rt::TaskClass::Kafka, act(broker, until))).collect();
+        rt::sleep(Duration::from_millis(500 + rt::random_below(500))).await;
+        trio.on_machine(victim, World::crash);
+        for actor in actors {
+            actor.await;
+        }
+        let survivor = host(others[0]);
+        let log = log(&host(leader(&survivor, TOPIC).await.unwrap())).await;
+        let written = values(&host(leader(&survivor, "t").await.unwrap()), "t").await;
+        assert!(written.len() > 20, "{}", written.len());
+        for value in written {
+            let pattern = json!({ "operation": "Write", "client_id": str::from_utf8(&value).unwrap() });
+            assert!(count(&log, &pattern) > 0, "{pattern}");
+        }
+        let all = ask(&survivor, "reader", 9, &MetadataRequest { topics: None, ..Default::default() }).await.unwrap();
+        let names: BTreeSet<_> = all.topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
+        for name in names.into_iter().filter(|name| *name != TOPIC) {
+            assert!(count(&log, &json!({ "resource": name, "outcome": "requested" })) > 0, "{name}");
+        }
+    });
+}
+
+/// Creates the topic `t`, and kills the only replica of the audit topic. Returns its broker, and
+/// the host of the broker that leads `t`.
+async fn stall(trio: &Rc<Trio>) -> (i32, String) {
+    ask("b1", "admin", 5, &create("t", 3)).await.unwrap();
+    pause(1).await;
+    let victim = leader("b1", TOPIC).await.unwrap();
+    trio.kill(victim);
+    pause(5).await;
+    (victim, host(leader(&host(victim % 3 + 1), "t").await.unwrap()))
+}
+
+#[test]
+fn in_lossless_mode_nothing_happens_without_the_log() {
+    let settings = &[
+        ("audit.enable", "true"),
+        ("audit.lossless", "true"),
+        ("audit.classes", "management,produce"),
+        ("audit.replication.factor", "1"),
+        ("audit.timeout.ms", "1000"),
+    ];
+    on_three(settings, |trio| async move {
+        let (victim, host) = stall(&trio).await;
+        // The first round waits for the log, and the second one finds it stalled.
+        for _ in 0..2 {
+            assert!(ask(&host, "app", 9, &produce("t", "v")).await.is_none());
+            assert!(ask(&host, "admin", 5, &create("u", 1)).await.is_none());
+        }
+        assert_eq!(set(&host, (BROKER_RESOURCE, ""), "audit.lossless", "false").await, None);
+        assert_eq!((values(&host, "t").await.len(), leader(&host, "u").await), (0, None));
+        trio.start(victim, &[1, 2, 3]);
+        pause(5).await;
+        assert_eq!(ask(&host, "admin", 5, &create("u", 1)).await.unwrap().topics[0].error_code, ErrorCode::None);
+    });
+}
+
+#[test]
+fn an_operator_turns_lossless_mode_off_and_the_records_follow_later() {
+    let settings = &[
+        ("audit.enable", "true"),
+        ("audit.lossless", "true"),
+        ("audit.classes", "produce"),
+        ("audit.replication.factor", "1"),
+        ("audit.timeout.ms", "1000"),
+        ("audit.operators", "User:ANONYMOUS"),
+    ];
+    on_three(settings, |trio| async move {
+        let (victim, leader) = stall(&trio).await;
+        assert!(ask(&leader, "app", 9, &produce("t", "v")).await.is_none());
+        assert_eq!(set(&leader, (BROKER_RESOURCE, ""), "audit.lossless", "false").await, Some(ErrorCode::None));
+        ask(&leader, "later", 9, &produce("t", "v")).await.unwrap();
+        trio.start(victim, &[1, 2, 3]);
+        pause(5).await;
+        let log = log(&host(victim)).await;
+        let turned_off = json!({ "outcome": "succeeded", "details": { "set": { "audit.lossless": "false" } } });
+        assert_eq!((count(&log, &turned_off), count(&log, &json!({ "client_id": "later" }))), (1, 1));
+    });
+}

@@ -1,0 +1,169 @@
+//! Tests of the selection, merging and text of events.
+
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use proptest::prelude::*;
+use serde_json::{Value, json};
+
+use super::*;
+use crate::acl::{Operation, ResourceType};
+use crate::principal::Principal;
+
+const WINDOW_MS: u64 = 1000;
+
+fn at(ms: u64) -> Now {
+    Now { unix_ms: ms as i64, steady: Duration::from_millis(ms) }
+}
+
+fn backlog(bytes: usize) -> Backlog {
+    Backlog::new(Stream::new(1, 0xab, 2), bytes, Duration::from_millis(WINDOW_MS))
+}
+
+fn event<'a>(principal: &'a Principal, action: Action<'a>) -> Event<'a> {
+    let address = "::ffff:10.0.0.7".parse().unwrap();
+    Event { actor: Actor { principal, address, listener: "SSL", client_id: Some("c"), api: Some("Fetch") }, action }
+}
+
+fn read<'a>(principal: &'a Principal, topic: &'a str, verdict: Verdict) -> Event<'a> {
+    event(principal, Action::Authorization(Operation::Read, ResourceType::Topic, topic, verdict))
+}
+
+fn parsed(batch: &Batch) -> impl Iterator<Item = Value> {
+    batch.records.iter().map(|record| serde_json::from_slice(&record.json).unwrap())
+}
+
+fn drain(backlog: &mut Backlog, ms: u64) -> Vec<Value> {
+    std::iter::from_fn(|| backlog.take(at(ms))).flat_map(|batch| parsed(&batch).collect::<Vec<_>>()).collect()
+}
+
+#[test]
+fn the_first_event_is_written_at_once_and_its_repetitions_after_the_window() {
+    let (mut backlog, alice) = (backlog(1 << 20), Principal::user("alice"));
+    let event = read(&alice, "t", Verdict::Allowed);
+    let ticket = backlog.add(&event, at(5));
+    let first = backlog.take(at(5)).unwrap();
+    let expected = concat!(
+        r#"{"time":"1970-01-01T00:00:00.005Z","type":"authorization","outcome":"allowed","principal":"User:alice","#,
+        r#""operation":"Read","resource_type":"Topic","resource":"t","address":"10.0.0.7","listener":"SSL","#,
+        r#""client_id":"c","api":"Fetch","count":1,"last_time":"1970-01-01T00:00:00.005Z","broker":1,"#,
+        r#""id":"00000000000000ab-2-0"}"#
+    );
+    assert_eq!((str::from_utf8(&first.records[0].json).unwrap(), Some(first.upto)), (expected, ticket));
+    for ms in [10, 20, 900] {
+        assert_eq!(backlog.add(&event, at(ms)), ticket);
+    }
+    assert!(drain(&mut backlog, 1004).is_empty());
+    let [rest] = &drain(&mut backlog, 1005)[..] else { panic!("one record") };
+    let expected = json!(["1970-01-01T00:00:00.010Z", 3, "1970-01-01T00:00:00.900Z"]);
+    assert_eq!(json!([rest["time"], rest["count"], rest["last_time"]]), expected);
+    assert!(drain(&mut backlog, 2005).is_empty());
+    assert_eq!(backlog.next_work(), None);
+}
+
+#[test]
+fn an_old_record_does_not_cover_new_events_while_the_output_stands_still() {
+    let (mut backlog, alice) = (backlog(1 << 20), Principal::user("alice"));
+    let event = read(&alice, "t", Verdict::Allowed);
+    backlog.add(&event, at(0));
+    let written = backlog.take(at(0)).unwrap().upto;
+    assert!(backlog.add(&event, at(WINDOW_MS)).unwrap() > written);
+}
+
+#[test]
+fn a_flood_displaces_neither_other_sources_nor_other_categories() {
+    let mut backlog = backlog(1 << 20);
+    let flooders: Vec<_> = (0..20).map(|number| Principal::user(&format!("m{number}"))).collect();
+    let mut dropped = 0;
+    for number in 0..2000 {
+        let (flooder, topic) = (&flooders[number % flooders.len()], number.to_string());
+        dropped += u64::from(backlog.add(&read(flooder, &topic, Verdict::Denied), at(0)).is_none());
+    }
+    assert!(dropped > 1800, "{dropped}");
+    assert!(backlog.add(&read(&Principal::user("alice"), "t", Verdict::Denied), at(0)).is_some());
+    assert!(backlog.add(&read(&flooders[0], "t", Verdict::Allowed), at(0)).is_some());
+    let records = drain(&mut backlog, WINDOW_MS);
+    let reports: Vec<_> = records.iter().filter(|record| record["type"] == "dropped").collect();
+    assert_eq!(reports.iter().map(|report| report["count"].as_u64().unwrap()).sum::<u64>(), dropped);
+    assert_eq!(reports.iter().filter(|report| report["source"].is_string()).count(), 16);
+}
+
+#[test]
+fn texts_of_clients_are_escaped_and_cut() {
+    let (mut backlog, user) = (backlog(1 << 20), format!("\"}}\n{}", "é".repeat(10_000)));
+    let action = Action::Authentication { mechanism: "PLAIN", user: Some(&user), failure: Some("wrong password") };
+    backlog.add(&event(&Principal::ANONYMOUS, action), at(0));
+    let details = json!({ "value": "\"".repeat(100_000) });
+    let change = Alteration { operation: "Alter", resource_type: "Topic", resource: "t".into(), details };
+    backlog.add(&event(&Principal::ANONYMOUS, Action::Change(1, &change, Progress::Requested)), at(0)).unwrap();
+    let batch = backlog.take(at(0)).unwrap();
+    assert!(batch.records.iter().all(|record| !record.json.contains(&b'\n')));
+    let records: Vec<_> = parsed(&batch).collect();
+    assert_eq!((&records[0]["user"], &records[0]["principal"]), (&json!(user[..511]), &Value::Null));
+    assert_eq!(records[1]["details_cut"].as_str().unwrap().len(), 16 << 10);
+}
+
+#[test]
+fn the_policy_selects_by_class_principal_and_topic() {
+    let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>();
+    let excluded = ["User:robot", "User:ANONYMOUS"].into_iter();
+    let policy = Policy::new(&texts(&["refusals"]), excluded, &texts(&["noise", "tmp-*", "__*"]));
+    let (alice, robot) = (Principal::user("alice"), Principal::user("robot"));
+    let change = |resource_type, resource: &str| Alteration {
+        operation: "Alter",
+        resource_type,
+        resource: resource.into(),
+        details: Value::Null,
+    };
+    let (topic, own, broker) = (change("Topic", "t"), change("Topic", TOPIC), change("Broker", "1"));
+    let failure = Action::Authentication { mechanism: "PLAIN", user: Some("robot"), failure: Some("no") };
+    let cases = [
+        (read(&alice, "t", Verdict::Denied), true),
+        (read(&alice, "noise2", Verdict::WouldDeny), true),
+        (read(&alice, "t", Verdict::Allowed), false),
+        (read(&robot, "t", Verdict::Denied), false),
+        (read(&alice, "noise", Verdict::Denied), false),
+        (read(&alice, "tmp-1", Verdict::Denied), false),
+        (event(&Principal::ANONYMOUS, failure), true),
+        (event(&alice, Action::Change(1, &topic, Progress::Requested)), false),
+        (event(&robot, Action::Change(1, &own, Progress::Requested)), true),
+        (event(&robot, Action::Change(1, &broker, Progress::Succeeded)), true),
+    ];
+    for (event, is_selected) in cases {
+        assert_eq!(policy.selects(&event), is_selected, "{event:?}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+
+    /// A step is a pause, then an event about one of 12 topics, or a batch if the number is higher.
+    #[test]
+    fn every_event_is_counted_once(steps in prop::collection::vec((0..300u64, 0..15u32), 0..200)) {
+        let (mut backlog, alice) = (backlog(16 << 10), Principal::user("alice"));
+        let (mut ms, mut events, mut records, mut upto) = (0, 0, Vec::new(), Ticket::default());
+        for (pause, step) in steps {
+            ms += pause;
+            if step < 12 {
+                events += 1;
+                let topic = step.to_string();
+                let ticket = backlog.add(&read(&alice, &topic, Verdict::Allowed), at(ms));
+                if ticket.is_some_and(|ticket| ticket <= upto) {
+                    let last = records.iter().rfind(|record: &&Value| record["resource"] == topic).unwrap();
+                    let last: jiff::Timestamp = last["last_time"].as_str().unwrap().parse().unwrap();
+                    prop_assert!(ms < last.as_millisecond() as u64 + WINDOW_MS);
+                }
+            } else if let Some(batch) = backlog.take(at(ms)) {
+                upto = batch.upto;
+                records.extend(parsed(&batch));
+            }
+        }
+        backlog.set_window(Duration::ZERO);
+        records.extend(drain(&mut backlog, ms));
+        prop_assert_eq!(records.iter().map(|record| record["count"].as_u64().unwrap()).sum::<u64>(), events);
+        let ids: BTreeSet<_> = records.iter().map(|record| record["id"].as_str().unwrap()).collect();
+        prop_assert_eq!((ids.len(), backlog.unreported(), backlog.next_work()), (records.len(), 0, None));
+    }
+}

@@ -35,7 +35,9 @@ impl TopicKind {
     pub fn configs(self) -> &'static [(&'static str, &'static str)] {
         match self {
             TopicKind::Plain => &[("retention.ms", "-1")],
-            TopicKind::Compacted => &[("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0.1")],
+            TopicKind::Compacted => {
+                &[("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0.1"), ("segment.bytes", "65536")]
+            }
             TopicKind::Retained => &[("retention.bytes", "20000"), ("segment.bytes", "10000")],
             TopicKind::Cached => &[("retention.ms", "-1"), ("write.caching", "true")],
         }

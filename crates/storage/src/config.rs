@@ -180,6 +180,12 @@ impl LogConfig {
     pub fn keeping() -> Self {
         LogConfig { delete: false, compact: false, retention_ms: None, ..LogConfig::default() }
     }
+
+    /// Returns whether a coordinator reads the whole log when it loads. Such a log must stay small
+    /// in proportion to its live records.
+    pub(crate) fn is_loaded_whole(&self) -> bool {
+        self.internal && self.compact
+    }
 }
 
 impl Default for LogConfig {

@@ -54,11 +54,9 @@ impl Log {
         until.map(|entry| entry.frame.payload_len() as u64).sum()
     }
 
-    /// Returns whether a coordinator reads the whole log when it loads. Such a log must stay small
-    /// in proportion to its live records.
+    /// See [`crate::LogConfig::is_loaded_whole`].
     pub(crate) fn is_loaded_whole(&self) -> bool {
-        let config = self.config.borrow();
-        config.internal && config.compact
+        self.config.borrow().is_loaded_whole()
     }
 
     /// Returns the cost of the tail in bytes at which this log is drained. Records can be compacted

@@ -115,8 +115,8 @@ impl SegmentSet {
     }
 
     /// Closes the growing segment if it is due although nothing is appended, and returns whether it
-    /// did. A segment is due if it is larger than configured, as old as [`roll_age_ms`], or, on a
-    /// compacted log, large compared to the compacted part.
+    /// did. A segment is due if it is larger than configured, as old as [`roll_age_ms`], or, in the
+    /// log of a coordinator, large compared to the compacted part.
     ///
     /// # Errors
     /// [`SegmentError::Io`] takes the log offline.
@@ -313,7 +313,7 @@ impl State {
         let parts = growing.into_iter().chain(tail.map(|tail| (tail.bytes, tail.since_ms)));
         let whole = parts.reduce(|one, other| (one.0 + other.0, one.1.min(other.1)));
         whole.is_some_and(|(bytes, since_ms)| {
-            let dirty = self.config().compact && bytes > COMPACT_ROLL_BYTES_MIN.max(self.clean_bytes() / 2);
+            let dirty = self.config().is_loaded_whole() && bytes > COMPACT_ROLL_BYTES_MIN.max(self.clean_bytes() / 2);
             let old = now_ms.saturating_sub(since_ms) >= roll_age_ms(self.config());
             bytes > self.close_at(true) || old || dirty
         })

@@ -255,6 +255,25 @@ fn retention_by_size_keeps_at_least_its_limit() {
         .finished();
 }
 
+/// MirrorMaker's tests, for example, expect to read all records of a compacted topic.
+#[test]
+fn the_growing_segment_of_a_topic_is_not_compacted() {
+    sim(5, DiskFaults::default())
+        .run(|| async {
+            let (_dir, storage, _) = open_with(each_second()).await.expect("it opens");
+            let config = LogConfig { compact: true, delete: false, ..LogConfig::default() };
+            let log = storage.create_log(id(1), config).await.expect("it is created");
+            log.set_producer_source(Rc::new(|_| Vec::new()));
+            for round in 0..400 {
+                write(&log, rt::unix_ms(), "key", Some(&format!("{round:0700}"))).await;
+                rt::sleep(Duration::from_millis(50)).await;
+            }
+            assert_eq!(records(&log).await.len(), 400);
+            storage.shutdown().await;
+        })
+        .finished();
+}
+
 /// Each of these settings alone ensures that a slowly written, compacted log stays small.
 #[test]
 fn a_small_compacted_log_is_compacted_in_time() {
@@ -263,7 +282,7 @@ fn a_small_compacted_log_is_compacted_in_time() {
     let cases = [
         ("segment.ms", LogConfig { segment_ms: 2000, ..compact() }, 10),
         ("max.compaction.lag.ms", LogConfig { max_compaction_lag_ms: 2000, ..compact() }, 10),
-        ("size alone", compact(), 700),
+        ("a coordinator's log", LogConfig { internal: true, ..compact() }, 700),
     ];
     for (name, config, len) in cases {
         sim(5, DiskFaults::default())

@@ -106,21 +106,23 @@ pub fn roll_age_ms(config: &LogConfig) -> i64 {
     config.segment_ms.min(lag_ms).min(retention_ms)
 }
 
-/// The minimum size at which the growing segment of a compacted log is closed before it reaches
+/// The minimum size at which the growing segment of a coordinator's log is closed before it reaches
 /// `segment.bytes`.
 pub const COMPACT_ROLL_BYTES_MIN: u64 = 64 << 10;
 
 /// Returns the size at which the growing segment is closed, given the total size of all closed
 /// segments.
 ///
-/// Only closed segments are compacted, so in a compacted log the growing segment must stay small
-/// compared to the compacted size. With a dirty ratio of 0.5, the clean, dirty and growing parts
-/// stay within 1 + 1 + 0.5 times the size of the live data, however large `segment.bytes` is.
-/// Readers that load the whole log, such as a coordinator, depend on that. While compaction is
-/// behind, the segments become larger instead of more numerous;
-/// [`crate::segment::SegmentSet::roll_if_due`] compensates for that later.
+/// Only closed segments are compacted, so in a log that a coordinator loads as a whole the growing
+/// segment must stay small compared to the compacted size. With a dirty ratio of 0.5, the clean,
+/// dirty and growing parts stay within 1 + 1 + 0.5 times the size of the live data, however large
+/// `segment.bytes` is. While compaction is behind, the segments become larger instead of more
+/// numerous; [`crate::segment::SegmentSet::roll_if_due`] compensates for that later.
+///
+/// Topics of users follow `segment.bytes` alone. Their consumers expect, as on Kafka, to see every
+/// record of the growing segment.
 pub fn roll_bytes(config: &LogConfig, closed_bytes: u64) -> u64 {
-    match config.compact {
+    match config.is_loaded_whole() {
         true => config.segment_bytes.min(COMPACT_ROLL_BYTES_MIN.max(closed_bytes / 4)),
         false => config.segment_bytes,
     }
@@ -208,7 +210,9 @@ mod tests {
     }
 
     #[test]
-    fn a_compacted_log_closes_its_segments_early() {
+    fn only_the_log_of_a_coordinator_closes_its_segments_early() {
+        assert_eq!(roll_bytes(&config(), 0), 1 << 30);
+        let config = || LogConfig { internal: true, ..config() };
         assert_eq!(roll_bytes(&LogConfig::default(), 0), 1 << 30);
         assert_eq!(roll_bytes(&config(), 0), COMPACT_ROLL_BYTES_MIN);
         assert_eq!(roll_bytes(&config(), 4 << 20), 1 << 20);

@@ -321,7 +321,13 @@ fn loading_a_thousand_keys_reads_little_more_than_their_records() {
     };
     let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
     let main = async move || {
-        let config = LogConfig { compact: true, delete: false, segment_bytes: 100 << 20, ..LogConfig::default() };
+        let config = LogConfig {
+            compact: true,
+            delete: false,
+            internal: true,
+            segment_bytes: 100 << 20,
+            ..LogConfig::default()
+        };
         let log = Log::new(0);
         log.borrow_mut().config = config;
         let limits = SegmentLimits { compaction_map_bytes: 1 << 20, ..SegmentLimits::tiny() };

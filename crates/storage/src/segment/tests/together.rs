@@ -327,7 +327,7 @@ fn real_files_contain_the_appended_batches() {
 }
 
 async fn on_real_files(log: PathBuf) {
-    let config = LogConfig { segment_bytes: 1 << 20, compact: true, ..LogConfig::default() };
+    let config = LogConfig { segment_bytes: 1 << 20, compact: true, internal: true, ..LogConfig::default() };
     let limits = SegmentLimits::of(&crate::StorageConfig::new("unused"));
     let set =
         SegmentSet::open(SegmentShard::with(limits.clone()), log.clone(), REPLICA, config.clone(), OpenAt::default());

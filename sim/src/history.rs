@@ -104,9 +104,9 @@ pub enum Commit {
 /// The way in which a transaction ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// Its records and offsets count.
+    /// The transaction's records and offsets count.
     Committed,
-    /// Its records and offsets do not count.
+    /// The transaction's records and offsets do not count.
     Aborted,
 }
 

@@ -1,4 +1,4 @@
-//! What a partition remembers about its aborted transactions, in bounded memory (ADR 0029).
+//! A summary of a partition's aborted transactions, in bounded memory (ADR 0029).
 //!
 //! The markers in the log are the complete record of all outcomes. The index only makes it
 //! unnecessary to read them in the usual cases.

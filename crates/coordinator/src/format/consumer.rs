@@ -115,7 +115,7 @@ pub struct Current {
     pub epoch: i32,
     /// The member epoch before that. The member still has it if a reply was lost.
     pub previous_epoch: i32,
-    /// What the member is waiting for.
+    /// The progress of the member towards its target assignment.
     pub progress: Progress,
     /// The partitions that the member may consume.
     pub assigned: Held,

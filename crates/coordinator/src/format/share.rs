@@ -61,7 +61,7 @@ pub struct SharePartitionState {
     pub progress: Option<Progress>,
 }
 
-/// What a record says about its share group. A value of `None` is a tombstone.
+/// The content of a record about a share group. A value of `None` is a tombstone.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ShareChange {
     /// The group has reached an epoch.

@@ -19,7 +19,7 @@ pub enum AcquireMode {
     RecordLimit,
 }
 
-/// What a fetch still wants to acquire.
+/// The amount that a fetch may still acquire.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Demand {
     /// The session that gets the locks.
@@ -41,7 +41,7 @@ pub struct Acquired {
     pub deliveries: u8,
 }
 
-/// What a member says about a record that it has acquired.
+/// A member's acknowledgement of a record that it has acquired.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Verdict {
     /// There is no record at the offset.

@@ -102,7 +102,7 @@ pub struct DescribedShareMember {
     pub member_id: String,
     /// The epoch that the member was last told.
     pub epoch: i32,
-    /// What the member has said about itself.
+    /// The properties that the member has reported.
     pub stored: ShareMember,
     /// The member's partitions in the group's current epoch.
     pub assignment: Vec<AssignedTopic>,
@@ -126,7 +126,7 @@ pub struct Claimed {
     pub(crate) progress: Option<Progress>,
 }
 
-/// What a leader asks for. New variants may only be added at the end.
+/// A request of a partition's leader. New variants may only be added at the end.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum LeaderVerb {
     /// Replaces all earlier claims, and returns the stored progress.

@@ -38,7 +38,7 @@ const LATEST_TIERED: i64 = -5;
 /// The first offset that is still to be moved to remote storage (KIP-1023). There is none either.
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
-/// What a request asks of one partition.
+/// The part of a request that concerns one partition.
 #[derive(Clone, Copy)]
 struct Query {
     timestamp: i64,

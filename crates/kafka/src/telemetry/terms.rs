@@ -1,4 +1,4 @@
-//! What the subscriptions that match a client ask of it.
+//! The combined demands of all subscriptions that match a client.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

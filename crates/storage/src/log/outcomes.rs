@@ -29,7 +29,7 @@ const MARKERS_MAX: usize = 1 << 16;
 /// and the offset from which the batches of this producer are skipped.
 pub type AbortedRuns = Vec<(i64, Offset)>;
 
-/// What earlier searches have learned. A reader that moves forward through the log therefore reads
+/// The results of earlier searches. A reader that moves forward through the log therefore reads
 /// each part ahead only once.
 #[derive(Default, Debug)]
 pub struct Lookahead {

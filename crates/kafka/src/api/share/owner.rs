@@ -31,11 +31,11 @@ pub(super) struct OwnerFetch {
     pub(super) at_least_one: bool,
 }
 
-/// What a fetch has acquired at one owner.
+/// The records that a fetch has acquired at one owner.
 pub(super) struct OwnerDelivery {
     /// The partitions with records or with an error.
     pub(super) partitions: Vec<ForPartition<Delivery>>,
-    /// What the fetch still wants.
+    /// The amount that the fetch may still acquire.
     pub(super) demand: Demand,
     pub(super) bytes: usize,
     pub(super) held: Option<Foreign<Permit>>,

@@ -4,7 +4,8 @@ use clap::{Parser, Subcommand};
 
 use crate::flags::Global;
 use crate::{
-    balance, cluster, config, consume, doctor, group, pages, partition, produce, quota, start, topic, transaction, user,
+    acl, balance, cluster, config, consume, doctor, group, pages, partition, produce, quota, role, start, topic,
+    transaction, user,
 };
 
 /// An event-streaming broker that Kafka clients can use, and a command line for any Kafka broker.
@@ -45,6 +46,12 @@ pub(crate) enum Command {
     /// List and describe transactions.
     #[command(subcommand, visible_alias = "transactions", arg_required_else_help = true)]
     Transaction(transaction::Transaction),
+    /// Add, list, remove and check the ACLs that give rights to principals.
+    #[command(subcommand, visible_alias = "acls", arg_required_else_help = true)]
+    Acl(acl::AclCommand),
+    /// List and change the members of roles.
+    #[command(subcommand, visible_alias = "roles", arg_required_else_help = true)]
+    Role(role::Role),
     /// Write records to a topic, from standard input or a file.
     Produce(produce::Produce),
     /// Read records from topics, alone or as a member of a consumer group.

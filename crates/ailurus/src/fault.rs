@@ -182,6 +182,13 @@ fn hint(error: &ClientError) -> Option<&'static str> {
             ErrorCode::InvalidTopicException => {
                 "a topic name has 1 to 249 characters: letters, digits, `.`, `_` and `-`"
             }
+            ErrorCode::SecurityDisabled => "ACLs and roles need the setting authorizer.class.name on the brokers",
+            ErrorCode::TopicAuthorizationFailed
+            | ErrorCode::GroupAuthorizationFailed
+            | ErrorCode::ClusterAuthorizationFailed
+            | ErrorCode::TransactionalIdAuthorizationFailed => {
+                "the broker's log names the missing right; an administrator gives it with `ailurus acl add`"
+            }
             ErrorCode::NonEmptyGroup => "stop its members first; `ailurus group describe --members` shows them",
             ErrorCode::GroupIdNotFound => "`ailurus group list` shows all groups",
             ErrorCode::GroupSubscribedToTopic => "a member of the group still reads this topic; stop it first",

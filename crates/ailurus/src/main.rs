@@ -15,6 +15,7 @@
 //!   [`names`].
 //! - The commands: [`topic`] with [`damage`], [`group`], [`transaction`], [`produce`], [`consume`],
 //!   [`cluster`] with [`health`], [`partition`], [`config`], [`doctor`], [`pages`].
+//! - The commands for rights: [`acl`], [`role`].
 //! - The broker: [`start`], [`boot`] with [`broken`], [`addresses`], [`listeners`] and
 //!   [`peering`], [`access`], [`memory`], [`banner`], [`probes`], [`metrics`] with [`gather`],
 //!   [`lag`], [`cluster_metrics`] and [`listener_metrics`].
@@ -23,6 +24,8 @@
 //! - Other kinds of start: [`dev_cluster`], [`rescue`].
 
 mod access;
+mod acl;
+mod acl_metrics;
 mod addresses;
 mod audit_metrics;
 mod balance;
@@ -65,6 +68,7 @@ mod quota_metrics;
 mod report;
 mod rescue;
 mod resolve;
+mod role;
 mod sasl_metrics;
 mod secrets;
 mod session;
@@ -100,6 +104,8 @@ fn main() -> ExitCode {
         Command::Group(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Quota(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Transaction(verb) => session::run(global, async move |session| verb.run(&session).await),
+        Command::Acl(verb) => session::run(global, async move |session| verb.run(&session).await),
+        Command::Role(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Produce(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Consume(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Cluster(verb) => session::run(global, async move |session| verb.run(&session).await),

@@ -21,7 +21,8 @@ use ailurus_wire::ApiKey;
 use crate::certificates::Certificates;
 use crate::gather::gather;
 use crate::{
-    audit_metrics, client_metrics, cluster_metrics, lag, listener_metrics, probes, quota_metrics, sasl_metrics,
+    acl_metrics, audit_metrics, client_metrics, cluster_metrics, lag, listener_metrics, probes, quota_metrics,
+    sasl_metrics,
 };
 
 /// The first bucket of a histogram of times, up to 2^10 ns, about a microsecond.
@@ -99,6 +100,7 @@ struct Face {
 pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, certificates: &Certificates) -> Sources {
     let outside = Outside::get();
     let clients = outside.clone();
+    let rights = outside.clone();
     let handshakes = outside.clone();
     let quotas = outside.clone();
     let sessions = outside.clone();
@@ -114,6 +116,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, cer
                 Box::new(move || gather(shards.clone(), cluster, async |part| ask_shard(&part).await, shard_families)),
             ),
             ("cluster", Box::new(move || cluster_metrics::gather_all(health.clone(), cluster))),
+            ("acls", Box::new(move || acl_metrics::gather_all(rights.clone(), cluster, kafka))),
             ("groups", Box::new(move || lag::gather_lag(groups.clone(), cluster, kafka))),
             ("telemetry", Box::new(move || client_metrics::gather_all(clients.clone(), kafka))),
             ("listeners", Box::new(move || listener_metrics::gather_all(handshakes.clone(), kafka))),
@@ -640,6 +643,7 @@ mod tests {
         let stat = "1 (x) S 1 2 3 4 5 6 7 8 9 10 1 1";
         let mut families = process_families(stat, "VmRSS: 1 kB");
         families.extend(face_families(vec![face]));
+        families.extend(acl_metrics::families(Vec::new()));
         let audited = audit_metrics::Shard { outputs: vec![("topic", Default::default())], refused: 0 };
         families.extend(audit_metrics::families(vec![Some(audited)]));
         let ended = vec![("SSL".to_owned(), ailurus_kafka::stats::Handshake::Succeeded, 0)];

@@ -24,6 +24,7 @@
 //! with the two group protocols), `transactional` (the transactional producer) and [`transactions`]
 //! (their administration). With [`interceptor`], the simulator delays chosen requests.
 
+mod acls;
 pub mod address;
 pub mod admin;
 pub mod assignor;

@@ -74,6 +74,9 @@ fn reads_latest_state(api: ApiKey) -> bool {
             | ApiKey::DescribeBalance
             | ApiKey::AlterBalance
             | ApiKey::DescribeUserScramCredentials
+            | ApiKey::DescribeAcls
+            | ApiKey::DescribeRoles
+            | ApiKey::ExplainAccess
             | ApiKey::OffsetDelete
             | ApiKey::AlterShareGroupOffsets
             | ApiKey::DeleteShareGroupOffsets
@@ -168,9 +171,12 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::TxnOffsetCommit => Box::pin(async { handle!(offsets::txn_offset_commit) }).await,
         ApiKey::ListTransactions => Box::pin(async { handle!(transactions::list_transactions) }).await,
         ApiKey::DescribeTransactions => Box::pin(async { handle!(transactions::describe_transactions) }).await,
-        ApiKey::DescribeAcls => handle!(acls::describe_acls),
-        ApiKey::CreateAcls => handle!(acls::create_acls),
-        ApiKey::DeleteAcls => handle!(acls::delete_acls),
+        ApiKey::DescribeAcls => Box::pin(async { handle!(acls::describe_acls) }).await,
+        ApiKey::CreateAcls => Box::pin(async { handle!(acls::create_acls) }).await,
+        ApiKey::DeleteAcls => Box::pin(async { handle!(acls::delete_acls) }).await,
+        ApiKey::DescribeRoles => Box::pin(async { handle!(acls::describe_roles) }).await,
+        ApiKey::AlterRoles => Box::pin(async { handle!(acls::alter_roles) }).await,
+        ApiKey::ExplainAccess => Box::pin(async { handle!(acls::explain_access) }).await,
         ApiKey::DescribeClientQuotas => Box::pin(async { handle!(quotas::describe_client_quotas) }).await,
         ApiKey::AlterClientQuotas => Box::pin(async { handle!(quotas::alter_client_quotas) }).await,
         ApiKey::DescribeThrottling => Box::pin(async { handle!(quotas::describe_throttling) }).await,

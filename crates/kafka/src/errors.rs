@@ -248,6 +248,18 @@ pub(crate) fn of_topic(refusal: &TopicRefusal) -> (ErrorCode, Option<String>) {
     }
 }
 
+/// Returns the code and the reason for a refused change of ACLs, roles, users or quotas.
+pub(crate) fn of_security(refusal: &ailurus_security::Refusal) -> Explained {
+    use ailurus_security::Refusal::*;
+    let code = match refusal {
+        Invalid(_) => ErrorCode::InvalidRequest,
+        NotFound(_) => ErrorCode::ResourceNotFound,
+        Full(_) => ErrorCode::PolicyViolation,
+        Unavailable => ErrorCode::RequestTimedOut,
+    };
+    (code, refusal.to_string())
+}
+
 /// Returns the code and the reason for a refused change of settings.
 pub(crate) fn of_config(refusal: ConfigRefusal) -> Explained {
     match refusal {

@@ -1,33 +1,289 @@
-//! Handles requests about ACLs.
+//! Handles requests about ACLs and roles: Kafka's DescribeAcls, CreateAcls and DeleteAcls, and
+//! DescribeRoles, AlterRoles and ExplainAccess, which only Ailurus has.
 
-use ailurus_wire::create_acls::{AclCreationResult, CreateAclsRequest, CreateAclsResponse};
-use ailurus_wire::delete_acls::{DeleteAclsFilterResult, DeleteAclsRequest, DeleteAclsResponse};
-use ailurus_wire::describe_acls::{DescribeAclsRequest, DescribeAclsResponse};
+use ailurus_cluster::command::Command as ClusterCommand;
+use ailurus_rt as rt;
+use ailurus_security::acl::{Acl, Caller, Command, Filter, Membership, Operation, PatternFilter, ResourceType, codes};
+use ailurus_security::{self as security, Refusal};
+use ailurus_wire::alter_roles::{AlterRolesRequest, AlterRolesResponse};
+use ailurus_wire::create_acls::{AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse};
+use ailurus_wire::delete_acls::{
+    DeleteAclsFilter, DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest, DeleteAclsResponse,
+};
+use ailurus_wire::describe_acls::{AclDescription, DescribeAclsRequest, DescribeAclsResource, DescribeAclsResponse};
+use ailurus_wire::describe_roles::{DescribeRolesRequest, DescribeRolesResponse, DescribedRole};
+use ailurus_wire::explain_access::{ExplainAccessRequest, ExplainAccessResponse};
 use ailurus_wire::{ErrorCode, Str};
 
+use crate::errors;
 use crate::request::Request;
 
-/// The error message of all requests about ACLs.
-const NO_AUTHORIZER: Str = Str::from_static("no authorizer is configured, so every client has all permissions");
+/// Maximum number of ACLs, filters or members in one request, and of the ACLs that one request
+/// deletes. Kafka has the same limit.
+const ENTRIES_MAX: usize = 10_000;
 
-pub(crate) async fn describe_acls(_: &mut Request, _: DescribeAclsRequest) -> DescribeAclsResponse {
-    DescribeAclsResponse {
-        error_code: ErrorCode::SecurityDisabled,
-        error_message: Some(NO_AUTHORIZER),
+/// Maximum number of changes in one command to the controller. Its reply repeats them, and must fit
+/// a message between brokers even if all texts have their maximum length.
+const COMMANDS_MAX: usize = 250;
+
+/// An error code with its message. A clone does not allocate, so a large request that is refused as
+/// a whole has a cheap response.
+type Failure = (ErrorCode, Option<Str>);
+
+const SUCCESS: Failure = (ErrorCode::None, None);
+
+fn invalid(text: impl Into<Str>) -> Failure {
+    (ErrorCode::InvalidRequest, Some(text.into()))
+}
+
+fn refused(refusal: &Refusal) -> Failure {
+    errors::fields(Some(errors::of_security(refusal)))
+}
+
+/// Checks what all of these requests need: the right on the cluster, an authorizer, and a limited
+/// number of entries.
+fn admit(request: &Request, operation: Operation, entries: usize) -> Result<(), Failure> {
+    if !request.allows_cluster(operation) {
+        Err((ErrorCode::ClusterAuthorizationFailed, None))
+    } else if !request.has_authorizer() {
+        let text = Str::from_static("no authorizer is configured, so every client has all permissions");
+        Err((ErrorCode::SecurityDisabled, Some(text)))
+    } else if entries > ENTRIES_MAX {
+        Err((ErrorCode::PolicyViolation, Some(format!("a request may have {ENTRIES_MAX} entries").into())))
+    } else {
+        Ok(())
+    }
+}
+
+/// Sends the commands to the controller, and returns the result of each. By then, this broker
+/// applies the changes.
+async fn submit(request: &Request, commands: Vec<Command>) -> Vec<Result<(), Failure>> {
+    let mut results = Vec::with_capacity(commands.len());
+    for part in commands.chunks(COMMANDS_MAX) {
+        let decided = request.submit_security(part.iter().cloned().map(security::Command::Acl).collect()).await;
+        let is_unavailable = decided.contains(&Err(Refusal::Unavailable));
+        results.extend(decided.into_iter().map(|result| result.map(drop).map_err(|refusal| refused(&refusal))));
+        if is_unavailable {
+            break;
+        }
+    }
+    results.resize(commands.len(), Err(refused(&Refusal::Unavailable)));
+    results
+}
+
+/// Decodes a code that must have a meaning.
+fn known<T>(field: &str, code: i8, decode: fn(i8) -> Option<T>) -> Result<T, Failure> {
+    decode(code).ok_or_else(|| invalid(format!("{code} is not a valid {field}")))
+}
+
+/// Decodes a code of a filter, which may also stand for any value.
+fn known_or_any<T>(field: &str, code: i8, decode: fn(i8) -> Option<T>) -> Result<Option<T>, Failure> {
+    if code == codes::ANY { Ok(None) } else { known(field, code, decode).map(Some) }
+}
+
+fn filter_of(wire: &DeleteAclsFilter) -> Result<Filter<'_>, Failure> {
+    Ok(Filter {
+        resource_type: known_or_any("resource type", wire.resource_type_filter, ResourceType::from_code)?,
+        name: wire.resource_name_filter.as_deref(),
+        pattern: known("pattern type", wire.pattern_type_filter, PatternFilter::from_code)?,
+        principal: wire.principal_filter.as_deref(),
+        host: wire.host_filter.as_deref(),
+        operation: known_or_any("operation", wire.operation, Operation::from_code)?,
+        allows: known_or_any("permission type", wire.permission_type, codes::allows)?,
+    })
+}
+
+pub(crate) async fn describe_acls(request: &mut Request, body: DescribeAclsRequest) -> DescribeAclsResponse {
+    // Both requests have the same filter.
+    let filter = DeleteAclsFilter {
+        resource_type_filter: body.resource_type_filter,
+        resource_name_filter: body.resource_name_filter,
+        pattern_type_filter: body.pattern_type_filter,
+        principal_filter: body.principal_filter,
+        host_filter: body.host_filter,
+        operation: body.operation,
+        permission_type: body.permission_type,
+    };
+    let filter = match admit(request, Operation::Describe, 1).and_then(|()| filter_of(&filter)) {
+        Ok(filter) => filter,
+        Err((error_code, error_message)) => {
+            return DescribeAclsResponse { error_code, error_message, ..Default::default() };
+        }
+    };
+    let state = request.cluster().state();
+    let selected: Vec<&Acl> = state.security().acls().all().iter().filter(|acl| filter.selects(acl)).collect();
+    let by_pattern =
+        selected.chunk_by(|a, b| (a.resource_type, &a.name, a.is_prefix) == (b.resource_type, &b.name, b.is_prefix));
+    DescribeAclsResponse { resources: by_pattern.map(described).collect(), ..Default::default() }
+}
+
+/// Describes the ACLs of one pattern.
+fn described(acls: &[&Acl]) -> DescribeAclsResource {
+    let entry = |acl: &&Acl| AclDescription {
+        principal: acl.principal.as_str().into(),
+        host: acl.host.as_str().into(),
+        operation: acl.operation.code(),
+        permission_type: codes::permission(acl.allows),
+    };
+    DescribeAclsResource {
+        resource_type: acls[0].resource_type.code(),
+        resource_name: acls[0].name.as_str().into(),
+        pattern_type: codes::pattern(acls[0].is_prefix),
+        acls: acls.iter().map(entry).collect(),
+    }
+}
+
+pub(crate) async fn create_acls(request: &mut Request, body: CreateAclsRequest) -> CreateAclsResponse {
+    let outcomes = match admit(request, Operation::Alter, body.creations.len()) {
+        Ok(()) => create(request, &body.creations).await,
+        Err(failure) => vec![failure; body.creations.len()],
+    };
+    let result = |(error_code, error_message)| AclCreationResult { error_code, error_message };
+    CreateAclsResponse { results: outcomes.into_iter().map(result).collect(), ..Default::default() }
+}
+
+async fn create(request: &Request, creations: &[AclCreation]) -> Vec<Failure> {
+    let acls: Vec<_> = creations.iter().map(acl_of).collect();
+    let mut decided = submit(request, acls.iter().flatten().cloned().map(Command::Create).collect()).await.into_iter();
+    let mut next = |_| decided.next().expect("each valid ACL has a result");
+    acls.into_iter().map(|acl| acl.and_then(&mut next).err().unwrap_or(SUCCESS)).collect()
+}
+
+fn acl_of(wire: &AclCreation) -> Result<Acl, Failure> {
+    let acl = Acl {
+        resource_type: known("resource type", wire.resource_type, ResourceType::from_code)?,
+        name: wire.resource_name.to_string(),
+        is_prefix: known("pattern type", wire.resource_pattern_type, codes::is_prefix)?,
+        principal: wire.principal.to_string(),
+        host: wire.host.to_string(),
+        operation: known("operation", wire.operation, Operation::from_code)?,
+        allows: known("permission type", wire.permission_type, codes::allows)?,
+    };
+    // The controller checks this too, but oversized texts must not be sent to it.
+    acl.validate().map(|()| acl).map_err(invalid)
+}
+
+pub(crate) async fn delete_acls(request: &mut Request, body: DeleteAclsRequest) -> DeleteAclsResponse {
+    let failed =
+        |(error_code, error_message)| DeleteAclsFilterResult { error_code, error_message, ..Default::default() };
+    let selections = match select(request, &body.filters).await {
+        Ok(selections) => selections,
+        Err(failure) => {
+            return DeleteAclsResponse {
+                filter_results: vec![failed(failure); body.filters.len()],
+                ..Default::default()
+            };
+        }
+    };
+    let commands = selections.iter().flatten().flatten().cloned().map(Command::Delete).collect();
+    let mut decided = submit(request, commands).await.into_iter();
+    let mut succeeded = |acls: Vec<Acl>| DeleteAclsFilterResult {
+        matching_acls: acls.into_iter().zip(&mut decided).map(deleted).collect(),
+        ..Default::default()
+    };
+    let filter_results =
+        selections.into_iter().map(|selection| selection.map_or_else(failed, &mut succeeded)).collect();
+    DeleteAclsResponse { filter_results, ..Default::default() }
+}
+
+/// Returns the ACLs that each filter selects. As in Kafka, several filters may select the same ACL.
+/// The search runs here, so that the controller is not delayed by it.
+async fn select(request: &Request, filters: &[DeleteAclsFilter]) -> Result<Vec<Result<Vec<Acl>, Failure>>, Failure> {
+    admit(request, Operation::Alter, filters.len())?;
+    // With an outdated state, the response could report success for an ACL that remains.
+    request.submit(ClusterCommand::CatchUp).await.map_err(|_| refused(&Refusal::Unavailable))?;
+    let (mut selections, mut room) = (Vec::new(), ENTRIES_MAX);
+    for filter in filters {
+        let selection = filter_of(filter).and_then(|filter| {
+            let state = request.cluster().state();
+            let selected: Vec<&Acl> = state.security().acls().all().iter().filter(|acl| filter.selects(acl)).collect();
+            let too_many = || invalid(format!("one request may delete {ENTRIES_MAX} ACLs; use narrower filters"));
+            room = room.checked_sub(selected.len()).ok_or_else(too_many)?;
+            Ok(selected.into_iter().cloned().collect())
+        });
+        selections.push(selection);
+        rt::yield_if_needed().await;
+    }
+    Ok(selections)
+}
+
+fn deleted((acl, result): (Acl, Result<(), Failure>)) -> DeleteAclsMatchingAcl {
+    let (error_code, error_message) = result.err().unwrap_or(SUCCESS);
+    DeleteAclsMatchingAcl {
+        error_code,
+        error_message,
+        resource_type: acl.resource_type.code(),
+        resource_name: acl.name.into(),
+        pattern_type: codes::pattern(acl.is_prefix),
+        principal: acl.principal.into(),
+        host: acl.host.into(),
+        operation: acl.operation.code(),
+        permission_type: codes::permission(acl.allows),
+    }
+}
+
+pub(crate) async fn describe_roles(request: &mut Request, body: DescribeRolesRequest) -> DescribeRolesResponse {
+    if let Err((error_code, error_message)) = admit(request, Operation::Describe, 1) {
+        return DescribeRolesResponse { error_code, error_message, ..Default::default() };
+    }
+    let state = request.cluster().state();
+    let is_selected = |membership: &&Membership| body.role.as_deref().is_none_or(|role| role == membership.role);
+    let selected: Vec<&Membership> = state.security().acls().memberships().iter().filter(is_selected).collect();
+    let role = |members: &[&Membership]| DescribedRole {
+        name: members[0].role.as_str().into(),
+        members: members.iter().map(|membership| membership.member.as_str().into()).collect(),
+    };
+    DescribeRolesResponse {
+        roles: selected.chunk_by(|a, b| a.role == b.role).map(role).collect(),
         ..Default::default()
     }
 }
 
-pub(crate) async fn create_acls(_: &mut Request, body: CreateAclsRequest) -> CreateAclsResponse {
-    let refused = AclCreationResult { error_code: ErrorCode::SecurityDisabled, error_message: Some(NO_AUTHORIZER) };
-    CreateAclsResponse { results: vec![refused; body.creations.len()], ..Default::default() }
+pub(crate) async fn alter_roles(request: &mut Request, body: AlterRolesRequest) -> AlterRolesResponse {
+    let (error_code, error_message) = alter(request, &body).await.err().unwrap_or(SUCCESS);
+    AlterRolesResponse { error_code, error_message, ..Default::default() }
 }
 
-pub(crate) async fn delete_acls(_: &mut Request, body: DeleteAclsRequest) -> DeleteAclsResponse {
-    let refused = DeleteAclsFilterResult {
-        error_code: ErrorCode::SecurityDisabled,
-        error_message: Some(NO_AUTHORIZER),
-        ..Default::default()
+/// Changes nothing if a member is malformed. A limit refuses only the members that exceed it.
+async fn alter(request: &Request, body: &AlterRolesRequest) -> Result<(), Failure> {
+    admit(request, Operation::Alter, body.added.len() + body.removed.len())?;
+    let membership = |member: &Str| {
+        let membership = Membership { role: body.role.to_string(), member: member.to_string() };
+        membership.validate().map(|()| membership).map_err(invalid)
     };
-    DeleteAclsResponse { filter_results: vec![refused; body.filters.len()], ..Default::default() }
+    let leaves = body.removed.iter().map(|member| membership(member).map(Command::Leave));
+    let joins = body.added.iter().map(|member| membership(member).map(Command::Join));
+    let commands = leaves.chain(joins).collect::<Result<_, _>>()?;
+    submit(request, commands).await.into_iter().collect()
+}
+
+pub(crate) async fn explain_access(request: &mut Request, body: ExplainAccessRequest) -> ExplainAccessResponse {
+    explain(request, &body).unwrap_or_else(|(error_code, error_message)| ExplainAccessResponse {
+        error_code,
+        error_message,
+        ..Default::default()
+    })
+}
+
+fn explain(request: &Request, body: &ExplainAccessRequest) -> Result<ExplainAccessResponse, Failure> {
+    admit(request, Operation::Describe, 1)?;
+    let host = body.host.parse().map_err(|_| invalid("the host is not an IP address"))?;
+    let operation = known("operation", body.operation, |code| {
+        Operation::from_code(code).filter(|operation| *operation != Operation::All)
+    })?;
+    let resource_type = known("resource type", body.resource_type, ResourceType::from_code)?;
+    let (cluster, caller) = (request.cluster(), Caller { principal: &body.principal, host });
+    let state = cluster.state();
+    let acls = state.security().acls();
+    let authorizer = cluster.authorizer().expect("the request was admitted");
+    let reason = authorizer.explain(acls, caller, operation, resource_type, &body.resource_name);
+    let mut roles = acls.roles_of(caller.principal).to_vec();
+    roles.sort();
+    Ok(ExplainAccessResponse {
+        is_allowed: reason.allows(),
+        is_enforced: cluster.enforces_acls(),
+        reason: reason.to_string().into(),
+        roles: roles.into_iter().map(Into::into).collect(),
+        ..Default::default()
+    })
 }

@@ -16,7 +16,10 @@ fn served() -> Vec<ApiVersion> {
     let apis = ApiKey::ALL.iter().filter(|api| {
         !matches!(
             api,
-            ApiKey::SkipDamage
+            ApiKey::DescribeRoles
+                | ApiKey::AlterRoles
+                | ApiKey::ExplainAccess
+                | ApiKey::SkipDamage
                 | ApiKey::DescribeHealth
                 | ApiKey::RecoverPartition
                 | ApiKey::DescribeBalance

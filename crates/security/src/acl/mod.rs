@@ -8,12 +8,14 @@
 //! place, so a change costs the same however many ACLs exist.
 //!
 //! Reading order:
-//! - `operation`, `network`, `rule`: the parts of an ACL; `filter`: selects ACLs.
+//! - `operation`, `network`, `rule`: the parts of an ACL; `filter`: selects ACLs; [`codes`]:
+//!   their encoding in requests.
 //! - `store`: all ACLs and roles, and the commands that change them.
 //! - `patterns` and `index`: find the rights of a client without a search through all ACLs.
 //! - `authorizer`: the decision.
 
 mod authorizer;
+pub mod codes;
 mod filter;
 mod index;
 mod network;

@@ -160,6 +160,13 @@ pub enum ApiKey {
     AlterBalance = 30004,
     /// Only Ailurus has this request. It lists the clients that one broker throttles.
     DescribeThrottling = 30008,
+    /// Only Ailurus has this request. It lists roles with their members.
+    DescribeRoles = 30010,
+    /// Only Ailurus has this request. It adds members to a role and removes members from it.
+    AlterRoles = 30011,
+    /// Only Ailurus has this request. It tells whether a client has a right, and which rule
+    /// decides.
+    ExplainAccess = 30012,
 }
 
 impl ApiKey {
@@ -233,6 +240,9 @@ impl ApiKey {
         ApiKey::DescribeBalance,
         ApiKey::AlterBalance,
         ApiKey::DescribeThrottling,
+        ApiKey::DescribeRoles,
+        ApiKey::AlterRoles,
+        ApiKey::ExplainAccess,
     ];
 
             #[rustfmt::skip]
@@ -306,6 +316,9 @@ ApiKey::RecoverPartition => Facts { name: "RecoverPartition", versions: (0, 0), 
 ApiKey::DescribeBalance => Facts { name: "DescribeBalance", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::AlterBalance => Facts { name: "AlterBalance", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ApiKey::DescribeThrottling => Facts { name: "DescribeThrottling", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+ApiKey::DescribeRoles => Facts { name: "DescribeRoles", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+ApiKey::AlterRoles => Facts { name: "AlterRoles", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+ApiKey::ExplainAccess => Facts { name: "ExplainAccess", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 }
             }
 }

@@ -7,6 +7,7 @@ pub mod alter_client_quotas;
 pub mod alter_configs;
 pub mod alter_partition_reassignments;
 pub mod alter_replica_log_dirs;
+pub mod alter_roles;
 pub mod alter_share_group_offsets;
 pub mod alter_user_scram_credentials;
 pub(crate) mod api_key;
@@ -31,6 +32,7 @@ pub mod describe_health;
 pub mod describe_log_dirs;
 pub mod describe_producers;
 pub mod describe_quorum;
+pub mod describe_roles;
 pub mod describe_share_group_offsets;
 pub mod describe_throttling;
 pub mod describe_topic_partitions;
@@ -38,6 +40,7 @@ pub mod describe_transactions;
 pub mod describe_user_scram_credentials;
 pub mod elect_leaders;
 pub mod end_txn;
+pub mod explain_access;
 pub mod fetch;
 pub mod find_coordinator;
 pub mod get_telemetry_subscriptions;
@@ -144,6 +147,9 @@ RecoverPartition recover_partition RecoverPartitionRequest RecoverPartitionRespo
 DescribeBalance describe_balance DescribeBalanceRequest DescribeBalanceResponse,
 AlterBalance alter_balance AlterBalanceRequest AlterBalanceResponse,
 DescribeThrottling describe_throttling DescribeThrottlingRequest DescribeThrottlingResponse,
+DescribeRoles describe_roles DescribeRolesRequest DescribeRolesResponse,
+AlterRoles alter_roles AlterRolesRequest AlterRolesResponse,
+ExplainAccess explain_access ExplainAccessRequest ExplainAccessResponse,
 
                 }
             };

@@ -221,17 +221,7 @@ pub(crate) async fn delete_topics(request: &mut Request, body: DeleteTopicsReque
         }
         return response;
     }
-    if !request.has_cluster_right(Operation::Delete) {
-        // The name of an id must be known here. Its topic may have been created just now.
-        let is_unknown = |id| id != TopicId::NONE && cluster.state().topic_by_id(id).is_none();
-        if accepted.iter().any(|(topic, _)| is_unknown(topic.topic_id)) {
-            cluster.catch_up().await;
-        }
-        accepted.retain(|(topic, reference)| {
-            let checked = check_deletion(request, reference);
-            checked.map_err(|error_code| response.responses.push(deleted(request, topic, error_code))).is_ok()
-        });
-    }
+    response.responses.extend(take_undeletable(request, &mut accepted).await);
     // The response contains the names of the topics. They must be looked up before the topics are
     // deleted.
     let blanks: Vec<_> = accepted.iter().map(|(topic, _)| deleted(request, topic, ErrorCode::None)).collect();
@@ -260,6 +250,28 @@ fn topic_ref(topic: &DeleteTopicState) -> Option<TopicRef> {
         (None, id) if id != TopicId::NONE => Some(TopicRef::Id(id)),
         _ => None,
     }
+}
+
+/// Removes the topics that the client may not delete, and returns their results.
+async fn take_undeletable(
+    request: &Request,
+    topics: &mut Vec<(DeleteTopicState, TopicRef)>,
+) -> Vec<DeletableTopicResult> {
+    let mut refused = Vec::new();
+    if request.has_cluster_right(Operation::Delete) {
+        return refused;
+    }
+    // The name of an id must be known here. Its topic may have been created just now.
+    let is_unknown = |id| id != TopicId::NONE && request.cluster().state().topic_by_id(id).is_none();
+    if topics.iter().any(|(topic, _)| is_unknown(topic.topic_id)) {
+        request.cluster().catch_up().await;
+    }
+    topics.retain(|(topic, reference)| {
+        check_deletion(request, reference)
+            .map_err(|error_code| refused.push(deleted(request, topic, error_code)))
+            .is_ok()
+    });
+    refused
 }
 
 /// Checks the right to delete a topic. As in Kafka, a client that may describe a name is told that

@@ -16,6 +16,7 @@ mod denials_in_groups;
 mod failures;
 mod fetch;
 mod groups;
+mod listeners;
 mod memory;
 mod nodes;
 mod partitions;

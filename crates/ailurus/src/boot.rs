@@ -40,9 +40,9 @@ const REDIRECT_TIME: Duration = Duration::from_millis(500);
 /// instances, checkpoints, the admin listener.
 const FILES_KEPT: usize = 256;
 
-/// By default, the number of possible connections divided by this number may be unauthenticated. A
-/// handshake takes several times the memory of an idle connection.
-const UNAUTHENTICATED_PART: usize = 4;
+/// The memory in bytes that is planned for a connection that is not authenticated yet. This is a
+/// message of the largest size with its buffer; honest clients need a fraction of it.
+const UNAUTHENTICATED_BYTES: u64 = rt::net::TLS_HANDSHAKE_MEMORY_MAX as u64 / 2;
 
 /// The checked input for starting a broker.
 #[derive(Clone)]
@@ -92,7 +92,7 @@ pub(crate) async fn prepare(plan: &Plan, rescue: Rescue) -> Result<Prepared, Bro
     let settings = with_unauthenticated_max(plan)?;
     let certificates = Certificates::default();
     sasl::startup::check(&settings).await.map_err(Broken::settings)?;
-    let listeners = listeners::open(&settings, plan.mode, connections_max(plan)).await?;
+    let listeners = listeners::open(&settings, plan.mode, connections_max(plan), &certificates).await?;
     let admin = match &config.admin_listener {
         Some(addr) => Some(Admin::start(listen_admin(addr).await?)?),
         None => None,
@@ -215,8 +215,10 @@ fn connections_max(plan: &Plan) -> usize {
 
 /// Returns the settings with the default of `max.connections.unauthenticated` for this machine.
 fn with_unauthenticated_max(plan: &Plan) -> Result<BrokerSettings, Broken> {
+    let with_memory = (plan.memory.size(Part::Connections) / UNAUTHENTICATED_BYTES) as usize;
+    // Authenticated clients keep at least half of the files.
     let most =
-        (connections_max(plan) / UNAUTHENTICATED_PART).clamp(1, plan.config.max_connections_unauthenticated as usize);
+        with_memory.min(connections_max(plan) / 2).clamp(1, plan.config.max_connections_unauthenticated as usize);
     let mut settings = (*plan.settings).clone();
     settings.set(Layer::Profile, "max.connections.unauthenticated", &most.to_string()).map_err(Broken::settings)?;
     Ok(settings)

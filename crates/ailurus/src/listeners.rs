@@ -1,5 +1,5 @@
-//! Opens the listeners for Kafka clients: binds their sockets, and finds the addresses that their
-//! clients are told.
+//! Opens the listeners for Kafka clients: binds their sockets, finds the addresses that their
+//! clients are told, and loads their certificates.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -13,6 +13,7 @@ use crate::addresses::{
 };
 use crate::banner::Mode;
 use crate::broken::{Broken, cannot_listen};
+use crate::certificates::Certificates;
 
 /// Binds all listeners, which accept no connections yet. Together they will have at most
 /// `connections_max` connections.
@@ -20,21 +21,20 @@ pub(crate) async fn open(
     settings: &BrokerSettings,
     mode: Mode,
     connections_max: usize,
+    certificates: &Certificates,
 ) -> Result<Vec<BoundListener>, Broken> {
     let config = settings.config();
     let described = config.client_listeners().map_err(Broken::settings)?;
     let count = if config.shard_direct { rt::shard_count() } else { 1 };
     check_ranges(&described, count, "shard.direct")?;
     let mut all = Vec::new();
-    for (listener, setting) in ClientListener::all(settings).into_iter().zip(&described) {
-        if listener.protocol.has_tls() {
-            return Err(Broken::settings(format!(
-                "listeners: {} needs TLS, which is not supported yet",
-                listener.name
-            )));
-        }
+    for (mut listener, setting) in ClientListener::all(settings).into_iter().zip(&described) {
         let sockets = bind_sockets(&config, &setting.endpoint, count).await?;
         let advertised = advertised(setting, mode, &sockets)?;
+        if listener.protocol.has_tls() {
+            let tls = certificates.open(&listener.name, &listener.config, &[&advertised[0].host]).await;
+            listener.tls = Some(tls.map_err(Broken::settings)?);
+        }
         let sockets = sockets.into_iter().map(|socket| socket.at_most(connections_max)).collect();
         all.push(BoundListener { listener, sockets, advertised });
     }

@@ -13,6 +13,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_rt::{self as rt, Conn, ConnRx, ConnTx};
+use ailurus_security::Principal;
+use ailurus_security::tls::Tls;
 
 use crate::liveness::Liveness;
 use crate::origin::Origin;
@@ -30,12 +32,11 @@ type Failure = (Handshake, Option<Cow<'static, str>>);
 pub(crate) async fn perform(shard: &Rc<KafkaShard>, conn: Conn, origin: Origin) -> Option<Authenticated> {
     let (host, listener) = (origin.address().ip(), origin.listener().index);
     let time_max = Duration::from_millis(origin.listener().config.connection_authentication_timeout_ms as u64);
-    let (rx, tx) = conn.split();
-    let liveness = Rc::new(Liveness::new(rx.closer()));
+    let liveness = Rc::new(Liveness::new(conn.closer()));
     let _registered = shard.connections().register(&liveness)?;
     let most = shard.settings().max_connections_unauthenticated as usize / usize::from(rt::active_shards());
     let newcomer = shard.connections().unauthenticated().enter(host, liveness.end(), most);
-    let mut steps = rt::spawn(rt::TaskClass::Handshake, steps(shard.clone(), rx, tx, origin));
+    let mut steps = rt::spawn(rt::TaskClass::Handshake, steps(shard.clone(), conn, origin));
     let ended = rt::timeout(time_max, liveness.unless_gone(Pin::new(&mut steps))).await;
     let kept_place = newcomer.leave();
     let (outcome, reason) = match ended {
@@ -59,15 +60,29 @@ pub(crate) async fn perform(shard: &Rc<KafkaShard>, conn: Conn, origin: Origin) 
 const DISPLACED: &str = "a newer connection took its place among max.connections.unauthenticated";
 const TIMED_OUT: &str = "it did not authenticate within connection.authentication.timeout.ms";
 
-async fn steps(
-    shard: Rc<KafkaShard>,
-    mut rx: ConnRx,
-    mut tx: ConnTx,
-    origin: Origin,
-) -> Result<Authenticated, Failure> {
+async fn steps(shard: Rc<KafkaShard>, mut conn: Conn, origin: Origin) -> Result<Authenticated, Failure> {
     let listener = origin.listener();
+    if listener.protocol.has_tls() {
+        let tls = listener.tls.as_ref().expect("the server's start has checked it");
+        let principal;
+        (conn, principal) = encrypt(conn, tls, !listener.protocol.has_sasl()).await?;
+        origin.set_principal(principal);
+    }
+    let (mut rx, mut tx) = conn.split();
     if listener.protocol.has_sasl() && !authenticate(&shard, &origin, &mut rx, &mut tx).await {
         return Err((Handshake::SaslFailed, None));
     }
     Ok((rx, tx, origin))
+}
+
+/// Performs the TLS handshake. The client's certificate gives the principal only if it `identifies`
+/// the client. With SASL it does not, as in Kafka.
+async fn encrypt(conn: Conn, tls: &Tls, identifies: bool) -> Result<(Conn, Principal), Failure> {
+    let failed = |reason: String| (Handshake::TlsFailed, Some(reason.into()));
+    let (conn, info) = conn.accept_tls(tls.server()).await.map_err(|error| match error.is_silent_peer() {
+        true => (Handshake::Abandoned, None),
+        false => failed(error.to_string()),
+    })?;
+    let principal = if identifies { tls.principal(&info.peer_certificates) } else { Ok(Principal::ANONYMOUS) };
+    Ok((conn, principal.map_err(|error| failed(error.to_string()))?))
 }

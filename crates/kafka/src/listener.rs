@@ -4,6 +4,7 @@
 use ailurus_cluster::brokers;
 use ailurus_rt as rt;
 use ailurus_security::Protocol;
+use ailurus_security::tls::Tls;
 use ailurus_settings::{BrokerConfig, BrokerSettings, ListenerSetting};
 
 use crate::nodes::Endpoint;
@@ -18,6 +19,8 @@ pub struct ClientListener {
     pub protocol: Protocol,
     /// The broker's settings as of the start, with the overrides for this listener.
     pub config: BrokerConfig,
+    /// The certificates. Must be set before the server starts if the protocol has TLS.
+    pub tls: Option<Tls>,
     settings: BrokerSettings,
 }
 
@@ -32,6 +35,7 @@ impl ClientListener {
             index,
             protocol: Protocol::named(protocol).expect("the settings know the same protocols"),
             config: settings.of_listener(&endpoint.listener).config(),
+            tls: None,
             settings: settings.clone(),
             name: endpoint.listener,
         };

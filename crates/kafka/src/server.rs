@@ -44,7 +44,7 @@ impl KafkaServer {
         let (mut listeners, mut sockets, mut endpoints) = (Vec::new(), Vec::new(), Vec::new());
         for (index, BoundListener { listener, sockets: own, advertised }) in bound.into_iter().enumerate() {
             assert_eq!((listener.index, own.len()), (index, advertised.len()), "clients connect to every node");
-            assert!(!listener.protocol.has_tls(), "TLS needs certificates");
+            assert_eq!(listener.protocol.has_tls(), listener.tls.is_some(), "TLS needs certificates");
             listeners.push(Arc::new(listener));
             sockets.push(own);
             endpoints.push(advertised);

@@ -21,7 +21,7 @@ use crate::fault::Fault;
 use crate::flags::{Global, hidden_connection};
 use crate::memory;
 use crate::report::{Output, Progress, Section};
-use crate::session::{finish, on_one_shard};
+use crate::session::{client_config, finish, on_one_shard};
 use crate::start::cpus_usable;
 use crate::units::{show_bytes, show_time};
 
@@ -49,7 +49,8 @@ pub(crate) struct Doctor {
     /// afterwards.
     #[arg(long, value_name = "DIR", default_value = "ailurus-data", value_hint = clap::ValueHint::DirPath)]
     data_dir: PathBuf,
-    /// Address to which clients would connect. The test connects to it from this machine.
+    /// Address to which clients would connect, or several as in advertised.listeners. The test
+    /// connects from this machine, with the flags for TLS and SASL that other commands have.
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:9092")]
     advertise_kafka_addr: String,
     /// Do not test the disk.
@@ -89,9 +90,10 @@ fn finding(name: &'static str, verdict: Verdict, seen: impl Into<String>) -> Fin
 
 pub(crate) fn run(global: &Global, doctor: Doctor) -> ExitCode {
     let output = Output::new(global.format);
-    let timeout = global.timeout.min(Duration::from_secs(5));
+    let global = global.clone();
     finish(on_one_shard(async move || {
-        let findings = doctor.look(output, timeout).await;
+        let timeout = global.timeout.min(Duration::from_secs(5));
+        let findings = doctor.look(output, &ClientConfig { timeout, ..client_config(&global)? }).await;
         show(output, &findings)
     }))
 }
@@ -111,14 +113,16 @@ fn show(output: Output, findings: &[Finding]) -> Result<(), Fault> {
 }
 
 impl Doctor {
-    async fn look(&self, output: Output, timeout: Duration) -> Vec<Finding> {
+    async fn look(&self, output: Output, client: &ClientConfig) -> Vec<Finding> {
         let mut findings = vec![backend(), cpus(), clock(rt::unix_ms(), clock_source().await)];
         findings.extend(limits(&text("/proc/self/limits").await));
         findings.push(memory(memory::available(), &text("/proc/meminfo").await, cpus_usable()));
         if !self.no_disk {
             findings.extend(self.disk(output).await);
         }
-        findings.push(dial(&self.advertise_kafka_addr, timeout).await);
+        for listener in self.advertise_kafka_addr.split(',') {
+            findings.push(dial(listener.split_once("://").map_or(listener, |(_, address)| address), client).await);
+        }
         findings
     }
 
@@ -361,8 +365,9 @@ fn disk_findings(disk: &Disk) -> Vec<Finding> {
 
 /// Connects to the advertised address as clients would. If no broker listens there, opens a
 /// listener for the test.
-async fn dial(advertised: &str, timeout: Duration) -> Finding {
+async fn dial(advertised: &str, client: &ClientConfig) -> Finding {
     const NAME: &str = "advertised address";
+    let (timeout, bootstrap) = (client.timeout, vec![advertised.to_owned()]);
     let (host, port) = match address::parse(advertised) {
         Ok(parsed) => parsed,
         Err(error) => return finding(NAME, Verdict::Bad, error.to_string()),
@@ -382,7 +387,7 @@ async fn dial(advertised: &str, timeout: Duration) -> Finding {
         addr => format!("{advertised} ({addr})"),
     };
     if connects(addr, timeout).await {
-        let config = ClientConfig { bootstrap: vec![addr.to_string()], timeout, ..ClientConfig::default() };
+        let config = ClientConfig { bootstrap, ..client.clone() };
         return match Client::new(config).metadata(Some(&[]), false).await {
             Ok(metadata) => {
                 let seen = format!("a broker responds at {advertised}");
@@ -390,6 +395,9 @@ async fn dial(advertised: &str, timeout: Duration) -> Finding {
                     None => finding(NAME, Verdict::Good, seen),
                     Some(lost) => finding(NAME, Verdict::Bad, format!("{seen}, but it advertises {lost}")),
                 }
+            }
+            Err(error) if error.is_of_security() => {
+                finding(NAME, Verdict::Warn, format!("a listener with TLS or SASL responds, but {error}"))
             }
             Err(error) => finding(
                 NAME,
@@ -456,7 +464,7 @@ mod tests {
     fn an_unspecified_address_cannot_be_advertised() {
         on_one_shard(async || {
             for advertised in ["0.0.0.0:9092", "[::]:9092"] {
-                assert_eq!(dial(advertised, Duration::from_secs(1)).await.verdict, Verdict::Bad, "{advertised}");
+                assert_eq!(dial(advertised, &ClientConfig::default()).await.verdict, Verdict::Bad, "{advertised}");
             }
             Ok(())
         })

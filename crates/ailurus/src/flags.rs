@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 
+use crate::client_options::{SECURITY, SecurityFlags};
 use crate::report::Format;
 use crate::units;
 
@@ -34,6 +35,8 @@ pub(crate) struct Global {
         help_heading = CONNECTION
     )]
     pub(crate) timeout: Duration,
+    #[command(flatten)]
+    pub(crate) security: SecurityFlags,
     /// Output format.
     #[arg(long, value_enum, default_value = "table", global = true, help_heading = "Output")]
     pub(crate) format: Format,
@@ -47,11 +50,12 @@ pub(crate) struct Global {
 const CONNECTION: &str = "Connection";
 
 impl Global {
-    /// Returns the bootstrap addresses. `variable` is the value of AILURUS_BOOTSTRAP.
+    /// Returns the bootstrap addresses. `variable` is the value of AILURUS_BOOTSTRAP, or else of
+    /// the property `bootstrap.servers`.
     pub(crate) fn bootstrap(&self, variable: Option<String>) -> Vec<String> {
         match variable.filter(|addresses| !addresses.is_empty()) {
             _ if !self.bootstrap.is_empty() => self.bootstrap.clone(),
-            Some(addresses) => addresses.split(',').map(str::to_owned).collect(),
+            Some(addresses) => addresses.split(',').map(|address| address.trim().to_owned()).collect(),
             None => vec!["127.0.0.1:9092".to_owned()],
         }
     }
@@ -61,7 +65,8 @@ impl Global {
 /// to a broker use them, so that their help does not show these flags.
 pub(crate) fn hidden_connection() -> Vec<clap::Arg> {
     let global = Global::augment_args(clap::Command::new("global"));
-    let connection = global.get_arguments().filter(|flag| flag.get_help_heading() == Some(CONNECTION));
+    let connection =
+        global.get_arguments().filter(|flag| matches!(flag.get_help_heading(), Some(CONNECTION | SECURITY)));
     // Without the aliases, because `start` has a flag `--brokers` of its own.
     connection.map(|flag| flag.clone().hide(true).alias(None)).collect()
 }

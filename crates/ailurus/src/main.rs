@@ -10,7 +10,8 @@
 //!
 //! Reading order:
 //! - The argument parser: [`cli`].
-//! - Shared by all commands: [`flags`], [`fault`], [`report`], [`session`], [`consent`].
+//! - Shared by all commands: [`flags`], [`client_options`], [`fault`], [`report`], [`session`],
+//!   [`consent`].
 //! - The syntax of arguments: [`units`], [`position`], [`template`], [`message`], [`resolve`],
 //!   [`names`].
 //! - The commands: [`topic`] with [`damage`], [`group`], [`transaction`], [`produce`], [`consume`],
@@ -35,6 +36,7 @@ mod broken;
 mod certificates;
 mod cli;
 mod client_metrics;
+mod client_options;
 mod cluster;
 mod cluster_metrics;
 mod config;

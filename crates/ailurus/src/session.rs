@@ -20,17 +20,19 @@ pub(crate) struct Session {
     pub(crate) output: Output,
 }
 
-impl Session {
-    fn new(global: &Global) -> Session {
-        let variable = std::env::var_os("AILURUS_BOOTSTRAP");
-        let config = ClientConfig {
-            bootstrap: global.bootstrap(variable.map(|addresses| addresses.to_string_lossy().into_owned())),
-            client_id: "ailurus-cli".to_owned(),
-            timeout: global.timeout,
-            ..ClientConfig::default()
-        };
-        Session { client: Client::new(config), output: Output::new(global.format) }
-    }
+/// Returns the configuration of a command's client, from its flags, environment and file.
+pub(crate) fn client_config(global: &Global) -> Result<ClientConfig, Fault> {
+    let variable = |name: &str| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned());
+    let options = global.security.options(variable)?;
+    let bootstrap = variable("AILURUS_BOOTSTRAP").filter(|addresses| !addresses.is_empty());
+    Ok(ClientConfig {
+        bootstrap: global.bootstrap(bootstrap.or(options.get("bootstrap.servers").map(str::to_owned))),
+        client_id: options.get("client.id").unwrap_or("ailurus-cli").to_owned(),
+        timeout: global.timeout,
+        security: options.security()?,
+        probes_for_sasl: true,
+        ..ClientConfig::default()
+    })
 }
 
 /// Runs a command on one shard and returns its exit code.
@@ -39,7 +41,7 @@ where
     F: AsyncFnOnce(Session) -> Result<(), Fault> + Send + 'static,
 {
     finish(on_one_shard(async move || {
-        let session = Session::new(&global);
+        let session = Session { client: Client::new(client_config(&global)?), output: Output::new(global.format) };
         let client = session.client.clone();
         match verb(session).await {
             Ok(()) => Ok(()),

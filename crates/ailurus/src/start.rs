@@ -22,7 +22,7 @@ use crate::flags::{Global, hidden_connection};
 use crate::memory::{self, MemoryPlan, Part};
 use crate::report::{Output, print, tell};
 use crate::units::show_bytes;
-use crate::{dev_cluster, rescue, secrets, session, user};
+use crate::{client_options, dev_cluster, rescue, secrets, session, user};
 
 /// Environment variables with the prefix `AILURUS_` that are not settings.
 const NOT_SETTINGS: &[&str] =
@@ -206,7 +206,8 @@ impl Start {
         if let Some(file) = &self.config {
             load_file(&mut settings, file)?;
         }
-        for stranger in settings.load_environment(readable(environment)?, NOT_SETTINGS).map_err(wrong)? {
+        let others = [NOT_SETTINGS, &client_options::VARIABLES.map(|(name, _)| name)].concat();
+        for stranger in settings.load_environment(readable(environment)?, &others).map_err(wrong)? {
             tracing::warn!("{stranger} (ignored)");
         }
         self.check_addresses()?;

@@ -1,5 +1,5 @@
-//! Tests of connections: slow clients, closed clients, idle clients, connection limits, and a
-//! broker that stops while clients are connected.
+//! Tests of connections: slow clients, closed clients, idle clients, connection limits, a broker
+//! that stops while clients are connected, and commands that connect with TLS and SASL.
 #![allow(clippy::unwrap_used, reason = "tests")]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests look at the broker from outside")]
 
@@ -7,6 +7,8 @@ mod support;
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use ailurus_wire::api_versions::ApiVersionsRequest;
@@ -14,7 +16,7 @@ use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopi
 use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest};
 use ailurus_wire::{ErrorCode, encode_request};
 use support::client::{Client, FETCH, PRODUCE, batch, fetch, fetched, from, produce, produce_error};
-use support::{Broker, fresh, until};
+use support::{BINARY, Broker, failed_start, fresh, until};
 
 /// Returns a fetch that waits at the end of partitions 0 and 1 for records that do not arrive.
 fn long_poll(topic: &str) -> FetchRequest {
@@ -220,4 +222,105 @@ fn slow_clients_are_served_and_stopped_ones_disconnected() {
     let mut rest = Vec::new();
     let _end_or_reset = deaf.stream.read_to_end(&mut rest);
     assert!(rest.len() < ANSWERS * RECORD, "{} bytes were sent to who took none", rest.len());
+}
+
+/// Writes an authority to `NAME-ca.pem`, and for each of `subjects` a certificate with its key to
+/// `SUBJECT.pem`.
+fn write_certificates(dir: &Path, name: &str, subjects: &[&str]) {
+    let params = |name: &str| {
+        let mut params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+        params.distinguished_name.push(rcgen::DnType::CommonName, name);
+        (params, rcgen::KeyPair::generate().unwrap())
+    };
+    let (mut ca, key) = params(name);
+    ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    std::fs::write(dir.join(format!("{name}-ca.pem")), ca.self_signed(&key).unwrap().pem()).unwrap();
+    let issuer = rcgen::Issuer::new(ca, key);
+    for subject in subjects {
+        let (params, key) = params(subject);
+        let pem = params.signed_by(&key, &issuer).unwrap().pem() + &key.serialize_pem();
+        std::fs::write(dir.join(format!("{subject}.pem")), pem).unwrap();
+    }
+}
+
+const SECURED: &str = r#"
+listener.security.protocol.map=OPEN:PLAINTEXT,CERTS:SSL,USERS:SASL_SSL,CONTROLLER:PLAINTEXT
+controller.listener.names=CONTROLLER
+inter.broker.listener.name=OPEN
+ssl.keystore.location=DIR/broker.pem
+listener.name.certs.ssl.truststore.location=DIR/good-ca.pem
+listener.name.certs.ssl.client.auth=required
+listener.name.certs.ssl.principal.mapping.rules=RULE:^CN=(ann)$/$1/
+sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512
+listener.name.users.plain.sasl.jaas.config=PlainLoginModule required user_bob="builder";
+sasl.bootstrap.user=admin
+sasl.bootstrap.password=builder
+"#;
+
+const CLIENT: &str = r#"
+security.protocol=SASL_SSL
+ssl.truststore.location=good-ca.pem
+sasl.mechanism=PLAIN
+sasl.jaas.config=PlainLoginModule required username="bob" password="builder";
+"#;
+
+/// The listener, the flags of a command, its exit code, and a part of its error.
+const ATTEMPTS: &[(&str, &str, i32, &str)] = &[
+    ("OPEN", "", 0, ""),
+    ("OPEN", "--tls-ca good-ca.pem", 3, "without TLS"),
+    ("OPEN", "--sasl-user admin --sasl-password-file right", 1, "does not use SASL"),
+    ("CERTS", "--tls-ca good-ca.pem --tls-cert ann.pem", 0, ""),
+    ("CERTS", "", 1, "requires TLS"),
+    ("CERTS", "--tls-ca good-ca.pem", 1, "certificate"),
+    ("CERTS", "--tls-ca evil-ca.pem --tls-cert ann.pem", 1, "certificate"),
+    ("CERTS", "--tls-ca good-ca.pem --tls-cert eve.pem", 1, "certificate"),
+    ("CERTS", "--tls-ca good-ca.pem --tls-cert unmapped.pem", 3, "the broker's log"),
+    ("USERS", "--tls-ca good-ca.pem --sasl-user admin --sasl-password-file right", 0, ""),
+    ("USERS", "--command-config client.properties", 0, ""),
+    ("USERS", "--command-config client.properties --sasl-password-file wrong", 1, "authentication at"),
+    ("USERS", "--command-config client.properties --sasl-mechanism SCRAM-SHA-256", 1, "only PLAIN, SCRAM-SHA-512"),
+    ("USERS", "--tls-ca good-ca.pem", 1, "requires SASL with PLAIN, SCRAM-SHA-512"),
+];
+
+#[test]
+fn commands_connect_through_each_kind_of_listener() {
+    let dir = fresh("connections-listeners");
+    std::fs::create_dir_all(&dir).unwrap();
+    write_certificates(&dir, "good", &["broker", "ann", "unmapped"]);
+    write_certificates(&dir, "evil", &["eve"]);
+    let secured = SECURED.replace("DIR", dir.to_str().unwrap());
+    let files =
+        [("server.properties", &*secured), ("client.properties", CLIENT), ("right", "builder\n"), ("wrong", "x")];
+    files.iter().for_each(|(name, text)| std::fs::write(dir.join(name), text).unwrap());
+    let listeners = "listeners=OPEN://127.0.0.1:0,CERTS://127.0.0.1:0,USERS://127.0.0.1:0,CONTROLLER://:1";
+    let config = dir.join("server.properties");
+    let broker = Broker::start(&dir.join("data"), &["-c", config.to_str().unwrap(), "--set", listeners]);
+    for (listener, flags, code, part) in ATTEMPTS {
+        let mut all = broker.banner["listeners"].as_array().unwrap().iter();
+        let address = all.find(|it| it["name"] == *listener).unwrap()["advertised"].as_str().unwrap();
+        let mut command = Command::new(BINARY);
+        let output = command.current_dir(&dir).args(["cluster", "info", "-b", address]).args(flags.split_whitespace());
+        let output = output.output().unwrap();
+        let (told, error) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+        assert!(output.status.code() == Some(*code) && error.contains(part), "{listener} {flags}: {output:?}");
+        assert!(*code != 0 || told.contains(address.rsplit_once(':').unwrap().1), "{listener}: {told}");
+    }
+    let failures = r#"ailurus_handshakes_total{listener="CERTS",outcome="tls_failed"} 5"#;
+    until("the failures are counted", || broker.get("/metrics").contains(failures));
+    broker.out(&["config", "alter", "broker", "all", "--set", "listener.name.open.max.connections=0"]);
+    until("the listener is closed", || !broker.run(&["cluster", "info"], "").status.success());
+}
+
+#[test]
+fn listeners_that_cannot_be_served_stop_the_start() {
+    let cases = [
+        ("listeners=SSL://127.0.0.1:0", "ssl.keystore"),
+        ("listeners=SSL://127.0.0.1:20001,PLAINTEXT://127.0.0.1:20002 shard.direct=true", "SSL needs 2 ports"),
+        ("security.inter.broker.protocol=SSL cluster.listener=127.0.0.1:0", "between brokers"),
+    ];
+    for (settings, part) in cases {
+        let words: Vec<&str> = settings.split(' ').flat_map(|setting| ["--set", setting]).collect();
+        let (code, said) = failed_start(&fresh("connections-refused"), &words);
+        assert!(code == 64 && said.contains(part), "{settings}: {code} {said}");
+    }
 }

@@ -2,6 +2,7 @@
 //! coordinators, and retries until a deadline.
 
 use std::cell::{Cell, RefCell};
+use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use crate::connection::Connection;
 use crate::error::check;
 use crate::interceptor::{HeldRequest, Interceptor};
 use crate::metadata::{Cache, Metadata, TopicMetadata};
-use crate::{ClientError, address};
+use crate::{ClientError, Security, address};
 
 /// Configuration of a client.
 #[derive(Clone, Debug)]
@@ -34,6 +35,13 @@ pub struct ClientConfig {
     pub retry_pause: Duration,
     /// The largest response that the client accepts, in bytes.
     pub frame_max: usize,
+    /// TLS and SASL.
+    pub security: Security,
+    /// Whether the client sends nothing to a broker during a throttle time (KIP-219).
+    pub honors_throttle: bool,
+    /// Whether the client asks a broker that has closed a new connection whether it requires SASL.
+    /// This gives people a better error than a timeout.
+    pub probes_for_sasl: bool,
 }
 
 impl Default for ClientConfig {
@@ -45,6 +53,9 @@ impl Default for ClientConfig {
             connect_timeout: Duration::from_secs(5),
             retry_pause: Duration::from_millis(50),
             frame_max: 128 << 20,
+            security: Security::default(),
+            honors_throttle: true,
+            probes_for_sasl: false,
         }
     }
 }
@@ -241,9 +252,25 @@ impl Client {
         }
         let has_alternative = self.0.config.bootstrap.len() > 1 || self.0.cache.borrow().brokers.len() > 1;
         if has_alternative && is_answered_promptly(R::API) && connection.is_idle() {
-            return connection.call_within(self.0.config.timeout / 3, version, request).await;
+            let response = connection.call_within(self.0.config.timeout / 3, version, request).await;
+            return self.explained(&connection, response).await;
         }
-        connection.call(version, request).await
+        let response = connection.call(version, request).await;
+        self.explained(&connection, response).await
+    }
+
+    /// Replaces the loss of a connection by its cause, if that is a missing login.
+    async fn explained<T>(&self, connection: &Connection, outcome: Result<T, ClientError>) -> Result<T, ClientError> {
+        let config = &self.0.config;
+        let is_suspect = config.probes_for_sasl && config.security.login.is_none() && !connection.has_served();
+        if !is_suspect || !matches!(outcome, Err(ClientError::Lost { .. })) {
+            return outcome;
+        }
+        let (host, addr) = connection.address();
+        let probe = async { self.open(host, addr).await.ok()?.required_mechanisms().await };
+        let Ok(Some(mechanisms)) = rt::timeout(config.connect_timeout, Box::pin(probe)).await else { return outcome };
+        let why = format!("this listener requires SASL with {mechanisms}");
+        Err(ClientError::Authentication { peer: addr.to_string(), why })
     }
 
     /// Like [`Client::call`], for a request that brokers do not advertise. A broker that does not
@@ -254,7 +281,8 @@ impl Client {
         version: i16,
         request: &R,
     ) -> Result<R::Response, ClientError> {
-        self.connection(target).await?.call(version, request).await
+        let connection = self.connection(target).await?;
+        self.explained(&connection, connection.call(version, request).await).await
     }
 
     /// Sends a request that is never answered (Produce with acks=0).
@@ -356,7 +384,16 @@ impl Client {
         Ok(metadata)
     }
 
+    /// Returns the connection to `target`, once a request may be sent on it.
     async fn connection(&self, target: Target<'_>) -> Result<Rc<Connection>, ClientError> {
+        let connection = self.route(target).await?;
+        if self.0.config.honors_throttle {
+            connection.until_unthrottled().await;
+        }
+        Ok(connection)
+    }
+
+    async fn route(&self, target: Target<'_>) -> Result<Rc<Connection>, ClientError> {
         match target {
             Target::Any => self.any().await,
             Target::Node(id) => self.node(id).await,
@@ -447,6 +484,7 @@ impl Client {
                     self.0.bootstrapped.replace(Some(connection.clone()));
                     return Ok(connection);
                 }
+                Err(error) if error.is_of_security() => return Err(error),
                 Err(ClientError::Lost { why, .. }) => last = why,
                 Err(error) => last = error.to_string(),
             }
@@ -489,9 +527,9 @@ impl Client {
         let mut last = ClientError::Address(format!("host `{host}` has no address"));
         for addr in address::resolve(host, port).await? {
             let config = &self.0.config;
-            let opening = Connection::open(addr, &config.client_id, config.frame_max);
-            last = match rt::timeout(config.connect_timeout, opening).await {
+            last = match rt::timeout(config.connect_timeout, Box::pin(self.open(host, addr))).await {
                 Ok(Ok(connection)) => return Ok(connection),
+                Ok(Err(error)) if error.is_of_security() => return Err(error),
                 Ok(Err(error)) => error,
                 Err(_) => ClientError::Lost {
                     peer: addr.to_string(),
@@ -500,6 +538,11 @@ impl Client {
             };
         }
         Err(last)
+    }
+
+    async fn open(&self, host: &str, addr: SocketAddr) -> Result<Rc<Connection>, ClientError> {
+        let config = &self.0.config;
+        Connection::open(host, addr, &config.client_id, config.frame_max, &config.security).await
     }
 }
 

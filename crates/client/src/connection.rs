@@ -2,30 +2,39 @@
 //! to their callers by correlation id.
 
 use std::cell::{Cell, RefCell};
+use std::io;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::HashMap;
-use ailurus_base::sync::{Semaphore, oneshot};
+use ailurus_base::sync::{Semaphore, Units, oneshot};
 use ailurus_rt as rt;
+use ailurus_security::sasl::Login;
 use ailurus_wire::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use ailurus_wire::{
-    ApiKey, ErrorCode, LENGTH_BYTES, Request, Str, WireError, decode_response, encode_request, peek_correlation_id,
+    ApiKey, ErrorCode, LENGTH_BYTES, Request, Response, Str, WireError, decode_response, encode_request,
+    peek_correlation_id,
 };
 use bytes::{Buf, Bytes};
 
 use crate::ClientError;
 use crate::error::plain;
+use crate::security::{self, SaslChannel, Security};
 
 /// The software name sent to the broker (KIP-511).
 const SOFTWARE: &str = "ailurus";
+
+/// The first bytes of a TLS alert. As a length, they would announce a response of 336 MiB.
+const TLS_ALERT: [u8; 2] = [0x15, 0x03];
 
 /// A connection on which API versions have been negotiated. Dropping it closes the socket and fails
 /// all pending calls.
 pub(crate) struct Connection {
     peer: String,
+    /// The host name that was dialed, and the address that it resolved to.
+    address: (String, SocketAddr),
     client_id: Str,
     /// `None` while a write is in progress, and for ever after a write was dropped or failed,
     /// because the stream may end within a frame.
@@ -36,6 +45,13 @@ pub(crate) struct Connection {
     closer: rt::Closer,
     next_correlation: Cell<i32>,
     versions: RefCell<HashMap<i16, RangeInclusive<i16>>>,
+    login: Option<Login>,
+    /// The time from which the client must authenticate before its next request.
+    login_at: Cell<Option<rt::Instant>>,
+    /// The end of the latest throttle time.
+    throttled_until: Cell<rt::Instant>,
+    /// Whether the broker has answered a call.
+    has_served: Cell<bool>,
     _reader: rt::Task<()>,
 }
 
@@ -47,6 +63,8 @@ struct Waiting {
     heard_at: Cell<Option<rt::Instant>>,
     /// The reason why no more responses will arrive, once that is known.
     ended: RefCell<Option<String>>,
+    /// Whether that reason is a disagreement about TLS.
+    is_of_tls: Cell<bool>,
 }
 
 impl Waiting {
@@ -80,20 +98,28 @@ impl Drop for Slot<'_> {
 }
 
 impl Connection {
-    /// Connects to a broker and negotiates API versions. The caller limits the time.
+    /// Connects to a broker, negotiates API versions, and authenticates. The broker's certificate
+    /// must be valid for `host`. The caller limits the time.
     pub(crate) async fn open(
+        host: &str,
         addr: SocketAddr,
         client_id: &str,
         frame_max: usize,
+        security: &Security,
     ) -> Result<Rc<Connection>, ClientError> {
         let peer = addr.to_string();
-        let lost = |error: std::io::Error| ClientError::Lost { peer: peer.clone(), why: plain(&error) };
-        let (rx, tx) = rt::Conn::connect(addr).await.map_err(lost)?.split();
+        let lost = |error: io::Error| ClientError::Lost { peer: peer.clone(), why: plain(&error) };
+        let mut conn = rt::Conn::connect(addr).await.map_err(lost)?;
+        if let Some(tls) = &security.tls {
+            conn = conn.connect_tls(tls.clone(), host).await.map_err(|error| tls_failure(&peer, &error))?.0;
+        }
+        let (rx, tx) = conn.split();
         let closer = rx.closer();
         let waiting = Rc::new(Waiting::default());
         let reader = rt::spawn(rt::TaskClass::Kafka, read_answers(rx, waiting.clone(), frame_max));
         let connection = Rc::new(Connection {
             peer,
+            address: (host.to_owned(), addr),
             client_id: Str::from(client_id),
             tx: RefCell::new(Some(tx)),
             turn: Semaphore::new(1),
@@ -101,10 +127,40 @@ impl Connection {
             closer,
             next_correlation: Cell::new(0),
             versions: RefCell::default(),
+            login: security.login.clone(),
+            login_at: Cell::new(None),
+            throttled_until: Cell::new(rt::Instant::ZERO),
+            has_served: Cell::new(false),
             _reader: reader,
         });
         connection.negotiate().await?;
+        if let Some(login) = &connection.login {
+            let mut turn = connection.take_turn().await?;
+            turn.log_in(login).await?;
+            turn.end();
+        }
         Ok(connection)
+    }
+
+    pub(crate) fn address(&self) -> (&str, SocketAddr) {
+        (&self.address.0, self.address.1)
+    }
+
+    /// Returns whether the broker has answered a request after the beginning of the connection.
+    pub(crate) fn has_served(&self) -> bool {
+        self.has_served.get()
+    }
+
+    /// Waits for the end of the throttle time that the broker has told.
+    pub(crate) async fn until_unthrottled(&self) {
+        while rt::now() < self.throttled_until.get() {
+            rt::sleep(self.throttled_until.get() - rt::now()).await;
+        }
+    }
+
+    /// See [`security::required_mechanisms`]. The connection cannot be used afterwards.
+    pub(crate) async fn required_mechanisms(&self) -> Option<String> {
+        security::required_mechanisms(&mut self.take_turn().await.ok()?).await
     }
 
     pub(crate) fn peer(&self) -> &str {
@@ -142,7 +198,12 @@ impl Connection {
     /// Sends a request and waits for the response.
     pub(crate) async fn call<R: Request>(&self, version: i16, request: &R) -> Result<R::Response, ClientError> {
         let mut frame = self.exchange(version, request).await?;
-        let (_, response) = decode_response(&mut frame, version).map_err(|error| self.malformed(R::API, error))?;
+        let decoded = decode_response::<R::Response>(&mut frame, version);
+        let (_, response) = decoded.map_err(|error| self.malformed(R::API, error))?;
+        self.has_served.set(true);
+        if let Ok(throttle_ms @ 1..) = u64::try_from(response.throttle_time_ms()) {
+            self.throttled_until.update(|until| until.max(rt::now() + Duration::from_millis(throttle_ms)));
+        }
         Ok(response)
     }
 
@@ -176,13 +237,23 @@ impl Connection {
     }
 
     async fn exchange<R: Request>(&self, version: i16, request: &R) -> Result<Bytes, ClientError> {
+        self.exchange_by(version, request, async |frame| self.write(frame).await).await
+    }
+
+    /// Sends a request with `write`, and returns the frame of the response.
+    async fn exchange_by<R: Request>(
+        &self,
+        version: i16,
+        request: &R,
+        write: impl AsyncFnOnce(Vec<Bytes>) -> Result<(), ClientError>,
+    ) -> Result<Bytes, ClientError> {
         let correlation = self.correlation();
         let frame = encode_request(correlation, Some(&self.client_id), version, request);
         let frame = frame.map_err(|error| unwritable(R::API, error))?;
         let (tell, told) = oneshot::channel();
         self.waiting.slots.borrow_mut().insert(correlation, tell);
         let _slot = Slot { connection: self, correlation, sent_at: rt::now() };
-        self.write(frame).await?;
+        write(frame).await?;
         told.await.map_err(|_| self.lost())
     }
 
@@ -192,20 +263,23 @@ impl Connection {
         correlation
     }
 
+    /// Sends a frame. If the session is about to end, authenticates again first.
     pub(crate) async fn write(&self, frame: Vec<Bytes>) -> Result<(), ClientError> {
-        let _turn = self.turn.acquire(1).await;
+        let mut turn = self.take_turn().await?;
+        if let Some(login) = self.login.as_ref().filter(|_| self.login_at.get().is_some_and(|at| at <= rt::now())) {
+            Box::pin(turn.log_in(login)).await?;
+        }
+        turn.write(frame).await?;
+        turn.end();
+        Ok(())
+    }
+
+    async fn take_turn(&self) -> Result<Turn<'_>, ClientError> {
+        let _permit = self.turn.acquire(1).await;
         if self.waiting.ended.borrow().is_some() {
             return Err(self.lost());
         }
-        // The writer is taken out during the write, so that a write that is dropped halfway makes
-        // the connection unusable.
-        let Some(mut tx) = self.tx.take() else { return Err(self.lost()) };
-        if let Err(error) = tx.write(frame).await {
-            self.close(&plain(&error));
-            return Err(self.lost());
-        }
-        self.tx.replace(Some(tx));
-        Ok(())
+        Ok(Turn { connection: self, tx: self.tx.take().ok_or_else(|| self.lost())?, _permit })
     }
 
     async fn negotiate(&self) -> Result<(), ClientError> {
@@ -232,9 +306,11 @@ impl Connection {
 
     fn lost(&self) -> ClientError {
         let why = self.waiting.ended.borrow().clone();
-        ClientError::Lost {
-            peer: self.peer.clone(),
-            why: why.unwrap_or_else(|| "a request was sent only in part".to_owned()),
+        let (peer, why) = (self.peer.clone(), why.unwrap_or_else(|| "a request was sent only in part".to_owned()));
+        // With TLS 1.3, the client learns only from its first read that its certificate is refused.
+        match self.waiting.is_of_tls.get() && self.versions.borrow().is_empty() {
+            true => ClientError::Tls { peer, why },
+            false => ClientError::Lost { peer, why },
         }
     }
 
@@ -250,28 +326,82 @@ impl Drop for Connection {
     }
 }
 
+/// The exclusive right to write to a connection. The writer is taken out of the connection
+/// meanwhile, so that a write or a login that is dropped halfway makes the connection unusable.
+struct Turn<'a> {
+    connection: &'a Connection,
+    tx: rt::ConnTx,
+    _permit: Units,
+}
+
+impl Turn<'_> {
+    async fn write(&mut self, frame: Vec<Bytes>) -> Result<(), ClientError> {
+        self.tx.write(frame).await.map_err(|error| {
+            self.connection.close(&plain(&error));
+            self.connection.lost()
+        })
+    }
+
+    async fn log_in(&mut self, login: &Login) -> Result<(), ClientError> {
+        let connection = self.connection;
+        let again_at = security::log_in(self, login).await;
+        connection.login_at.set(again_at.inspect_err(|error| connection.close(&error.to_string()))?);
+        Ok(())
+    }
+
+    fn end(self) {
+        self.connection.tx.replace(Some(self.tx));
+    }
+}
+
+impl SaslChannel for Turn<'_> {
+    fn peer(&self) -> &str {
+        self.connection.peer()
+    }
+
+    async fn ask<R: Request>(&mut self, request: &R) -> Result<R::Response, ClientError> {
+        let connection = self.connection;
+        // In version 0 of the handshake, the tokens would follow without headers.
+        let version = connection.version(R::API, &(i16::from(R::API == ApiKey::SaslHandshake)..=i16::MAX))?;
+        let mut frame = connection.exchange_by(version, request, async |frame| self.write(frame).await).await?;
+        Ok(decode_response(&mut frame, version).map_err(|error| connection.malformed(R::API, error))?.1)
+    }
+}
+
+/// A handshake that the network has ended may succeed later. Other failures will be repeated.
+fn tls_failure(peer: &str, error: &rt::TlsError) -> ClientError {
+    let (peer, why) = (peer.to_owned(), error.to_string());
+    match error {
+        rt::TlsError::Io(_) | rt::TlsError::Unanswered | rt::TlsError::Abandoned => ClientError::Lost { peer, why },
+        _ => ClientError::Tls { peer, why },
+    }
+}
+
 fn unwritable(api: ApiKey, error: WireError) -> ClientError {
     ClientError::Malformed { what: format!("the {api} request"), error }
 }
 
 async fn read_answers(mut rx: rt::ConnRx, waiting: Rc<Waiting>, frame_max: usize) {
-    let why = loop {
+    let error = loop {
         match read_frame(&mut rx, frame_max).await {
             Ok(frame) => deliver(&waiting, frame),
-            Err(why) => break why,
+            Err(error) => break error,
         }
     };
-    waiting.end(why);
+    waiting.is_of_tls.set(error.kind() == io::ErrorKind::InvalidData);
+    waiting.end(plain(&error));
 }
 
-async fn read_frame(rx: &mut rt::ConnRx, frame_max: usize) -> Result<Bytes, String> {
-    let ended = || "the broker closed the connection".to_owned();
-    let broken = |error: std::io::Error| plain(&error);
-    let mut head = rx.read(LENGTH_BYTES).await.map_err(broken)?.ok_or_else(ended)?;
-    let length = head.get_i32();
-    let length = usize::try_from(length).ok().filter(|length| (4..=frame_max).contains(length));
-    let length = length.ok_or_else(|| "the response is not in Kafka's protocol; is this the Kafka port?".to_owned())?;
-    rx.read(length).await.map_err(broken)?.ok_or_else(ended)
+/// Reads a response. An error of the kind `InvalidData` is a disagreement about TLS.
+async fn read_frame(rx: &mut rt::ConnRx, frame_max: usize) -> io::Result<Bytes> {
+    let ended = || io::Error::other("the broker closed the connection");
+    let mut head = rx.read(LENGTH_BYTES).await?.ok_or_else(ended)?;
+    if head.starts_with(&TLS_ALERT) {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "this listener requires TLS"));
+    }
+    let length = usize::try_from(head.get_i32()).ok().filter(|length| (4..=frame_max).contains(length));
+    let foreign = || io::Error::other("the response is not in Kafka's protocol; is this the Kafka port?");
+    rx.read(length.ok_or_else(foreign)?).await?.ok_or_else(ended)
 }
 
 fn deliver(waiting: &Waiting, frame: Bytes) {

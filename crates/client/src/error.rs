@@ -24,6 +24,22 @@ pub enum ClientError {
         /// The reason, from the operating system or the protocol.
         why: String,
     },
+    /// The client and the broker do not agree on TLS, or on a certificate.
+    #[error("TLS with {peer} failed: {why}")]
+    Tls {
+        /// The broker's address.
+        peer: String,
+        /// The reason.
+        why: String,
+    },
+    /// The broker does not accept the client's login, or requires one.
+    #[error("authentication at {peer} failed: {why}")]
+    Authentication {
+        /// The broker's address.
+        peer: String,
+        /// The reason, usually from the broker.
+        why: String,
+    },
     /// The operation did not finish within its time limit.
     #[error("{what} took longer than {}{}", seconds(*after), last.as_ref().map(|last| format!("; the last attempt failed: {last}")).unwrap_or_default())]
     Timeout {
@@ -133,6 +149,12 @@ impl ClientError {
         }
     }
 
+    /// Returns whether the connection failed because of the client's [`crate::Security`]. Other
+    /// brokers would refuse it, too.
+    pub fn is_of_security(&self) -> bool {
+        matches!(self, ClientError::Tls { .. } | ClientError::Authentication { .. })
+    }
+
     /// Returns whether the error suggests that the cached leaders and coordinators are out of date.
     pub(crate) fn is_stale(&self) -> bool {
         match self.code() {
@@ -140,6 +162,7 @@ impl ClientError {
                 code,
                 ErrorCode::NotLeaderOrFollower
                     | ErrorCode::LeaderNotAvailable
+                    | ErrorCode::ListenerNotFound
                     | ErrorCode::UnknownTopicOrPartition
                     | ErrorCode::FencedLeaderEpoch
                     | ErrorCode::UnknownLeaderEpoch

@@ -1,7 +1,7 @@
 //! A small Kafka client built on `ailurus-rt`, for the command line and the simulator. It runs on
 //! one shard and needs no tokio.
 //!
-//! It is not a client library for applications: it has no security, and its batching is simple.
+//! It is not a client library for applications: its batching is simple.
 //! Within that scope it follows the Kafka protocol: it negotiates API versions with each broker,
 //! routes requests to partition leaders and coordinators, retries errors that Kafka calls retriable
 //! until a deadline, and produces idempotently or in transactions.
@@ -17,8 +17,8 @@
 //!
 //! # Reading order
 //!
-//! Start with [`error`], [`address`], `connection` (one socket with many concurrent requests),
-//! `client` (routing and retries) and `metadata`. The operations follow: `offsets`,
+//! Start with [`error`], [`address`], `security`, `connection` (one socket with many concurrent
+//! requests), `client` (routing and retries) and `metadata`. The operations follow: `offsets`,
 //! `producer` with `partitioner`, `fetcher`, [`admin`], [`quotas`], [`damage`], [`groups`] (managing
 //! groups without being a member), [`member`] with [`assignor`] and `consumer_member` (membership
 //! with the two group protocols), `transactional` (the transactional producer) and [`transactions`]
@@ -43,6 +43,7 @@ mod partitioner;
 mod producer;
 pub mod quotas;
 mod replicas;
+mod security;
 pub mod share_groups;
 mod transactional;
 pub mod transactions;
@@ -56,4 +57,5 @@ pub use member::{Member, MemberConfig, Sign};
 pub use metadata::{Broker, Metadata, PartitionMetadata, TopicMetadata};
 pub use offsets::{FoundOffset, Isolation, When};
 pub use producer::{Delivered, Producer, ProducerConfig, ProducerRecord, no_partition};
+pub use security::Security;
 pub use transactional::{TransactionVersion, TransactionalConfig, TransactionalProducer};

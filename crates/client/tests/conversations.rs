@@ -427,3 +427,18 @@ fn a_connection_without_responses_is_replaced() {
         assert_eq!(client.metadata(None, false).await.unwrap().topics.len(), 1);
     });
 }
+
+#[test]
+fn no_request_is_sent_during_a_throttle_time() {
+    let script: Script = Arc::new(|_, header, _| match header.api() {
+        Some(ApiKey::ApiVersions) => versions(&header),
+        _ => reply(&header, &MetadataResponse { throttle_time_ms: 2000, ..Default::default() }),
+    });
+    with_simulated_broker(script, async |client| {
+        let begun = rt::now();
+        for seconds in [0, 2, 4] {
+            client.metadata(None, false).await.unwrap();
+            assert_eq!(begun.elapsed().as_secs(), seconds);
+        }
+    });
+}

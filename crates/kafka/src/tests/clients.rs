@@ -17,7 +17,8 @@ impl Clients {
     /// is dropped, its connection closes.
     pub(super) async fn call<R: Request>(&self, version: i16, request: &R) -> Result<R::Response, ClientError> {
         let idle = self.idle.borrow_mut().pop();
-        let client = idle.unwrap_or_else(|| Client::new(ClientConfig::default()));
+        let client =
+            idle.unwrap_or_else(|| Client::new(ClientConfig { honors_throttle: false, ..ClientConfig::default() }));
         let response = client.call_in(Target::Any, version..=version, request).await?;
         self.idle.borrow_mut().push(client);
         Ok(response)

@@ -3,8 +3,9 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ailurus_client::{Client, ClientConfig, Target};
+use ailurus_client::{Client, ClientConfig, Security, Target};
 use ailurus_rt::{self as rt, Conn, Lane};
+use ailurus_security::sasl::{Login, Mechanism};
 use ailurus_wire::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
 use ailurus_wire::describe_cluster::DescribeClusterRequest;
 use ailurus_wire::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
@@ -158,5 +159,25 @@ fn silent_connections_are_few_take_no_places_and_end() {
         assert!((3000..3500).contains(&begun.elapsed().as_millis()), "{:?}", begun.elapsed());
         assert_eq!(handshakes(broker, Handshake::TimedOut).await, 4);
         assert_eq!(broker.shards.local().unauthenticated_count(), 0);
+    });
+}
+
+#[test]
+fn the_client_authenticates_again_on_the_same_connection() {
+    const SETTINGS: &[(&str, &str)] = &[
+        LISTENERS,
+        SASL,
+        ("sasl.enabled.mechanisms", "PLAIN"),
+        ("listener.name.outside.plain.sasl.jaas.config", r#"PlainLoginModule required user_ann="secret";"#),
+        ("listener.name.outside.plain.connections.max.reauth.ms", "1000"),
+    ];
+    on_shards_with(2, SETTINGS, |broker| async move {
+        let security = Security { login: Some(Login::password(Mechanism::Plain, "ann", "secret")), tls: None };
+        let client = Client::new(ClientConfig { security, ..client("localhost", OUTSIDE).config().clone() });
+        for pause_ms in [300, 300, 300, 300, 300, 5000, 0] {
+            call(&client, 9, &all_topics()).await;
+            rt::sleep(Duration::from_millis(pause_ms)).await;
+        }
+        assert_eq!(handshakes(broker, Handshake::Succeeded).await, 1);
     });
 }

@@ -1,0 +1,85 @@
+//! The protection of a client's connections: TLS, and authentication with SASL.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ailurus_rt as rt;
+use ailurus_security::sasl::{ClientExchange, Login};
+use ailurus_security::tls::rustls;
+use ailurus_wire::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
+use ailurus_wire::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
+use ailurus_wire::{ErrorCode, Request, Str};
+
+use crate::ClientError;
+
+/// The part of a session, in percent, after which the client authenticates again (KIP-368). The
+/// rest allows for the time that a request takes to reach the broker.
+const SESSION_PERCENT_USED: u32 = 80;
+
+/// The protection of a client's connections. By default there is none.
+#[derive(Clone, Debug, Default)]
+pub struct Security {
+    /// If set, connections use TLS.
+    pub tls: Option<Arc<rustls::ClientConfig>>,
+    /// If set, the client authenticates with SASL.
+    pub login: Option<Login>,
+}
+
+/// A connection that carries only the requests of SASL for the moment.
+pub(crate) trait SaslChannel {
+    /// Returns the broker's address.
+    fn peer(&self) -> &str;
+
+    /// Sends a request and waits for the response.
+    async fn ask<R: Request>(&mut self, request: &R) -> Result<R::Response, ClientError>;
+}
+
+/// Authenticates with SASL. Returns the time at which this must be repeated, if the session ends.
+pub(crate) async fn log_in(channel: &mut impl SaslChannel, login: &Login) -> Result<Option<rt::Instant>, ClientError> {
+    let (peer, mechanism) = (channel.peer().to_owned(), login.mechanism().name());
+    let failed = |why: String| ClientError::Authentication { peer: peer.clone(), why };
+    let handshake = channel.ask(&SaslHandshakeRequest { mechanism: mechanism.into() }).await?;
+    why_refused(mechanism, &handshake).map_or(Ok(()), |why| Err(failed(why)))?;
+    let (mut exchange, mut token) = ClientExchange::start(login, rt::secret_bytes());
+    loop {
+        let sent_at = rt::now();
+        let response = channel.ask(&SaslAuthenticateRequest { auth_bytes: token.into() }).await?;
+        let SaslAuthenticateResponse { error_code, error_message, auth_bytes, session_lifetime_ms } = response;
+        if error_code.is_error() {
+            return Err(failed(error_message.as_deref().unwrap_or(error_code.message()).to_owned()));
+        }
+        match exchange.step(&auth_bytes).map_err(|failure| failed(failure.to_string()))? {
+            Some(next) => token = next,
+            None => return Ok(usable_time(session_lifetime_ms).map(|time| sent_at + time)),
+        }
+    }
+}
+
+/// Returns the time for which a session is used. `None` means for ever.
+fn usable_time(lifetime_ms: i64) -> Option<Duration> {
+    // A longer session is renewed early, which does no harm.
+    let lifetime_ms = u32::try_from(lifetime_ms.max(0)).unwrap_or(u32::MAX);
+    (lifetime_ms > 0).then(|| Duration::from_millis(lifetime_ms.into()) * SESSION_PERCENT_USED / 100)
+}
+
+fn why_refused(mechanism: &str, response: &SaslHandshakeResponse) -> Option<String> {
+    match response.error_code {
+        ErrorCode::None => None,
+        ErrorCode::IllegalSaslState => Some("this listener does not use SASL".to_owned()),
+        ErrorCode::UnsupportedSaslMechanism => {
+            Some(format!("this listener does not accept {mechanism}, only {}", listed(response)))
+        }
+        code => Some(code.message().to_owned()),
+    }
+}
+
+/// Returns the mechanisms that the listener requires, or `None` if it does not use SASL. The broker
+/// may close the connection afterwards.
+pub(crate) async fn required_mechanisms(channel: &mut impl SaslChannel) -> Option<String> {
+    let response = channel.ask(&SaslHandshakeRequest { mechanism: "NONE".into() }).await.ok()?;
+    (response.error_code == ErrorCode::UnsupportedSaslMechanism).then(|| listed(&response))
+}
+
+fn listed(response: &SaslHandshakeResponse) -> String {
+    response.mechanisms.iter().map(Str::as_str).collect::<Vec<_>>().join(", ")
+}

@@ -14,8 +14,10 @@ use std::time::Duration;
 
 use ailurus_rt::{self as rt, Conn, ConnRx, ConnTx};
 use ailurus_security::Principal;
+use ailurus_security::audit::Action;
 use ailurus_security::tls::Tls;
 
+use crate::audit::witness::Witness;
 use crate::liveness::Liveness;
 use crate::origin::Origin;
 use crate::sasl::opening::authenticate;
@@ -64,15 +66,29 @@ async fn steps(shard: Rc<KafkaShard>, mut conn: Conn, origin: Origin) -> Result<
     let listener = origin.listener();
     if listener.protocol.has_tls() {
         let tls = listener.tls.as_ref().expect("the server's start has checked it");
+        let encrypted = encrypt(conn, tls, !listener.protocol.has_sasl()).await;
+        if let Err((_, Some(reason))) = &encrypted {
+            audit(&shard, &origin, Some(reason));
+        }
         let principal;
-        (conn, principal) = encrypt(conn, tls, !listener.protocol.has_sasl()).await?;
+        (conn, principal) = encrypted?;
         origin.set_principal(principal);
+        if !origin.principal().is_anonymous() {
+            audit(&shard, &origin, None);
+        }
     }
     let (mut rx, mut tx) = conn.split();
     if listener.protocol.has_sasl() && !authenticate(&shard, &origin, &mut rx, &mut tx).await {
         return Err((Handshake::SaslFailed, None));
     }
     Ok((rx, tx, origin))
+}
+
+/// Records the outcome of a TLS handshake in the audit log.
+fn audit(shard: &KafkaShard, origin: &Origin, failure: Option<&str>) {
+    if let Some(recorder) = shard.recorder() {
+        Witness::new(recorder, origin, None).note(Action::Authentication { mechanism: "TLS", user: None, failure });
+    }
 }
 
 /// Performs the TLS handshake. The client's certificate gives the principal only if it `identifies`

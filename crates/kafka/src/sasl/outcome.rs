@@ -1,9 +1,11 @@
 //! Reports the end of an authentication.
 
 use ailurus_rt::log_excerpt;
+use ailurus_security::audit::Action;
 use ailurus_security::sasl::{Failure, Mechanism};
 
 use super::state::Counted;
+use crate::audit::witness::Witness;
 use crate::origin::Origin;
 use crate::shard::KafkaShard;
 
@@ -18,12 +20,20 @@ pub(super) fn report(shard: &KafkaShard, origin: &Origin, is_repeated: bool, out
     };
     shard.sasl().count(listener.index, event);
     let (host, mechanism) = (origin.address().ip(), mechanism.map_or("SASL", Mechanism::name));
+    // Only the name of a user that exists is logged. Any other name may be a password that was
+    // typed into the wrong field.
+    let user = session.claimed_user().filter(|_| outcome == Err(Failure::WrongPassword));
+    if let Some(recorder) = shard.recorder() {
+        let failure = outcome.err().map(|failure| failure.to_string());
+        Witness::new(recorder, origin, None).note(Action::Authentication {
+            mechanism,
+            user,
+            failure: failure.as_deref(),
+        });
+    }
     match outcome {
         Ok(()) => tracing::debug!(%host, mechanism, principal = %origin.principal(), "client authenticated"),
         Err(failure) => {
-            // Only the name of a user that exists is logged. Any other name may be a password that
-            // was typed into the wrong field.
-            let user = session.claimed_user().filter(|_| failure == Failure::WrongPassword);
             let user = user.map_or_else(String::new, |user| format!(" for user {}", log_excerpt(user)));
             shard.refusals().note(
                 host,

@@ -9,6 +9,9 @@ use ailurus_record::{BatchBuilder, Batches, Limits, records};
 use ailurus_rt as rt;
 use ailurus_rt::sim::World;
 use ailurus_security::audit::TOPIC;
+use ailurus_security::sasl::{Login, Mechanism};
+use ailurus_security::users::ScramHash;
+use ailurus_wire::alter_user_scram_credentials::{AlterUserScramCredentialsRequest, ScramCredentialUpsertion};
 use ailurus_wire::create_topics::{CreatableTopic, CreateTopicsRequest};
 use ailurus_wire::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use ailurus_wire::delete_topics::DeleteTopicsRequest;
@@ -20,6 +23,7 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 
 use super::fetch::fetch;
+use super::sasl::attempt;
 use super::trio::{Trio, on_three};
 use super::user::User;
 use super::{PORT, on_shards_with};
@@ -131,6 +135,40 @@ fn changes_are_recorded_with_details_and_without_secrets() {
         assert_eq!(steps(json!({ "details": { "set": { "pasword": "[hidden]" } } })), ["requested", "failed"]);
         assert!(!json!(log).to_string().contains("hunter2"));
         assert_eq!(count(&log, &json!({ "type": "started" })), 1);
+    });
+}
+
+#[test]
+fn users_and_their_logins_are_recorded_without_secrets() {
+    let settings = &[
+        ("audit.enable", "true"),
+        ("listeners", "PLAINTEXT://:9092,SASL_PLAINTEXT://:9093"),
+        ("sasl.enabled.mechanisms", "SCRAM-SHA-256"),
+    ];
+    on_shards_with(1, settings, |_| async {
+        let (hash, salt) = (ScramHash::Sha256, Bytes::from_static(b"sixteen bytes..."));
+        let salted_password = Bytes::copy_from_slice(&hash.salt_password("hunter2", &salt, 4096));
+        let (name, mechanism) = ("bob".into(), hash.code());
+        let upsertions = vec![ScramCredentialUpsertion { name, mechanism, iterations: 4096, salt, salted_password }];
+        ask(ALONE, "admin", 0, &AlterUserScramCredentialsRequest { upsertions, ..Default::default() }).await.unwrap();
+        for (user, password, is_right) in
+            [("bob", "hunter2", true), ("bob", "hunter3", false), ("hunter2", "bob", false)]
+        {
+            assert_eq!(attempt(Login::password(Mechanism::ScramSha256, user, password)).await.is_ok(), is_right);
+        }
+        pause(1).await;
+        let log = log(ALONE).await;
+        let details = json!({ "set": { "SCRAM-SHA-256": { "iterations": 4096 } }, "delete": [] });
+        let expected = [
+            json!({ "resource_type": "User", "resource": "bob", "details": details, "outcome": "succeeded" }),
+            json!({ "type": "authentication", "principal": "User:bob", "listener": "SASL_PLAINTEXT" }),
+            json!({ "mechanism": "SCRAM-SHA-256", "outcome": "failed", "user": "bob", "principal": null }),
+            json!({ "mechanism": "SCRAM-SHA-256", "outcome": "failed", "user": null }),
+        ];
+        for pattern in expected {
+            assert_eq!(count(&log, &pattern), 1, "{pattern}");
+        }
+        assert!(!json!(log).to_string().contains("hunter"));
     });
 }
 

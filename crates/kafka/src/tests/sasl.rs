@@ -106,7 +106,7 @@ fn plain(user: &str, password: &str) -> Login {
     Login::password(Mechanism::Plain, user, password)
 }
 
-async fn attempt(login: Login) -> Result<i64, ErrorCode> {
+pub(super) async fn attempt(login: Login) -> Result<i64, ErrorCode> {
     Wire::open().await.log_in(&login).await
 }
 

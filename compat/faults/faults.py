@@ -27,6 +27,8 @@ TOPIC, PARTITIONS = "faults", 6
 CLOCKS = "clocks"
 #: Small files and tails, so that a broker that was away must copy segments.
 SETTINGS = {
+    # Each broker has its own network namespace, so this program is not on its loopback address.
+    "admin.anonymous.access": "all",
     "offsets.topic.num.partitions": "4",
     "journal.file.bytes": str(1 << 20),
     "journal.max.bytes": str(4 << 20),

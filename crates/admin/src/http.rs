@@ -1,6 +1,7 @@
 //! Converts requests to responses without any I/O. [`need`] returns which data must be gathered,
 //! and [`answer`] builds the response from that data.
 
+use crate::access::Admission;
 use crate::metric::Family;
 use crate::text::{self, Format};
 
@@ -71,6 +72,30 @@ const INDEX: &str = "<!doctype html><title>Ailurus</title><h1>Ailurus</h1>\
 <ul><li><a href=\"/metrics\">/metrics</a> for Prometheus<li><a href=\"/healthz\">/healthz</a>\
 <li><a href=\"/livez\">/livez</a><li><a href=\"/safe-to-restart\">/safe-to-restart</a></ul>\n";
 
+const PATHS: [&str; 5] = ["/", "/metrics", "/healthz", "/livez", "/safe-to-restart"];
+
+/// Returns the path of a request if the server has it. Other paths are never recorded.
+pub(crate) fn known_path(request: Request<'_>) -> Option<&'static str> {
+    PATHS.into_iter().find(|path| *path == request.path)
+}
+
+/// Returns the response to a request that is not admitted, or `None` if it is.
+pub(crate) fn refusal(admission: Result<Admission, String>) -> Option<Response> {
+    let (status, text) = match admission {
+        Ok(Admission::Granted) => return None,
+        Ok(Admission::Unauthenticated) => (401, "Credentials are missing or wrong; see admin.anonymous.access.\n"),
+        Ok(Admission::Forbidden) => (403, "This needs the right to describe the cluster.\n"),
+        Err(_) => (503, "Credentials cannot be checked at the moment.\n"),
+    };
+    Some(Response { status, content_type: PLAIN, body: text.to_owned() })
+}
+
+/// Removes the number of shards and the reason of a failure from the response to a probe.
+pub(crate) fn for_stranger(probe: Response) -> Response {
+    let status = if probe.status == 200 { "ok" } else { "unavailable" };
+    Response { body: format!("{{\"status\":\"{status}\"}}\n"), ..probe }
+}
+
 /// Returns the data that a request needs. Only `GET` and `HEAD` requests of known paths need any.
 pub fn need(request: Request<'_>) -> Need {
     match (request.method, request.path) {
@@ -113,7 +138,7 @@ fn unavailable(content_type: &'static str, body: String) -> Response {
 fn answer_unaided(request: Request<'_>) -> Response {
     match (request.method, request.path) {
         ("GET" | "HEAD", "/") => Response { status: 200, content_type: HTML, body: INDEX.to_owned() },
-        (_, "/" | "/metrics" | "/healthz" | "/livez" | "/safe-to-restart") => {
+        _ if known_path(request).is_some() => {
             Response { status: 405, content_type: PLAIN, body: "Only GET and HEAD are served here.\n".to_owned() }
         }
         _ => Response { status: 404, content_type: PLAIN, body: "Not found. Try /metrics or /healthz.\n".to_owned() },

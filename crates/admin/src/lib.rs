@@ -10,21 +10,26 @@
 //!
 //! - [`answer`] is a pure function of the request and the data gathered for it.
 //! - If a shard does not reply in time, the response is a 503; the connection never hangs.
-//! - Data is gathered only for requests that need it.
+//! - Data is gathered only for requests that need it, and only after they were admitted.
+//! - A stranger learns only whether `/livez` and `/healthz` succeed.
 //! - Metrics are plain numbers per shard and are converted to text only for a scrape.
 //!
 //! # Reading order
 //!
 //! `metric` (the data that a source returns), `text` (its text formats), `http` (from request
-//! to response), `server` (the thread). [`download`] is the broker's only HTTP client.
+//! to response), `access` (credentials), `connections` (their limit), `server` (the thread).
+//! [`download`] is the broker's only HTTP client.
 
+mod access;
+mod connections;
 mod download;
 mod http;
 mod metric;
 mod server;
 mod text;
 
+pub use access::{Admission, Anonymous, Credentials, Visit};
 pub use download::download;
 pub use http::{Facts, Need, Request, Response, Verdict, answer, need};
 pub use metric::{Family, Histogram, Kind, Number, Sample};
-pub use server::{Admin, AdminError, Bound, Gather, Health, Probe, Source, Sources, Unanswered};
+pub use server::{Admin, AdminError, Bound, Gather, Guard, Health, Probe, Protection, Source, Sources, Unanswered};

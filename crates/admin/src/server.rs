@@ -1,11 +1,10 @@
 //! The admin thread: accepts HTTP connections and gathers the data that [`crate::http`] needs.
 //!
-//! Invariants: there are at most [`CONNECTIONS_MAX`] connections, each with a small buffer. Each
+//! Invariants: there are few connections (see `connections`), each with a small buffer. Each
 //! connection ends within [`REQUEST_TIMEOUT`], even if its client sends or reads slowly. Metrics
 //! are gathered for one request at a time. Clients of this port can therefore use only few file
 //! descriptors and little memory of the broker.
 
-use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::future::Future;
 use std::io;
@@ -14,27 +13,33 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use ailurus_security::tls::Tls;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
-use hyper::header::{ACCEPT, CONTENT_TYPE};
+use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Mutex, oneshot};
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::sync::{Mutex, Semaphore, oneshot};
+use tokio_rustls::TlsAcceptor;
 
-use crate::http::{Facts, Need, Request, Response, Verdict, answer, need};
+use crate::access::{Admission, Anonymous, Credentials, Visit};
+use crate::connections::{Connections, Peer};
+use crate::http::{Facts, Need, Request, Response, Verdict, answer, for_stranger, known_path, need, refusal};
 use crate::metric::Family;
 
 /// Time limit for gathering data. A scrape that took longer would overlap with the next one.
 const GATHER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The maximum number of connections. A new connection replaces the oldest one, so that clients
-/// that never finish their requests cannot block others. A request takes milliseconds, and few
-/// programs use this port.
-const CONNECTIONS_MAX: usize = 16;
+/// The time for which wrong credentials delay their response, and further checks for their address.
+const FAILURE_DELAY: Duration = Duration::from_millis(100);
+
+/// Number of requests whose credentials are being checked, including those whose clients have
+/// left. It bounds the work that strangers can queue on the shards.
+const CHECKS_MAX: usize = 8;
 
 /// Maximum time from accepting a connection to sending the last byte of the response. It is longer
 /// than [`GATHER_TIMEOUT`], to allow for slow networks.
@@ -58,6 +63,18 @@ pub type Health = Box<dyn Fn() -> Gather<u16> + Send + Sync>;
 /// A probe that explains its result.
 pub type Probe = Box<dyn Fn() -> Gather<Verdict> + Send + Sync>;
 
+/// Verifies the credentials and the right of a visit, and audits it.
+pub type Guard = Box<dyn Fn(Visit) -> Gather<Admission> + Send + Sync>;
+
+/// The protection of the listener.
+#[derive(Clone, Debug, Default)]
+pub struct Protection {
+    /// The addresses that need no credentials.
+    pub anonymous: Anonymous,
+    /// The certificates, if connections use TLS.
+    pub tls: Option<Tls>,
+}
+
 /// The error for a data source that did not answer. The text names the source and the reason.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{0}")]
@@ -73,6 +90,8 @@ pub struct Sources {
     pub liveness: Health,
     /// The source of `/safe-to-restart`.
     pub restart: Probe,
+    /// The guard of all paths except `/healthz` and `/livez`.
+    pub guard: Guard,
 }
 
 /// The reason why the admin server cannot start.
@@ -116,11 +135,12 @@ impl Bound {
 impl Admin {
     /// Starts the server on its own thread. Blocks until the server is ready, so it must be called
     /// at startup, before the shard has other work.
-    pub fn start(bound: Bound) -> Result<Admin, AdminError> {
+    pub fn start(bound: Bound, protection: Protection) -> Result<Admin, AdminError> {
         let (stop, stopped) = oneshot::channel();
         let (tell, told) = std::sync::mpsc::sync_channel(1);
         let Bound { listener, addr } = bound;
-        let shared = Arc::new(Shared { sources: OnceLock::new(), gathering: Mutex::new(()) });
+        let checks = Arc::new(Semaphore::new(CHECKS_MAX));
+        let shared = Arc::new(Shared { protection, checks, sources: OnceLock::new(), gathering: Mutex::new(()) });
         let for_thread = shared.clone();
         let thread = ailurus_rt::start_thread("admin", move || serve_thread(listener, for_thread, stopped, &tell))
             .map_err(AdminError::Thread)?;
@@ -173,6 +193,9 @@ fn serve_thread(listener: std::net::TcpListener, shared: Arc<Shared>, stopped: o
 
 /// State shared by all connections.
 struct Shared {
+    protection: Protection,
+    /// The places for [`CHECKS_MAX`] checks.
+    checks: Arc<Semaphore>,
     /// Empty while the broker starts.
     sources: OnceLock<Sources>,
     /// Held while metrics are gathered and converted to text. With many topics this takes
@@ -194,7 +217,7 @@ async fn serve(listener: TcpListener, shared: Arc<Shared>, mut stopped: oneshot:
         });
         match accepted.await {
             None => break,
-            Some(Ok((stream, _))) => connections.add(answer_one(stream, shared.clone())),
+            Some(Ok((stream, from))) => connections.add(from.ip(), |peer| converse(stream, peer, shared.clone())),
             Some(Err(error)) => {
                 tracing::debug!(%error, "cannot accept an admin connection; trying again");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -206,57 +229,88 @@ async fn serve(listener: TcpListener, shared: Arc<Shared>, mut stopped: oneshot:
     let _ = tokio::time::timeout(STOP_TIMEOUT, connections.ended()).await;
 }
 
-/// The open connections, the oldest first.
-#[derive(Default)]
-struct Connections {
-    tasks: JoinSet<()>,
-    by_age: VecDeque<AbortHandle>,
-}
-
-impl Connections {
-    fn add(&mut self, connection: impl Future<Output = ()> + Send + 'static) {
-        while self.tasks.try_join_next().is_some() {}
-        self.by_age.retain(|task| !task.is_finished());
-        if self.by_age.len() >= CONNECTIONS_MAX
-            && let Some(oldest) = self.by_age.pop_front()
-        {
-            oldest.abort();
-        }
-        self.by_age.push_back(self.tasks.spawn(connection));
-    }
-
-    async fn ended(mut self) {
-        while self.tasks.join_next().await.is_some() {}
-    }
-}
-
-/// Answers one request and closes the connection. A connection that stayed open would take the
-/// place of another client.
-async fn answer_one(stream: TcpStream, shared: Arc<Shared>) {
-    let service = service_fn(|request| {
-        let shared = shared.clone();
-        async move { Ok::<_, Infallible>(handle(&shared, request).await) }
-    });
-    let mut server = http1::Builder::new();
-    server.keep_alive(false).max_buf_size(BUFFER_BYTES);
-    let connection = server.serve_connection(TokioIo::new(stream), service);
-    match tokio::time::timeout(REQUEST_TIMEOUT, connection).await {
+/// Performs the TLS handshake if there is one, and serves the connection within the time limit.
+async fn converse(stream: TcpStream, peer: Peer, shared: Arc<Shared>) {
+    let served = async {
+        let Some(tls) = &shared.protection.tls else {
+            return answer_one(stream, &peer, Credentials::None, &shared).await;
+        };
+        let stream = TlsAcceptor::from(tls.server()).accept(stream).await?;
+        let credentials = match tls.principal(stream.get_ref().1.peer_certificates().unwrap_or_default()) {
+            Ok(principal) if principal.is_anonymous() => Credentials::None,
+            Ok(principal) => Credentials::Certificate(principal),
+            Err(_) => Credentials::Unusable,
+        };
+        answer_one(stream, &peer, credentials, &shared).await
+    };
+    match tokio::time::timeout(REQUEST_TIMEOUT, served).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::debug!(%error, "an admin connection failed"),
         Err(_) => tracing::debug!("an admin connection was closed because its client was too slow"),
     }
 }
 
-async fn handle(shared: &Shared, request: hyper::Request<Incoming>) -> hyper::Response<Full<Bytes>> {
+/// Answers one request and closes the connection. A connection that stayed open would take the
+/// place of another client.
+async fn answer_one(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    peer: &Peer,
+    of_connection: Credentials,
+    shared: &Shared,
+) -> io::Result<()> {
+    let service = service_fn(|request: hyper::Request<Incoming>| {
+        let header = request.headers().get(AUTHORIZATION);
+        let credentials = header.map_or_else(|| of_connection.clone(), |value| Credentials::parse(value.as_bytes()));
+        async move { Ok::<_, Infallible>(into_http(handle(shared, peer, credentials, request).await)) }
+    });
+    let mut server = http1::Builder::new();
+    server.keep_alive(false).max_buf_size(BUFFER_BYTES);
+    server.serve_connection(TokioIo::new(stream), service).await.map_err(io::Error::other)
+}
+
+async fn handle(shared: &Shared, peer: &Peer, credentials: Credentials, request: hyper::Request<Incoming>) -> Response {
     let accept = request.headers().get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let request = Request { method: request.method().as_str(), path: request.uri().path(), accept };
-    let need = need(request);
+    let (need, may_be_anonymous) = (need(request), shared.protection.anonymous.admits(peer.address));
+    // Orchestrators send probes without credentials, and restart a broker that refuses them.
+    let is_probe = matches!(need, Need::Liveness | Need::Health);
+    if !is_probe {
+        let path = known_path(request).unwrap_or("*");
+        let visit = Visit { address: peer.address, credentials, may_be_anonymous, path };
+        if let Some(refusal) = refusal(admit(shared, peer, visit).await) {
+            return refusal;
+        }
+    }
     let _gathering = if need == Need::Metrics { Some(shared.gathering.lock().await) } else { None };
     let facts = match shared.sources.get() {
         Some(sources) => gather(sources, need).await,
         None => while_starting(need),
     };
-    into_http(answer(request, facts))
+    let response = answer(request, facts);
+    if is_probe && !may_be_anonymous { for_stranger(response) } else { response }
+}
+
+/// Asks the guard about a visit. A visit without credentials does not depend on the answer, and is
+/// shown to the guard only to be audited.
+async fn admit(shared: &Shared, peer: &Peer, visit: Visit) -> Result<Admission, String> {
+    let by_address = if visit.may_be_anonymous { Admission::Granted } else { Admission::Unauthenticated };
+    let known = (visit.credentials == Credentials::None).then_some(by_address);
+    let Some(sources) = shared.sources.get() else { return known.ok_or_else(|| "the broker is starting".to_owned()) };
+    let turn = peer.turn.clone().lock_owned().await;
+    let place = shared.checks.clone().acquire_owned().await.expect("the semaphore is never closed");
+    let check = (sources.guard)(visit);
+    // This task keeps the turn and the place, even if the client leaves.
+    let check = tokio::spawn(async move {
+        let admission = check.await;
+        drop(place);
+        if known.is_none() && matches!(admission, Ok(Admission::Unauthenticated)) {
+            tokio::time::sleep(FAILURE_DELAY).await;
+        }
+        drop(turn);
+        admission
+    });
+    let checked = in_time("credentials", async { check.await.map_err(|error| Unanswered(error.to_string()))? }).await;
+    known.map_or(checked, Ok)
 }
 
 fn while_starting(need: Need) -> Facts {
@@ -297,11 +351,12 @@ async fn in_time<T>(what: &str, gathering: impl Future<Output = Result<T, Unansw
 }
 
 fn into_http(response: Response) -> hyper::Response<Full<Bytes>> {
-    hyper::Response::builder()
-        .status(response.status)
-        .header(CONTENT_TYPE, response.content_type)
-        .body(Full::new(Bytes::from(response.body)))
-        .expect("status and content type are constants")
+    let mut head = hyper::Response::builder().status(response.status).header(CONTENT_TYPE, response.content_type);
+    if response.status == 401 {
+        head = head.header(WWW_AUTHENTICATE, r#"Basic realm="Ailurus", charset="UTF-8""#);
+        head = head.header(WWW_AUTHENTICATE, r#"Bearer realm="Ailurus""#);
+    }
+    head.body(Full::new(Bytes::from(response.body))).expect("status and headers are constants")
 }
 
 #[cfg(test)]
@@ -311,6 +366,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
+    use crate::connections::CONNECTIONS_MAX;
 
     fn start(health: Health) -> Admin {
         start_with(
@@ -320,12 +376,25 @@ mod tests {
     }
 
     fn start_with(source: Source, health: Health) -> Admin {
+        start_protected(source, health, Protection::default())
+    }
+
+    fn start_protected(source: Source, health: Health, protection: Protection) -> Admin {
         let metrics = vec![("test", source)];
         let bound = Bound::bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        let admin = Admin::start(bound).unwrap();
+        let admin = Admin::start(bound, protection).unwrap();
         let liveness: Health = Box::new(|| Box::pin(async { Ok(2) }));
         let restart: Probe = Box::new(|| Box::pin(async { Ok(Verdict { is_ok: true, json: "{}".into() }) }));
-        admin.attach(Sources { metrics, health, liveness, restart });
+        let guard: Guard = Box::new(|visit| {
+            let admission = match visit.credentials {
+                Credentials::Bearer(token) if *token == "right" => Ok(Admission::Granted),
+                Credentials::Bearer(token) if *token == "weak" => Ok(Admission::Forbidden),
+                Credentials::Bearer(token) if *token == "late" => Err(Unanswered("shard 0 is gone".to_owned())),
+                _ => Ok(Admission::Unauthenticated),
+            };
+            Box::pin(std::future::ready(admission))
+        });
+        admin.attach(Sources { metrics, health, liveness, restart, guard });
         admin
     }
 
@@ -334,9 +403,13 @@ mod tests {
     }
 
     fn ask(addr: SocketAddr, path: &str) -> TcpStream {
+        ask_with(addr, path, "")
+    }
+
+    fn ask_with(addr: SocketAddr, path: &str, headers: &str) -> TcpStream {
         #[allow(clippy::disallowed_methods, reason = "a test speaks to the real socket")]
         let mut socket = TcpStream::connect(addr).unwrap();
-        write!(socket, "GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").unwrap();
+        write!(socket, "GET {path} HTTP/1.1\r\nhost: x\r\n{headers}connection: close\r\n\r\n").unwrap();
         socket
     }
 
@@ -360,6 +433,31 @@ mod tests {
         #[allow(clippy::disallowed_methods, reason = "a test speaks to the real socket")]
         let again = TcpStream::connect(addr);
         assert!(again.is_err(), "the port is closed after stop");
+    }
+
+    #[test]
+    fn a_stranger_learns_only_whether_the_probes_succeed() {
+        let scrapes = Arc::new(AtomicUsize::new(0));
+        let counted = scrapes.clone();
+        let source: Source = Box::new(move || {
+            counted.fetch_add(1, Ordering::Relaxed);
+            Box::pin(async { Ok(Vec::new()) })
+        });
+        let health: Health = Box::new(|| Box::pin(async { Err(Unanswered("shard 1 is gone".to_owned())) }));
+        let admin = start_protected(source, health, Protection { anonymous: Anonymous::None, tls: None });
+        let addr = admin.local_addr();
+        for path in ["/", "/metrics", "/safe-to-restart", "/else", "/livez/../metrics"] {
+            let reply = get(addr, path);
+            assert!(reply.starts_with("HTTP/1.1 401") && reply.contains("www-authenticate: Basic"), "{reply}");
+        }
+        assert!(get(addr, "/livez").ends_with("\r\n{\"status\":\"ok\"}\n"));
+        assert!(get(addr, "/healthz").ends_with("\r\n{\"status\":\"unavailable\"}\n"));
+        for (token, status) in [("wrong", 401), ("weak", 403), ("late", 503), ("right", 200)] {
+            let reply = reply(ask_with(addr, "/metrics", &format!("authorization: Bearer {token}\r\n")));
+            assert!(reply.starts_with(&format!("HTTP/1.1 {status}")) && !reply.contains("shard"), "{reply}");
+        }
+        assert_eq!(scrapes.load(Ordering::Relaxed), 1);
+        admin.stop();
     }
 
     #[test]

@@ -80,6 +80,7 @@ pub(crate) struct Banner {
     /// listener advertises.
     pub(crate) nodes: Vec<(i32, String)>,
     pub(crate) admin: Option<String>,
+    pub(crate) admin_has_tls: bool,
     pub(crate) cluster: String,
     /// The address to which other brokers connect.
     pub(crate) cluster_addr: String,
@@ -131,8 +132,9 @@ impl Banner {
             let nodes: Vec<String> = self.nodes.iter().map(|(id, address)| format!("{id} at {address}")).collect();
             line("direct", &format!("one node for each shard: {}", nodes.join(", ")));
         }
+        let scheme = if self.admin_has_tls { "https" } else { "http" };
         match &self.admin {
-            Some(admin) => line("admin", &format!("http://{admin}/metrics and /healthz")),
+            Some(admin) => line("admin", &format!("{scheme}://{admin}/metrics and /healthz")),
             None => line("admin", "off"),
         }
         line("cluster", &format!("{}, node {}", self.cluster, self.node));
@@ -196,6 +198,7 @@ mod tests {
             }],
             nodes: Vec::new(),
             admin: Some("127.0.0.1:9644".into()),
+            admin_has_tls: false,
             cluster: "abc".into(),
             cluster_addr: "127.0.0.1:7092".into(),
             cluster_on_loopback: true,

@@ -27,7 +27,7 @@ use crate::banner::{Banner, Files, ListenerLine, Mode};
 use crate::broken::{Broken, cannot_listen};
 use crate::certificates::Certificates;
 use crate::memory::{MemoryPlan, Part};
-use crate::{listeners, metrics, peering, secrets};
+use crate::{admin_guard, listeners, metrics, peering, secrets};
 
 /// Time that connections have to end when the broker stops.
 const GOODBYE: Duration = Duration::from_secs(3);
@@ -94,7 +94,9 @@ pub(crate) async fn prepare(plan: &Plan, rescue: Rescue) -> Result<Prepared, Bro
     sasl::startup::check(&settings).await.map_err(Broken::settings)?;
     let listeners = listeners::open(&settings, plan.mode, connections_max(plan), &certificates).await?;
     let admin = match &config.admin_listener {
-        Some(addr) => Some(Admin::start(listen_admin(addr).await?)?),
+        Some(addr) => {
+            Some(Admin::start(listen_admin(addr).await?, admin_guard::protection(&settings, &certificates).await?)?)
+        }
         None => None,
     };
     let peering = peering::prepare(config, listeners[0].sockets[0].local_addr(), &certificates, rescue).await?;
@@ -195,6 +197,7 @@ impl Broker {
             listeners: self.kafka.shards().local().listeners().iter().map(line).collect(),
             nodes: if nodes.is_direct() { told } else { Vec::new() },
             admin: self.admin.as_ref().map(|admin| admin.local_addr().to_string()),
+            admin_has_tls: plan.config.admin_tls_enable,
             cluster: cluster.cluster_id().to_owned(),
             node: cluster.node().0,
             shards: rt::active_shards(),

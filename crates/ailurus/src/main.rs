@@ -28,6 +28,7 @@ mod access;
 mod acl;
 mod acl_metrics;
 mod addresses;
+mod admin_guard;
 mod audit_metrics;
 mod balance;
 mod banner;

@@ -21,8 +21,8 @@ use ailurus_wire::ApiKey;
 use crate::certificates::Certificates;
 use crate::gather::gather;
 use crate::{
-    acl_metrics, audit_metrics, client_metrics, cluster_metrics, lag, listener_metrics, probes, quota_metrics,
-    sasl_metrics,
+    acl_metrics, admin_guard, audit_metrics, client_metrics, cluster_metrics, lag, listener_metrics, probes,
+    quota_metrics, sasl_metrics,
 };
 
 /// The first bucket of a histogram of times, up to 2^10 ns, about a microsecond.
@@ -128,6 +128,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, cer
         health: probes::serving(cluster),
         liveness: probes::liveness(cluster),
         restart: probes::restart(cluster),
+        guard: admin_guard::guard(kafka),
     }
 }
 

@@ -116,7 +116,8 @@ impl KafkaShard {
         *self.handle.get().expect("the handle is set before the first connection")
     }
 
-    pub(crate) fn cluster(&self) -> &Rc<Cluster> {
+    /// Returns this shard's view of the cluster.
+    pub fn cluster(&self) -> &Rc<Cluster> {
         &self.cluster
     }
 

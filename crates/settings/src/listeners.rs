@@ -103,7 +103,8 @@ pub(crate) fn check(settings: &BrokerSettings, config: &BrokerConfig) -> Result<
         return Err(config.no_such_listener("inter.broker.listener.name", name));
     }
     let names = || config.listeners.iter().map(|it| &it.listener).chain(&config.controller_listener_names);
-    let is_astray = |it: &Override<'_>| !names().any(|name| it.concerns(name));
+    let is_astray =
+        |it: &Override<'_>| !(names().any(|name| it.concerns(name)) || config.admin_tls_enable && it.concerns("admin"));
     match settings.fixed_names().filter_map(Override::parse).find(is_astray) {
         Some(astray) => Err(config.no_such_listener(astray.name, &astray.scope.to_ascii_uppercase())),
         None => Ok(()),

@@ -1,0 +1,129 @@
+//! Decides which requests need credentials, and reads the credentials. The binary verifies them.
+
+use std::net::IpAddr;
+
+use ailurus_security::Principal;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use zeroize::Zeroizing;
+
+/// The addresses from which requests need no credentials: `admin.anonymous.access`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Anonymous {
+    /// No address.
+    None,
+    /// The loopback addresses.
+    #[default]
+    Loopback,
+    /// Every address.
+    All,
+}
+
+impl Anonymous {
+    /// Returns the choice for a value of the setting. An unknown value opens nothing.
+    pub fn named(name: &str) -> Anonymous {
+        match name {
+            "loopback" => Anonymous::Loopback,
+            "all" => Anonymous::All,
+            _ => Anonymous::None,
+        }
+    }
+
+    pub(crate) fn admits(self, address: IpAddr) -> bool {
+        match self {
+            Anonymous::None => false,
+            Anonymous::Loopback => address.to_canonical().is_loopback(),
+            Anonymous::All => true,
+        }
+    }
+}
+
+/// The proof of identity in a request. It has no `Debug` output, because it contains secrets.
+#[derive(Clone, PartialEq, Eq)]
+pub enum Credentials {
+    /// The request has none.
+    None,
+    /// A user and a password (RFC 7617).
+    Basic(String, Zeroizing<String>),
+    /// A token (RFC 6750).
+    Bearer(Zeroizing<String>),
+    /// The principal of a certificate that the TLS handshake has verified.
+    Certificate(Principal),
+    /// The header `Authorization` cannot be read, or no rule maps the certificate to a principal.
+    Unusable,
+}
+
+impl Credentials {
+    /// Reads the value of the header `Authorization`.
+    pub(crate) fn parse(header: &[u8]) -> Credentials {
+        let parsed = || {
+            let (scheme, value) = str::from_utf8(header).ok()?.trim().split_once(' ')?;
+            if scheme.eq_ignore_ascii_case("Bearer") {
+                return Some(Credentials::Bearer(value.trim().to_owned().into()));
+            }
+            let pair =
+                Zeroizing::new(STANDARD.decode(value.trim()).ok().filter(|_| scheme.eq_ignore_ascii_case("Basic"))?);
+            let (user, password) = str::from_utf8(&pair).ok()?.split_once(':')?;
+            Some(Credentials::Basic(user.to_owned(), password.to_owned().into()))
+        };
+        parsed().unwrap_or(Credentials::Unusable)
+    }
+}
+
+/// A request that is not a probe, as far as its admission depends on it.
+pub struct Visit {
+    /// The client's address.
+    pub address: IpAddr,
+    /// The client's proof of identity.
+    pub credentials: Credentials,
+    /// Whether the address is admitted without credentials.
+    pub may_be_anonymous: bool,
+    /// The path if the server has it, and otherwise `*`.
+    pub path: &'static str,
+}
+
+/// The decision about a [`Visit`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Admission {
+    /// The request is served.
+    Granted,
+    /// The credentials are missing or wrong.
+    Unauthenticated,
+    /// The principal lacks the right to describe the cluster.
+    Forbidden,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_loopback_addresses_are_admitted_by_default() {
+        let cases = [
+            ("127.0.0.1", true),
+            ("::1", true),
+            ("::ffff:127.0.0.2", true),
+            ("10.0.0.1", false),
+            ("::ffff:10.0.0.1", false),
+        ];
+        for (address, is_admitted) in cases {
+            assert_eq!(Anonymous::default().admits(address.parse().unwrap()), is_admitted, "{address}");
+        }
+    }
+
+    #[test]
+    fn credentials_are_read_from_the_header() {
+        let cases: [(&[u8], _); 7] = [
+            (b"Basic YTpiOmM=", Credentials::Basic("a".into(), "b:c".to_owned().into())),
+            (b"bearer  x.y.z", Credentials::Bearer("x.y.z".to_owned().into())),
+            (b"Basic YQ==", Credentials::Unusable),
+            (b"Basic !", Credentials::Unusable),
+            (b"Digest YTpiOmM=", Credentials::Unusable),
+            (b"Bearer \xff", Credentials::Unusable),
+            (b"", Credentials::Unusable),
+        ];
+        for (header, expected) in cases {
+            assert!(Credentials::parse(header) == expected, "{header:?}");
+        }
+    }
+}

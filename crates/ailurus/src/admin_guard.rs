@@ -1,0 +1,103 @@
+//! Verifies the credentials of admin HTTP requests as the Kafka listeners do, checks their right,
+//! and audits both. Monitoring must work while the audit log is stalled, so nothing waits for it.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use ailurus_admin::{Admission, Anonymous, Credentials, Guard, Protection, Visit};
+use ailurus_kafka::KafkaShard;
+use ailurus_kafka::sasl::verify;
+use ailurus_rt::{Outside, Sharded};
+use ailurus_security::Principal;
+use ailurus_security::acl::{CLUSTER_NAME, Caller, Operation, ResourceType};
+use ailurus_security::audit::{Action, Actor, Event, Verdict};
+use ailurus_security::sasl::Failure;
+use ailurus_settings::BrokerSettings;
+
+use crate::broken::Broken;
+use crate::certificates::Certificates;
+use crate::gather::ask_first;
+
+/// The name of the admin listener in settings, logs and audit records.
+const LISTENER: &str = "admin";
+
+/// Returns the protection that the settings ask for, and loads its certificates.
+pub(crate) async fn protection(settings: &BrokerSettings, certificates: &Certificates) -> Result<Protection, Broken> {
+    let config = settings.of_listener(LISTENER).config();
+    let tls = match config.admin_tls_enable {
+        true => Some(certificates.open(LISTENER, &config, &[]).await.map_err(Broken::settings)?),
+        false => None,
+    };
+    Ok(Protection { anonymous: Anonymous::named(&config.admin_anonymous_access), tls })
+}
+
+/// Returns the guard of the admin server. Must be called on a shard.
+pub(crate) fn guard(kafka: Sharded<KafkaShard>) -> Guard {
+    let outside = Outside::get();
+    Box::new(move |visit| {
+        let visit = Arc::new(visit);
+        ask_first(outside.clone(), kafka, async move |shard: Rc<KafkaShard>| admit(&shard, &visit).await)
+    })
+}
+
+async fn admit(shard: &KafkaShard, visit: &Visit) -> Admission {
+    let (principal, verdict) = match &visit.credentials {
+        Credentials::None if visit.may_be_anonymous => (Principal::ANONYMOUS, Verdict::Allowed),
+        Credentials::None => (Principal::ANONYMOUS, Verdict::Denied),
+        _ => {
+            let Some(principal) = authenticate(shard, visit).await else { return Admission::Unauthenticated };
+            let verdict =
+                authorize(shard, Caller { principal: principal.as_str(), host: visit.address.to_canonical() });
+            (principal, verdict)
+        }
+    };
+    let action = Action::Authorization(Operation::Describe, ResourceType::Cluster, CLUSTER_NAME, verdict);
+    record(shard, visit, &principal, action);
+    match verdict {
+        Verdict::Allowed | Verdict::WouldDeny => Admission::Granted,
+        Verdict::Denied if principal.is_anonymous() => Admission::Unauthenticated,
+        Verdict::Denied => Admission::Forbidden,
+    }
+}
+
+async fn authenticate(shard: &KafkaShard, visit: &Visit) -> Option<Principal> {
+    let (mechanism, claimed, outcome) = match &visit.credentials {
+        Credentials::Basic(user, password) => {
+            let checked = verify::stored_password(shard, visit.address, user, password).await;
+            ("Basic", Some(user.as_str()), checked.map(|()| Principal::user(user)))
+        }
+        Credentials::Bearer(token) => {
+            ("Bearer", None, verify::token(shard, token).await.map(|grant| Principal::user(&grant.user)))
+        }
+        Credentials::Certificate(principal) => ("TLS", None, Ok(principal.clone())),
+        Credentials::None | Credentials::Unusable => {
+            ("HTTP", None, Err(Failure::Protocol("the header or the certificate names no principal")))
+        }
+    };
+    // The name of an unknown user may be a password that was typed into the wrong field.
+    let user = claimed.filter(|_| outcome == Err(Failure::WrongPassword));
+    let failure = outcome.as_ref().err().map(ToString::to_string);
+    let action = Action::Authentication { mechanism, user, failure: failure.as_deref() };
+    record(shard, visit, outcome.as_ref().unwrap_or(&Principal::ANONYMOUS), action);
+    outcome.ok()
+}
+
+fn authorize(shard: &KafkaShard, caller: Caller<'_>) -> Verdict {
+    let cluster = shard.cluster();
+    let is_granted = cluster.authorizer().is_none_or(|authorizer| {
+        let state = cluster.state();
+        authorizer.allows(state.security().acls(), caller, Operation::Describe, ResourceType::Cluster, CLUSTER_NAME)
+    });
+    match (is_granted, cluster.enforces_acls()) {
+        (true, _) => Verdict::Allowed,
+        (false, true) => Verdict::Denied,
+        (false, false) => Verdict::WouldDeny,
+    }
+}
+
+fn record(shard: &KafkaShard, visit: &Visit, principal: &Principal, action: Action<'_>) {
+    let actor = Actor { principal, address: visit.address, listener: LISTENER, client_id: None, api: Some(visit.path) };
+    if let Some(recorder) = shard.recorder() {
+        recorder.record(&Event { actor, action });
+    }
+}

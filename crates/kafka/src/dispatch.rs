@@ -100,6 +100,9 @@ fn unsupported(request: &Request) -> Answer {
         request.log_refusal(format!("{api} version {version} is not supported"));
         return Answer::Close;
     }
+    if request.shard().accounts().is_active() {
+        request.charge_arrival(ApiKey::ApiVersions);
+    }
     let response = api_versions::unsupported_version(request.shard());
     let encoded = encode_response(header.correlation_id, 0, &response);
     encoded.map_or(Answer::Close, |parts| Answer::Send(parts, Vec::new()))

@@ -11,6 +11,7 @@ use ailurus_wire::describe_client_quotas::DescribeClientQuotasRequest;
 use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use ailurus_wire::list_groups::ListGroupsRequest;
 
+use super::share_member::{ACCEPT, Member, shown};
 use super::*;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -216,6 +217,43 @@ fn fetches_get_the_rate_even_if_one_batch_exceeds_the_burst() {
 }
 
 #[test]
+fn fetches_that_are_sent_together_do_not_exceed_the_burst() {
+    on_two_shards(SHORT, async |broker| {
+        broker.create("t", 1, &[]).await;
+        broker.call(9, &produce(10_000, -1)).await;
+        let client = client("a");
+        fetch_once(&client).await;
+        set(broker, EACH_USER, "consumer_byte_rate", 5000.0).await;
+        let start = |client: Client| rt::spawn(rt::TaskClass::Kafka, async move { fetch_once(&client).await });
+        let (begun, mut served) = (rt::now(), 0);
+        for task in (0..20).map(|_| start(client.clone())).collect::<Vec<_>>() {
+            served += u32::from(task.await);
+        }
+        assert_total(&[served], 1..=2 + begun.elapsed().as_secs() as u32 / 2);
+    });
+}
+
+#[test]
+fn a_throttled_share_fetch_acquires_nothing() {
+    on_two_shards(&[("quota.window.num", "2"), ("offsets.topic.num.partitions", "1")], async |broker| {
+        broker.create("t", 1, &[]).await;
+        let mut member = Member::at("localhost", "a").await;
+        member.configure("share.auto.offset.reset", "earliest").await;
+        member.join().await;
+        for _ in 0..2 {
+            broker.call(9, &produce(4000, -1)).await;
+        }
+        set(broker, EACH_USER, "consumer_byte_rate", 1000.0).await;
+        assert_eq!(member.poll(1, SECOND).await, "0:0-0#1");
+        let request = member.request(1);
+        let throttled = member.call(2, &request).await;
+        assert_eq!((&*shown(&throttled), (throttled.throttle_time_ms + 500) / 1000), ("", 3));
+        assert_eq!(member.acknowledge(&[(0, 0, ACCEPT)]).await, ErrorCode::None);
+        assert_eq!(member.fetch(1).await, "0:1-1#1");
+    });
+}
+
+#[test]
 fn the_limits_of_the_broker_are_shared_equally() {
     const LIMITS: &[(&str, &str)] =
         &[("quota.broker.in.bytes.per.second", "16000"), ("quota.broker.out.bytes.per.second", "16000")];
@@ -259,6 +297,8 @@ fn mutations_are_refused_in_new_versions_and_delayed_in_old_ones() {
             let request =
                 CreateTopicsRequest { topics: names.iter().map(topic).collect(), timeout_ms: 9000, validate_only };
             let response = call(&client("a"), version, &request).await;
+            // The next connection may be on the other shard.
+            rt::sleep(SECOND / 10).await;
             let codes: Vec<_> = response.topics.iter().map(|topic| topic.error_code.code()).collect();
             (codes, (response.throttle_time_ms + 999) / 1000)
         };

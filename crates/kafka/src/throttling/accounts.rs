@@ -11,8 +11,8 @@ use ailurus_model::{Revision, ShardId};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_security::quota::{Budget, Ledger, Rules, Usage};
 
-/// The time for which a shard collects its charges before it reports them to the other shards.
-const REPORT_DELAY: Duration = Duration::from_millis(25);
+/// The pause after a report to the other shards. The charges of that time form the next report.
+const REPORT_PAUSE: Duration = Duration::from_millis(25);
 
 /// The interval at which accounts without debt are forgotten.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
@@ -158,9 +158,9 @@ impl Accounts {
             self.ledger_changed.until(|| (!self.ledger().is_empty()).then_some(())).await;
             let has_report = self.ledger_changed.until(|| self.ledger().has_report().then_some(()));
             if rt::timeout(sweep_at - rt::now(), has_report).await.is_ok() {
-                rt::sleep(REPORT_DELAY).await;
                 let report = self.ledger().take_report();
                 send_to_others(all, report.into()).await;
+                rt::sleep(REPORT_PAUSE).await;
             }
             if rt::now() >= sweep_at {
                 sweep_at = rt::now() + SWEEP_INTERVAL;

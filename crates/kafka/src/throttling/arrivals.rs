@@ -18,11 +18,12 @@ const CLOSE_DELAY_MAX: Duration = Duration::from_secs(1);
 /// A connection that would be delayed for longer is closed. Clients give up after about this time.
 const DELAY_MAX: Duration = Duration::from_secs(10);
 
-/// The most connections that wait on a shard. Each has a file descriptor, so further ones are closed.
+/// The most connections that wait on a shard. Each has a file descriptor, so further ones are
+/// closed.
 const WAITING_MAX: usize = 512;
 
-/// Refused connections wait only while fewer than this many connections do, so that they leave space
-/// for those that will be served.
+/// Refused connections wait only while fewer than this many connections do, so that they leave
+/// space for those that will be served.
 const REFUSED_WAITING_MAX: usize = WAITING_MAX / 4;
 
 const SETTING: &str = "max.connection.creation.rate";

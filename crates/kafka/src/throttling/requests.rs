@@ -2,7 +2,8 @@
 //!
 //! - A Produce request is charged when it arrives, and is carried out even if it causes a debt.
 //! - A fetch is charged with its response. While its budget is in debt, it gets an empty response
-//!   with the throttle time. After that time it gets records, even if others have caused a new debt.
+//!   with the throttle time. After that time it gets records, even if others have caused a new
+//!   debt.
 //! - A request waits for the CPU time of the earlier ones, because its own is not known yet.
 
 use std::cell::Cell;
@@ -42,8 +43,9 @@ impl Request {
         Some(Arc::new(Payer { accounts: self.shard().all_accounts(), budgets: payers }))
     }
 
-    /// Returns how many bytes of records a fetch should read at most. Returns `None` if the fetch is
-    /// throttled and must return no records. Call this when all earlier responses have been sent.
+    /// Returns how many bytes of records a fetch should read at most. Returns `None` if the fetch
+    /// is throttled and must return no records. Call this when all earlier responses have been
+    /// sent.
     pub(crate) fn fetch_allowance(&self) -> Option<usize> {
         if !self.accounts().is_active() {
             return Some(usize::MAX);
@@ -65,8 +67,8 @@ impl Request {
         self.accounts().is_active() && self.budgets().mutations.is_some()
     }
 
-    /// Charges the partitions that each topic of a request creates or deletes (KIP-599). Returns for
-    /// each topic whether it may be changed.
+    /// Charges the partitions that each topic of a request creates or deletes (KIP-599). Returns
+    /// for each topic whether it may be changed.
     ///
     /// Versions that know THROTTLING_QUOTA_EXCEEDED are refused while the budget is in debt. Older
     /// ones are carried out and wait afterwards, unless the client reconnects to avoid that.

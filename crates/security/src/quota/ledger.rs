@@ -1,8 +1,9 @@
 //! The ledger: what was spent from each budget, and who was throttled.
 //!
-//! Each shard has a ledger for the whole broker. It enters its own charges at once, and collects them
-//! in a report that all other ledgers merge. So the ledgers differ only by the reports that are on
-//! their way. An amount that is overspent in that time becomes a debt, and is repaid by waiting.
+//! Each shard has a ledger for the whole broker. It enters its own charges at once, and collects
+//! them in a report that all other ledgers merge. So the ledgers differ only by the reports that
+//! are on their way. An amount that is overspent in that time becomes a debt, and is repaid by
+//! waiting.
 //!
 //! Times are durations since any fixed moment, which is the same for all ledgers.
 

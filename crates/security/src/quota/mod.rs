@@ -1,11 +1,12 @@
 //! Quotas: limits for the share of a broker that its clients use.
 //!
-//! The controller stores [`Quotas`]. Together with the settings of a broker they form its [`Rules`],
-//! which give each client its [`Budgets`]. A [`Ledger`] records what was spent from each budget, and
-//! returns how long the client must wait.
+//! The controller stores [`Quotas`]. Together with the settings of a broker they form its
+//! [`Rules`], which give each client its [`Budgets`]. A [`Ledger`] records what was spent from each
+//! budget, and returns how long the client must wait.
 //!
 //! Reading order: `entity` (the clients that a quota names), `stored` (the quotas and their
-//! changes), `filter` (DescribeClientQuotas), `budget`, `rules`, `ledger` with `bucket` and `shares`.
+//! changes), `filter` (DescribeClientQuotas), `budget`, `rules`, `ledger` with `bucket` and
+//! `shares`.
 
 mod bucket;
 mod budget;

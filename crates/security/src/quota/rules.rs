@@ -1,8 +1,8 @@
 //! Finds the budgets of a client, by Kafka's order of precedence.
 //!
-//! For each key, the first of these entities that has a quota applies. The components of that entity
-//! also decide who shares the budget: a quota for the default user gives each user one budget for all
-//! of its client ids.
+//! For each key, the first of these entities that has a quota applies. The components of that
+//! entity also decide who shares the budget: a quota for the default user gives each user one
+//! budget for all of its client ids.
 //!
 //! | | user | client id |
 //! |---|---|---|

@@ -85,8 +85,8 @@ pub struct Command {
 }
 
 impl Command {
-    /// Returns the command with these pairs of a key and a value. A missing value removes the quota.
-    /// As in Kafka, the removal of an unknown key has no effect.
+    /// Returns the command with these pairs of a key and a value. A missing value removes the
+    /// quota. As in Kafka, the removal of an unknown key has no effect.
     ///
     /// # Errors
     /// A key is unknown, repeated or not meant for the entity, or a value is invalid.

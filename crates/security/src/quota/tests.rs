@@ -178,7 +178,7 @@ fn ever_new_client_ids_share_one_account_and_leave_other_users_alone() {
 /// Returns the bytes per second that users achieve under a broker's limit of 90,000. Each user is
 /// given by its connections, the bytes of its requests, and the least milliseconds between them.
 fn achieved(users: &[(usize, f64, u64)]) -> Vec<f64> {
-    const RUN: Duration = Duration::from_secs(200);
+    const RUN: Duration = Duration::from_secs(400);
     let (rules, mut ledger) = (Rules { broker_in: Some(90_000.0), ..Rules::default() }, Ledger::default());
     let budgets: Vec<_> = (0..users.len()).map(|user| budget(&rules, &user.to_string(), "")).collect();
     let mut due: Vec<_> = (0..users.len()).flat_map(|user| vec![(Duration::ZERO, user); users[user].0]).collect();

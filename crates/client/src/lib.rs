@@ -19,10 +19,11 @@
 //!
 //! Start with [`error`], [`address`], `security`, `connection` (one socket with many concurrent
 //! requests), `client` (routing and retries) and `metadata`. The operations follow: `offsets`,
-//! `producer` with `partitioner`, `fetcher`, [`admin`], [`quotas`], [`damage`], [`groups`] (managing
-//! groups without being a member), [`member`] with [`assignor`] and `consumer_member` (membership
-//! with the two group protocols), `transactional` (the transactional producer) and [`transactions`]
-//! (their administration). With [`interceptor`], the simulator delays chosen requests.
+//! `producer` with `partitioner`, `fetcher`, [`admin`], [`quotas`], [`damage`], [`groups`]
+//! (managing groups without being a member), [`member`] with [`assignor`] and `consumer_member`
+//! (membership with the two group protocols), `transactional` (the transactional producer) and
+//! [`transactions`] (their administration). With [`interceptor`], the simulator delays chosen
+//! requests.
 
 mod acls;
 pub mod address;

@@ -87,7 +87,7 @@ pub(crate) async fn alter_client_quotas(
     } else if count > ALTERED_MAX {
         vec![Some((ErrorCode::PolicyViolation, format!("at most {ALTERED_MAX} per request"))); count]
     } else {
-        alter(request, &body).await.into_iter().map(|result| result.err().map(of_refusal)).collect()
+        alter(request, &body).await.into_iter().map(|result| result.as_ref().err().map(errors::of_security)).collect()
     };
     let result = |(entry, refusal): (alter::EntryData, Option<Explained>)| {
         let (error_code, message) = errors::fields(refusal);
@@ -119,15 +119,6 @@ async fn alter(request: &Request, body: &AlterClientQuotasRequest) -> Vec<Result
 fn parse_command(entry: &alter::EntryData) -> Result<Command, Refusal> {
     let entity = Entity::parse(entry.entity.iter().map(|part| (&*part.entity_type, part.entity_name.as_deref())))?;
     Command::parse(entity, entry.ops.iter().map(|op| (&*op.key, (!op.remove).then_some(op.value))))
-}
-
-fn of_refusal(refusal: Refusal) -> Explained {
-    let code = match refusal {
-        Refusal::Full(_) => ErrorCode::PolicyViolation,
-        Refusal::Unavailable => ErrorCode::RequestTimedOut,
-        _ => ErrorCode::InvalidRequest,
-    };
-    (code, refusal.to_string())
 }
 
 pub(crate) async fn describe_throttling(

@@ -27,7 +27,7 @@ fn on_two_shards<F: Future<Output = ()>>(settings: &'static [(&str, &str)], test
 
 fn client(id: &str) -> Client {
     let timeout = 3600 * SECOND;
-    Client::new(ClientConfig { client_id: id.into(), timeout, ..ClientConfig::default() })
+    Client::new(ClientConfig { client_id: id.into(), timeout, honors_throttle: false, ..ClientConfig::default() })
 }
 
 async fn call<R: ailurus_wire::Request>(client: &Client, version: i16, request: &R) -> R::Response {

@@ -54,7 +54,8 @@ pub(crate) struct ListenerLine {
 
 impl ListenerLine {
     fn json(&self) -> serde_json::Value {
-        json!({ "name": self.name, "protocol": self.protocol.name(), "address": self.address, "advertised": self.advertised })
+        let ListenerLine { name, protocol, address, advertised } = self;
+        json!({ "name": name, "protocol": protocol.name(), "address": address, "advertised": advertised })
     }
 
     /// Returns the text for people. The name of the default listener is left out if it `is_alone`.

@@ -76,22 +76,25 @@ const UNDERSTOOD: [&str; 21] = [
 /// The flags for TLS and SASL.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct SecurityFlags {
-    /// File with the properties of a Kafka client, like security.protocol and sasl.jaas.config [env:
-    /// AILURUS_COMMAND_CONFIG].
+    /// File with the properties of a Kafka client, like security.protocol and sasl.jaas.config
+    /// [env: AILURUS_COMMAND_CONFIG].
     #[arg(long, value_name = "FILE", value_hint = FilePath, global = true, help_heading = SECURITY)]
     command_config: Option<String>,
     /// Connect with TLS. The other flags for TLS imply this [env: AILURUS_TLS=true].
     #[arg(long, global = true, help_heading = SECURITY, hide_short_help = true)]
     tls: bool,
     /// PEM file with the authorities to trust, instead of the system's [env: AILURUS_TLS_CA].
-    #[arg(long, value_name = "FILE", value_hint = FilePath, global = true, help_heading = SECURITY, hide_short_help = true)]
+    #[arg(long, value_name = "FILE", value_hint = FilePath)]
+    #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
     tls_ca: Option<String>,
     /// PEM file with the client's certificate [env: AILURUS_TLS_CERT].
-    #[arg(long, value_name = "FILE", value_hint = FilePath, global = true, help_heading = SECURITY, hide_short_help = true)]
+    #[arg(long, value_name = "FILE", value_hint = FilePath)]
+    #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
     tls_cert: Option<String>,
     /// PEM file with the client's key, unless it is in the file of --tls-cert [env:
     /// AILURUS_TLS_KEY].
-    #[arg(long, value_name = "FILE", value_hint = FilePath, global = true, help_heading = SECURITY, hide_short_help = true)]
+    #[arg(long, value_name = "FILE", value_hint = FilePath)]
+    #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
     tls_key: Option<String>,
     /// PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER [default: SCRAM-SHA-512, or OAUTHBEARER
     /// with a token] [env: AILURUS_SASL_MECHANISM].
@@ -101,10 +104,12 @@ pub(crate) struct SecurityFlags {
     #[arg(long, value_name = "NAME", global = true, help_heading = SECURITY, hide_short_help = true)]
     sasl_user: Option<String>,
     /// File with the user's password [default: the password in AILURUS_SASL_PASSWORD].
-    #[arg(long, value_name = "FILE", value_hint = FilePath, global = true, help_heading = SECURITY, hide_short_help = true)]
+    #[arg(long, value_name = "FILE", value_hint = FilePath)]
+    #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
     sasl_password_file: Option<String>,
     /// File with a token for OAUTHBEARER [default: the token in AILURUS_SASL_TOKEN].
-    #[arg(long, value_name = "FILE", value_hint = FilePath, global = true, help_heading = SECURITY, hide_short_help = true)]
+    #[arg(long, value_name = "FILE", value_hint = FilePath)]
+    #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
     sasl_token_file: Option<String>,
 }
 

@@ -166,7 +166,7 @@ fn hint(error: &ClientError) -> Option<&'static str> {
             "the client and the listener must agree on TLS (--tls); the broker's log says why it closed the connection"
         }
         ClientError::Tls { .. } => {
-            "--tls turns TLS on, --tls-ca names the broker's authority, and --tls-cert and --tls-key identify the client"
+            "--tls turns TLS on, --tls-ca names the broker's authority, and --tls-cert identifies the client"
         }
         ClientError::Authentication { .. } => {
             "--sasl-mechanism, --sasl-user and AILURUS_SASL_PASSWORD, or --command-config, say how to authenticate"
@@ -184,12 +184,6 @@ fn hint(error: &ClientError) -> Option<&'static str> {
                 Some(_) => "`ailurus topic list` shows all topics",
                 None => "`ailurus topic describe` shows the partitions of a topic",
             },
-            ErrorCode::TopicAuthorizationFailed
-            | ErrorCode::GroupAuthorizationFailed
-            | ErrorCode::ClusterAuthorizationFailed
-            | ErrorCode::TransactionalIdAuthorizationFailed => {
-                "this user lacks the right; an administrator can grant it with `ailurus acl`"
-            }
             ErrorCode::ListenerNotFound => "the partition's leader lacks the listener that this client uses",
             ErrorCode::BrokerNotAvailable => "`ailurus cluster info` shows the brokers with their ids",
             ErrorCode::InvalidReplicationFactor => {

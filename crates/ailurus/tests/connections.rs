@@ -252,7 +252,8 @@ listener.name.certs.ssl.truststore.location=DIR/good-ca.pem
 listener.name.certs.ssl.client.auth=required
 listener.name.certs.ssl.principal.mapping.rules=RULE:^CN=(ann)$/$1/
 sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512
-listener.name.users.plain.sasl.jaas.config=PlainLoginModule required user_bob="builder";
+listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule \
+  required user_bob="builder";
 sasl.bootstrap.user=admin
 sasl.bootstrap.password=builder
 "#;

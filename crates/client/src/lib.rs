@@ -1,8 +1,8 @@
 //! A small Kafka client built on `ailurus-rt`, for the command line and the simulator. It runs on
 //! one shard and needs no tokio.
 //!
-//! It is not a client library for applications: its batching is simple.
-//! Within that scope it follows the Kafka protocol: it negotiates API versions with each broker,
+//! It is not a client library for applications: its batching is simple. Within that scope it
+//! follows the Kafka protocol: it negotiates API versions with each broker, uses TLS and SASL,
 //! routes requests to partition leaders and coordinators, retries errors that Kafka calls retriable
 //! until a deadline, and produces idempotently or in transactions.
 //!

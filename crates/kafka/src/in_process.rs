@@ -24,7 +24,8 @@ use crate::shard::KafkaShard;
 
 thread_local! {
     /// The client of all requests. As on a connection, it is not allocated for each request.
-    static ORIGIN: Rc<Origin> = Rc::new(Origin::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into()));
+    static ORIGIN: Rc<Origin> =
+        Rc::new(Origin::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into()));
 }
 
 /// Starts the Kafka server's part on each shard, without listeners. Must be called on shard 0.

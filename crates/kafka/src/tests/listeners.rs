@@ -168,7 +168,10 @@ fn the_client_authenticates_again_on_the_same_connection() {
         LISTENERS,
         SASL,
         ("sasl.enabled.mechanisms", "PLAIN"),
-        ("listener.name.outside.plain.sasl.jaas.config", r#"PlainLoginModule required user_ann="secret";"#),
+        (
+            "listener.name.outside.plain.sasl.jaas.config",
+            r#"org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="secret";"#,
+        ),
         ("listener.name.outside.plain.connections.max.reauth.ms", "1000"),
     ];
     on_shards_with(2, SETTINGS, |broker| async move {

@@ -20,7 +20,7 @@ static MEMORY: StatsAlloc<System> = StatsAlloc::system();
 
 const RULES: usize = 10_000;
 /// The fastest round counts, because other processes can only make a round slower.
-const ROUNDS: usize = 50;
+const ROUNDS: usize = if cfg!(debug_assertions) { 1 } else { 50 };
 /// The roles of `User:app` are `0` to `3`.
 const OWN_ROLES: usize = 4;
 

@@ -22,6 +22,7 @@ mod nodes;
 mod partitions;
 mod produce;
 mod quotas;
+mod rights;
 mod sasl;
 mod share;
 mod share_failover;

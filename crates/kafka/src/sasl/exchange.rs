@@ -22,8 +22,12 @@ pub(crate) fn admits(shard: &KafkaShard, origin: &Origin, api: Option<ApiKey>, n
         Some(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate) => RequestKind::Sasl,
         _ => RequestKind::Other,
     };
+    let is_reported = origin.session().is_refusing();
     let admitted = origin.session().admit(kind, session_time(now));
-    admitted.inspect_err(|failure| report(shard, origin, is_repeated(origin), Err(*failure))).is_ok()
+    if let (Err(failure), false) = (admitted, is_reported) {
+        report(shard, origin, is_repeated(origin), Err(failure));
+    }
+    admitted.is_ok()
 }
 
 /// Fails the authentication without a response.

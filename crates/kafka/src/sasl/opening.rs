@@ -1,13 +1,14 @@
 //! Serves a connection until its client has authenticated for the first time.
 //!
-//! This loop reads one frame, answers it, and only then reads the next. It knows three APIs and has
-//! no access to the handlers of any other. Requests that a client sends ahead stay in the socket
-//! until the authentication has ended. The caller limits the time and the number of connections.
+//! This loop reads one frame, answers it, and only then reads the next. It serves three APIs and
+//! calls no handler of any other. Requests that a client sends ahead stay in the socket until the
+//! authentication has ended. The caller limits the time and the number of connections.
 
 use ailurus_base::sync::Units;
 use ailurus_rt::{ConnRx, ConnTx};
 use ailurus_security::sasl::Failure;
 use ailurus_wire::api_versions::ApiVersionsRequest;
+use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseTopic};
 use ailurus_wire::sasl_authenticate::SaslAuthenticateRequest;
 use ailurus_wire::sasl_handshake::SaslHandshakeRequest;
 use ailurus_wire::{ApiKey, ErrorCode, LENGTH_BYTES, Message, RequestHeader, WireError, encode_response};
@@ -86,7 +87,11 @@ impl Opening<'_> {
         let header = RequestHeader::decode(&mut frame)?;
         let (id, version) = (header.correlation_id, header.api_version);
         if !exchange::admits(shard, origin, header.api(), ailurus_rt::now()) {
-            return Err(End::Closed);
+            let has_begun = origin.session().mechanism().is_some();
+            return match header.supported_api() {
+                Some(ApiKey::Metadata) if has_begun => refuse_metadata(&header, frame).map_err(|_| End::Closed),
+                _ => Err(End::Closed),
+            };
         }
         Ok(match header.supported_api().filter(|api| version <= *api.advertised().end()) {
             Some(ApiKey::ApiVersions) => {
@@ -118,6 +123,22 @@ impl Opening<'_> {
         let length = (response.auth_bytes.len() as u32).to_be_bytes();
         Ok(vec![Bytes::copy_from_slice(&length), response.auth_bytes])
     }
+}
+
+/// Answers a Metadata request in the middle of an exchange with an error, as Kafka does. kafkajs
+/// takes the refusal of its token for a success, and without this answer would retry for minutes.
+fn refuse_metadata(header: &RequestHeader, mut body: Bytes) -> Result<Vec<Bytes>, WireError> {
+    let error_code = ErrorCode::IllegalSaslState;
+    let (request, _) = MetadataRequest::decode_within(&mut body, header.api_version, SMALL_FRAME_BYTES)?;
+    let refuse = |MetadataRequestTopic { name, topic_id }| MetadataResponseTopic {
+        error_code,
+        name,
+        topic_id,
+        ..Default::default()
+    };
+    let topics = request.topics.into_iter().flatten().map(refuse).collect();
+    let response = MetadataResponse { topics, error_code, ..Default::default() };
+    encode_response(header.correlation_id, header.api_version, &response)
 }
 
 async fn receive(rx: &mut ConnRx, length: usize) -> Result<Bytes, End> {

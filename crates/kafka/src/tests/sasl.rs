@@ -12,7 +12,7 @@ use ailurus_wire::alter_user_scram_credentials::{
 };
 use ailurus_wire::api_versions::ApiVersionsRequest;
 use ailurus_wire::describe_user_scram_credentials::DescribeUserScramCredentialsRequest;
-use ailurus_wire::metadata::MetadataRequest;
+use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic};
 use ailurus_wire::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use ailurus_wire::sasl_handshake::SaslHandshakeRequest;
 use ailurus_wire::{ApiKey, ErrorCode, Request, decode_response, encode_request};
@@ -36,6 +36,7 @@ const SETTINGS: &[(&str, &str)] = &[
     ),
     ("listener.name.sasl_plaintext.plain.connections.max.reauth.ms", "60000"),
     ("sasl.oauthbearer.jwks.endpoint.url", "file:/keys"),
+    ("sasl.oauthbearer.jwks.endpoint.refresh.ms", "20000"),
     ("sasl.oauthbearer.expected.audience", "kafka"),
 ];
 
@@ -160,7 +161,10 @@ fn nothing_else_is_served_before_authentication() {
         assert_eq!(Wire::open().await.send_message(Vec::new()).await.error_code, ErrorCode::IllegalSaslState);
         let mut wire = Wire::open().await;
         assert_eq!(wire.handshake(1, "PLAIN").await, ErrorCode::None);
-        assert!(!wire.is_served().await);
+        let topics = Some(vec![MetadataRequestTopic { name: Some("t".into()), ..Default::default() }]);
+        let refused = wire.call(6, &MetadataRequest { topics, ..Default::default() }).await.unwrap();
+        assert_eq!((refused.brokers.len(), refused.topics[0].error_code), (0, ErrorCode::IllegalSaslState));
+        assert_eq!(wire.receive().await, None);
 
         let mut wire = Wire::open().await;
         wire.1.write(vec![Bytes::from_static(&[0, 0, 0x40, 1])]).await.unwrap();
@@ -273,7 +277,7 @@ fn an_unknown_key_causes_a_load_at_a_limited_rate() {
         assert_eq!(attempt(Login::token(&"x".repeat(100 << 10))).await, Err(FAILED));
 
         publish("damaged").await;
-        rt::sleep(Duration::from_secs(3601)).await;
+        rt::sleep(Duration::from_secs(21)).await;
         assert!(broker.sasl_count(Counted::KeyLoad { succeeded: false }).await > 0);
         assert!(attempt(Login::token(TOKEN)).await.is_ok(), "the earlier keys stay in use");
         publish(r#"{"keys":[]}"#).await;

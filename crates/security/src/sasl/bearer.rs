@@ -1,7 +1,7 @@
 //! The messages of OAUTHBEARER (RFC 7628).
 //!
 //! The client sends its token. The broker accepts it with an empty message. To refuse it, the
-//! broker sends [`REFUSAL`], and fails the exchange after the client has acknowledged that.
+//! broker sends an error in JSON, and fails the exchange after the client's acknowledgement.
 
 use super::failure::Failure;
 use super::gs2::FirstMessage;
@@ -9,10 +9,7 @@ use super::gs2::FirstMessage;
 /// Separates the pairs of the client's message.
 const SEPARATOR: char = '\x01';
 
-/// The broker's message for a token that it does not accept.
-pub(super) const REFUSAL: &[u8] = br#"{"status":"invalid_token"}"#;
-
-/// The client's answer to [`REFUSAL`].
+/// The client's answer to the broker's error.
 pub(super) const ACKNOWLEDGEMENT: &[u8] = b"\x01";
 
 const MALFORMED: Failure = Failure::Protocol("the OAUTHBEARER message has no bearer token");

@@ -1,5 +1,8 @@
 //! The reasons why an authentication fails.
 
+/// The broker's message for a token that it does not accept (RFC 7628).
+pub(super) const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
+
 /// The reason why the broker refuses a client. The text is for the operator, and never quotes the
 /// client. The client is told only [`Failure::for_client`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -37,9 +40,8 @@ impl Failure {
     /// Returns the message for the client. It does not say whether the user exists.
     pub fn for_client(self) -> String {
         match self {
-            Failure::UnknownUser | Failure::WrongPassword | Failure::UnknownKey | Failure::Token(_) => {
-                "Authentication failed: invalid credentials".to_owned()
-            }
+            Failure::UnknownUser | Failure::WrongPassword => "Authentication failed: invalid credentials".to_owned(),
+            Failure::UnknownKey | Failure::Token(_) => INVALID_TOKEN.to_owned(),
             other => format!("Authentication failed: {other}"),
         }
     }

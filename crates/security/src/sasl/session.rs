@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use zeroize::Zeroizing;
 
-use super::failure::Failure;
+use super::failure::{Failure, INVALID_TOKEN};
 use super::gs2::OTHER_IDENTITY;
 use super::mechanism::Mechanism;
 use super::scram::{self, ScramServer};
@@ -243,7 +243,7 @@ impl Session {
     pub fn fail(&mut self, failure: Failure) -> Option<Vec<u8>> {
         let is_token = matches!(self.state, State::Verifying(Mechanism::OAuthBearer));
         self.state = if is_token { State::Refusing(failure) } else { State::Failed };
-        is_token.then(|| bearer::REFUSAL.to_vec())
+        is_token.then(|| INVALID_TOKEN.into())
     }
 
     /// Returns whether the latest exchange has succeeded.
@@ -254,6 +254,11 @@ impl Session {
     /// Returns whether the connection must be closed.
     pub fn has_failed(&self) -> bool {
         matches!(self.state, State::Failed)
+    }
+
+    /// Returns whether the exchange has failed, and the client has not acknowledged that yet.
+    pub fn is_refusing(&self) -> bool {
+        matches!(self.state, State::Refusing(_))
     }
 
     /// Returns whether the next message should contain a bearer token, which may be large.

@@ -1,5 +1,5 @@
-//! Fills the corpus of a fuzz target: `seed requests|responses|batches|frames FOLDER`. The first
-//! three get the frames of real clients, and the last one frames between brokers.
+//! Fills the corpus of a fuzz target: `seed requests|responses|batches|frames|sasl FOLDER`. The
+//! first three get the frames of real clients, `frames` those between brokers, and `sasl` exchanges.
 
 use std::{fs, path::Path};
 
@@ -43,11 +43,33 @@ fn between_brokers(kinds: &[Kind]) -> Vec<u8> {
     [&((frame.len() - HEAD_BYTES) as u16).to_le_bytes(), &frame[HEAD_BYTES..]].concat()
 }
 
+/// Returns one exchange of each mechanism, as the events of the fuzz target.
+fn exchanges() -> [Vec<u8>; 4] {
+    let testdata = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/security/testdata");
+    let read = |name| fs::read_to_string(testdata.join(name)).expect("the file is checked in");
+    // The broker's nonce is made of zero bytes.
+    let proof = format!("\x01c=biws,r=n{},p={}=", "A".repeat(32), "A".repeat(43));
+    let bearer = format!("\x01n,a=alice,\x01auth=Bearer {}\x01\x01", read("rs256.jwt").trim());
+    let join = |events: &[&str]| events.iter().map(|event| event.as_bytes()).collect::<Vec<_>>().join(&0xff);
+    [
+        join(&["\x02", "\0PLAIN", "\x01alice\0alice\0password"]),
+        join(&["\0SCRAM-SHA-256", "\x01n,a=alice,n=alice,r=n,x=y", &proof]),
+        join(&["\0OAUTHBEARER", &bearer, "\0OAUTHBEARER", &bearer, "\x01\x01"]),
+        join(&[&format!("\x03{}", read("jwks.json"))]),
+    ]
+}
+
 fn main() {
     let [_, target, folder] = &std::env::args().collect::<Vec<_>>()[..] else {
-        panic!("usage: seed requests|responses|batches|frames FOLDER")
+        panic!("usage: seed requests|responses|batches|frames|sasl FOLDER")
     };
     fs::create_dir_all(folder).expect("the corpus folder can be made");
+    if target == "sasl" {
+        for (number, bytes) in exchanges().iter().enumerate() {
+            fs::write(Path::new(folder).join(format!("seed-{number}")), bytes).expect("the corpus can be written");
+        }
+        return;
+    }
     if target == "frames" {
         let request = Kind::Request { channel: 2, id: 3, response_bytes_max: 100 };
         let all = [Kind::Message { channel: 1 }, request, Kind::Response { id: 4, outcome: 0 }, Kind::Cancel { id: 5 }];

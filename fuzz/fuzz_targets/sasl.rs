@@ -1,0 +1,72 @@
+//! Fuzzes the broker's side of SASL. The target `requests` covers the frames around the messages.
+//!
+//! The input is a list of events, separated by the byte 0xff. The first byte of an event says what
+//! the client does, and the rest is its message. No input may panic, and only the one signed token
+//! may authenticate: the fuzzer does not know any password.
+#![no_main]
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use ailurus_security::sasl::{
+    Failure, Grant, KeySet, Mechanism, PasswordCheck, Proof, RequestKind, Session, Step, TokenRules,
+};
+use ailurus_security::users::{Change, Credential, ScramHash, Users};
+use ailurus_security::{self as security, SecurityState};
+
+const TOKEN: &str = include_str!("../../crates/security/testdata/rs256.jwt").trim_ascii();
+
+static KEYS: LazyLock<KeySet> =
+    LazyLock::new(|| KeySet::parse(include_bytes!("../../crates/security/testdata/jwks.json")).expect("a key set"));
+
+static STATE: LazyLock<SecurityState> = LazyLock::new(|| {
+    let credentials = ScramHash::ALL.map(|hash| Credential::new(hash, 4096, b"salt", b"salted password"));
+    let mut state = SecurityState::default();
+    state.apply(&security::Change::User(Change::Credentials("alice".into(), credentials.into())));
+    state
+});
+
+fn verify(proof: Proof, users: &Users) -> Result<Grant, Failure> {
+    match proof {
+        Proof::Verified(_) => panic!("a made-up SCRAM proof is accepted"),
+        // The hashing itself is left out. It would make the fuzzer a hundred times slower.
+        Proof::Password { user, password } => Err(PasswordCheck::new(users, &user, &password).failure()),
+        Proof::Token(token) => {
+            let (audiences, subject_claim) = (vec!["kafka".into()], "sub".into());
+            let rules = TokenRules { issuer: None, audiences, clock_skew: Duration::ZERO, subject_claim };
+            let (user, valid_for) = rules.verify(&token, &KEYS, 0)?;
+            assert_eq!(*token, TOKEN, "a changed token is accepted");
+            Ok(Grant { user, valid_for: Some(valid_for), message: Vec::new() })
+        }
+    }
+}
+
+/// Passes a message to the session. Returns whether it has authenticated the client.
+fn take(session: &mut Session, message: &[u8]) -> Result<bool, Failure> {
+    let users = STATE.users();
+    match session.step(message, users, [0; 24])? {
+        Step::Verify(proof) => session.succeed(&verify(proof, users)?, None, Duration::ZERO).map(|_| true),
+        Step::Challenge(_) | Step::Acknowledged(_) => Ok(false),
+    }
+}
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+    let (mut session, mut is_authenticated) = (Session::default(), false);
+    for (action, message) in data.split(|byte| *byte == 0xff).filter_map(<[u8]>::split_first) {
+        let outcome = match action % 4 {
+            0 => session.handshake(&String::from_utf8_lossy(message), &Mechanism::ALL).map(|()| false),
+            1 => take(&mut session, message),
+            2 => session.admit(RequestKind::Versions, Duration::ZERO).map(|()| is_authenticated),
+            // The key set is not from the client, but it comes over the network too.
+            _ => {
+                drop(KeySet::parse(message));
+                continue;
+            }
+        };
+        is_authenticated = outcome.inspect_err(|failure| drop(session.fail(*failure))) == Ok(true);
+        assert_eq!(session.clone().admit(RequestKind::Other, Duration::ZERO).is_ok(), is_authenticated);
+        if session.has_failed() {
+            break;
+        }
+    }
+});

@@ -1,5 +1,5 @@
 //! Fills the corpus of a fuzz target: `seed requests|responses|batches|frames|sasl FOLDER`. The
-//! first three get the frames of real clients, `frames` those between brokers, and `sasl` exchanges.
+//! first three get the frames of real clients, `frames` those of brokers, and `sasl` exchanges.
 
 use std::{fs, path::Path};
 

@@ -46,6 +46,7 @@ pub fn api_key(apis: &[Api]) -> String {
             pub const ALL: &[ApiKey] = &[\n{all}];
 
             #[rustfmt::skip]
+            #[expect(clippy::too_many_lines, reason = \"a flat table of all APIs\")]
             pub(crate) const fn facts(self) -> Facts {{
                 match self {{\n{facts}}}
             }}

@@ -246,6 +246,7 @@ impl ApiKey {
     ];
 
             #[rustfmt::skip]
+            #[expect(clippy::too_many_lines, reason = "a flat table of all APIs")]
     pub(crate) const fn facts(self) -> Facts {
                 match self {
 ApiKey::Produce => Facts { name: "Produce", versions: (3, 13), advertised: (0, 13), flexible: Some(9) },

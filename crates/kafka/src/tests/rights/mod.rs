@@ -120,7 +120,7 @@ impl Case {
         }
     }
 
-    /// Returns the types of the row's resources, and those whose rights can replace a right on them.
+    /// Returns the types of the row's resources, and those on which a right can replace theirs.
     fn types_beside(&self, row: &Row) -> Vec<ResourceType> {
         let types = |row: &Row| row.rights.iter().map(|(_, resource_type)| *resource_type).collect::<BTreeSet<_>>();
         let related = self.rows.iter().map(types).filter(|other| !other.is_disjoint(&types(row)));

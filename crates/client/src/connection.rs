@@ -304,11 +304,15 @@ impl Connection {
         Ok(())
     }
 
+    fn is_negotiating(&self) -> bool {
+        self.versions.borrow().is_empty()
+    }
+
     fn lost(&self) -> ClientError {
         let why = self.waiting.ended.borrow().clone();
         let (peer, why) = (self.peer.clone(), why.unwrap_or_else(|| "a request was sent only in part".to_owned()));
         // With TLS 1.3, the client learns only from its first read that its certificate is refused.
-        match self.waiting.is_of_tls.get() && self.versions.borrow().is_empty() {
+        match self.waiting.is_of_tls.get() && self.is_negotiating() {
             true => ClientError::Tls { peer, why },
             false => ClientError::Lost { peer, why },
         }
@@ -336,10 +340,14 @@ struct Turn<'a> {
 
 impl Turn<'_> {
     async fn write(&mut self, frame: Vec<Bytes>) -> Result<(), ClientError> {
-        self.tx.write(frame).await.map_err(|error| {
-            self.connection.close(&plain(&error));
-            self.connection.lost()
-        })
+        let Err(error) = self.tx.write(frame).await else { return Ok(()) };
+        if self.connection.is_negotiating() {
+            // The broker may have sent a TLS alert before it closed the connection. The reader then
+            // fails the call with that better reason.
+            return Ok(());
+        }
+        self.connection.close(&plain(&error));
+        Err(self.connection.lost())
     }
 
     async fn log_in(&mut self, login: &Login) -> Result<(), ClientError> {

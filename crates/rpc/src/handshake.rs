@@ -55,7 +55,9 @@ impl From<TlsError> for OpenError {
     fn from(error: TlsError) -> Self {
         match error {
             TlsError::Io(error) => error.into(),
-            TlsError::Unanswered => OpenError::Tls(format!("{error} Its cluster.ssl.mode must not be off")),
+            // A broker that refuses a certificate says so. This one has only lost interest.
+            TlsError::Abandoned => OpenError::Lost("the connection was closed during the TLS handshake".into()),
+            TlsError::Unanswered => OpenError::Tls(format!("{error} cluster.ssl.mode must not be off there")),
             other => OpenError::Tls(other.to_string()),
         }
     }

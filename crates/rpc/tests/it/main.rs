@@ -7,3 +7,4 @@ mod handshakes;
 mod hostile;
 mod order;
 mod real;
+mod tls;

@@ -7,25 +7,33 @@ use ailurus_rt as rt;
 use bytes::Bytes;
 use rt::sim::{Sim, SimConfig, seeds};
 use rt::{Conn, ConnRx, ConnTx, Lane, TlsError};
+use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::PrivateKeyDer;
+use rustls::server::WebPkiClientVerifier;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConfig, SupportedProtocolVersion};
 use std::io::{ErrorKind, Read, Write};
 use std::sync::Arc;
 
-/// Returns configurations that trust each other. Signatures of Ed25519 have a fixed size, so a seed
-/// repeats its run.
-#[allow(deprecated, reason = "ring is the only provider of cryptography")]
-fn configs(version: &'static SupportedProtocolVersion) -> (ClientConfig, Arc<ServerConfig>) {
+/// Returns a store that trusts a new certificate, and the certificate with its key. Signatures of
+/// Ed25519 have a fixed size, so a seed repeats its run.
+fn self_signed() -> (RootCertStore, Arc<SingleCertAndKey>) {
     let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ED25519).expect("a key");
     let params = rcgen::CertificateParams::new(["broker".to_owned()]).expect("a host");
     let certificate = params.self_signed(&key).expect("a certificate").der().clone();
     let mut roots = RootCertStore::empty();
     roots.add(certificate.clone()).expect("a certificate");
+    let key = any_supported_type(&PrivateKeyDer::Pkcs8(key.serialize_der().into())).expect("a key");
+    (roots, Arc::new(CertifiedKey::new(vec![certificate], key).into()))
+}
+
+/// Returns the configurations of a client and of a server that it trusts.
+#[allow(deprecated, reason = "ring is the only provider of cryptography")]
+fn configs(version: &'static SupportedProtocolVersion) -> (ClientConfig, Arc<ServerConfig>) {
+    let (roots, identity) = self_signed();
     let client = ClientConfig::builder_with_protocol_versions(&[version]).with_root_certificates(roots);
-    let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
-    let server = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate], key);
-    (client.with_no_client_auth(), Arc::new(server.expect("the key of the certificate")))
+    (client.with_no_client_auth(), Arc::new(ServerConfig::builder().with_no_client_auth().with_cert_resolver(identity)))
 }
 
 /// Returns the client's and the server's end of a connection with TLS.
@@ -268,4 +276,42 @@ fn a_handshake_that_is_dropped_closes_its_connection() {
         let (mut rx, _tx) = client.split();
         while let Ok(Some(_)) = rx.read(1).await {}
     });
+}
+
+/// Returns the errors of a client and of a server that cannot agree.
+fn disagreement(client: ClientConfig, server: Arc<ServerConfig>, host: &'static str) -> (String, String) {
+    let case = move || async move {
+        let (opened, accepted) = pair().await;
+        let connect = async {
+            let (mut rx, _tx) = opened.connect_tls(Arc::new(client), host).await?.0.split();
+            Ok::<_, TlsError>(rx.read(1).await?)
+        };
+        let (client, server) = both(connect, accepted.accept_tls(server)).await;
+        (client.expect_err("no data").to_string(), server.err().expect("no handshake").to_string())
+    };
+    Sim::new(1, SimConfig::default()).run(case).finished()
+}
+
+#[test]
+#[allow(deprecated, reason = "ring is the only provider of cryptography")]
+fn both_ends_explain_a_failed_handshake() {
+    let ((client, server), (stranger, _)) = (configs(&TLS13), configs(&TLS13));
+    let with = |version, verifier| {
+        let builder = ServerConfig::builder_with_protocol_versions(&[version]).with_client_cert_verifier(verifier);
+        Arc::new(builder.with_cert_resolver(server.cert_resolver.clone()))
+    };
+    let old = with(&TLS12, WebPkiClientVerifier::no_client_auth());
+    let strict = with(&TLS13, WebPkiClientVerifier::builder(self_signed().0.into()).build().expect("a CA"));
+    let mut unknown = client.clone();
+    unknown.client_auth_cert_resolver = self_signed().1;
+    let cases = [
+        (disagreement(stranger, server.clone(), "broker"), "not from a trusted CA", "does not trust the certificate"),
+        (disagreement(client.clone(), server.clone(), "other"), "is for another host", "must name the host"),
+        (disagreement(client.clone(), old, "broker"), "no TLS version in common", "no TLS version in common"),
+        (disagreement(client, strict.clone(), "broker"), "requires a client certificate", "sent no certificate"),
+        (disagreement(unknown, strict, "broker"), "does not trust the certificate", "not from a trusted CA"),
+    ];
+    for ((of_client, of_server), client_says, server_says) in cases {
+        assert!(of_client.contains(client_says) && of_server.contains(server_says), "{of_client}\n{of_server}");
+    }
 }

@@ -86,6 +86,7 @@ fn of_certificate(error: &CertificateError) -> String {
         Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
             "is that of a CA (CA:TRUE); issue a separate certificate with it".into()
         }
+        Other(other) => format!("is refused: {other}"),
         other => format!("is not valid: {other}"),
     }
 }

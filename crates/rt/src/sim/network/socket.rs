@@ -74,10 +74,10 @@ impl SimSocket {
 
     /// Sends as much of `bytes` as the socket takes without waiting.
     pub(crate) fn try_send(&self, mut bytes: &[u8]) {
-        let mut context = Context::from_waker(Waker::noop());
+        let context = Context::from_waker(Waker::noop());
         close(|network| {
             while !bytes.is_empty()
-                && let Poll::Ready(Ok(sent)) = network.poll_send(self.0, std::iter::once(bytes), &mut context)
+                && let Poll::Ready(Ok(sent)) = network.poll_send(self.0, std::iter::once(bytes), &context)
             {
                 bytes = &bytes[sent..];
             }

@@ -213,7 +213,8 @@ impl Broker {
 /// Returns the number of connections for which there are files and memory.
 fn connections_max(plan: &Plan) -> usize {
     let files = files_max();
-    (files - FILES_KEPT.min(files / 4) - segment_files_max(&plan.config)).min(plan.memory.connections_max())
+    let has_tls = plan.config.client_listeners().is_ok_and(|all| all.iter().any(|it| it.protocol.ends_with("SSL")));
+    (files - FILES_KEPT.min(files / 4) - segment_files_max(&plan.config)).min(plan.memory.connections_max(has_tls))
 }
 
 /// Returns the settings with the default of `max.connections.unauthenticated` for this machine.

@@ -39,6 +39,8 @@ const PARTITION_SHARD_BYTES: u64 = 512;
 /// and 1.5 KiB of the kernel were measured for each. The remainder is for data that is about to be
 /// read.
 const CONNECTION_BYTES: u64 = 8 << 10;
+/// Memory of such a connection with TLS, which adds its keys and the client's certificates.
+const TLS_CONNECTION_BYTES: u64 = 16 << 10;
 
 /// Number of journal commits in memory at the same time: one is being written while the next one
 /// collects entries.
@@ -276,9 +278,9 @@ impl MemoryPlan {
         self.size(Part::Requests) / (KEPT_BUFFERS_PART + 1) * KEPT_BUFFERS_PART
     }
 
-    /// Returns the maximum number of connections.
-    pub(crate) fn connections_max(&self) -> usize {
-        (self.size(Part::Connections) / CONNECTION_BYTES) as usize
+    /// Returns the maximum number of connections, if any of them may have TLS or if none has.
+    pub(crate) fn connections_max(&self, has_tls: bool) -> usize {
+        (self.size(Part::Connections) / if has_tls { TLS_CONNECTION_BYTES } else { CONNECTION_BYTES }) as usize
     }
 
     /// Returns the maximum size in bytes of the entries in one commit of a shard's journal.

@@ -71,6 +71,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.consumergroup }} is {{ $value }} records behind in {{ $labels.topic }}, and the lag grows"
+      - alert: AilurusCertificateExpiresSoon
+        # Lower the limit for certificates that live for less than a month.
+        expr: ailurus_tls_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: a certificate of the listener {{ $labels.listener }} expires in {{ $value | humanizeDuration }}"
+      - alert: AilurusCertificateNotReloaded
+        expr: ailurus_tls_reload_failing > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the changed certificates of the listener {{ $labels.listener }}; its log says why, and it would not start with them"
       - alert: AilurusAuditStalled
         expr: ailurus_audit_wait_seconds > 30
         labels: { severity: critical }

@@ -4,8 +4,8 @@ use clap::{Parser, Subcommand};
 
 use crate::flags::Global;
 use crate::{
-    acl, balance, cluster, config, consume, doctor, group, pages, partition, produce, quota, role, start, topic,
-    transaction, user,
+    acl, balance, cluster, config, consume, doctor, group, pages, partition, produce, quota, role, security, start,
+    topic, transaction, user,
 };
 
 /// An event-streaming broker that Kafka clients can use, and a command line for any Kafka broker.
@@ -71,6 +71,9 @@ pub(crate) enum Command {
     /// Create, list and delete users, and change their passwords.
     #[command(subcommand, visible_alias = "users", arg_required_else_help = true)]
     User(user::User),
+    /// Create a CA, and certificates for brokers and clients.
+    #[command(subcommand, arg_required_else_help = true)]
+    Security(security::Security),
     /// Test whether this machine is suitable for a broker: I/O, limits, disk, clock, addresses.
     Doctor(doctor::Doctor),
     /// Print the completion script for a shell.

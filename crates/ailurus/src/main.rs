@@ -20,8 +20,8 @@
 //! - The broker: [`start`], [`boot`] with [`broken`], [`addresses`], [`listeners`] and
 //!   [`peering`], [`access`], [`memory`], [`banner`], [`probes`], [`metrics`] with [`gather`],
 //!   [`lag`], [`cluster_metrics`] and [`listener_metrics`].
-//! - TLS: [`keystore`], [`certificates`].
 //! - Authentication: [`user`], [`secrets`], [`sasl_metrics`].
+//! - TLS: [`keystore`], [`certificates`], and the command [`security`].
 //! - Other kinds of start: [`dev_cluster`], [`rescue`].
 
 mod access;
@@ -74,6 +74,7 @@ mod resolve;
 mod role;
 mod sasl_metrics;
 mod secrets;
+mod security;
 mod session;
 mod start;
 mod template;
@@ -115,6 +116,7 @@ fn main() -> ExitCode {
         Command::Explain(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::Config(verb) => session::run(global, async move |session| verb.run(&session).await),
         Command::User(verb) => session::run(global, async move |session| verb.run(&session).await),
+        Command::Security(verb) => session::finish(verb.run(report::Output::new(global.format))),
         Command::Completions(shell) => session::finish(shell.run(Cli::command())),
         Command::Man(pages) => session::finish(pages.run(Cli::command())),
     }

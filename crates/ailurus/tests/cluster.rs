@@ -1,6 +1,7 @@
 //! Tests of the flags, commands and probes for clusters, with real processes.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests look at the brokers from outside")]
 
+mod certificates;
 mod support;
 
 use std::net::TcpStream;

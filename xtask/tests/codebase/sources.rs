@@ -88,7 +88,7 @@ fn only_rt_is_built_differently_for_the_simulation() {
 /// The places where an effect (time, randomness, disk, network) may be used without `rt`, which
 /// `clippy.toml` forbids elsewhere. Tests, examples and development tasks may also do so. Each
 /// place states its reason.
-const EFFECTS_ALLOWED: [&str; 15] = [
+const EFFECTS_ALLOWED: [&str; 16] = [
     "crates/rt/src/",
     "crates/base/src/hash.rs",
     // A thread beside the shards.
@@ -105,6 +105,7 @@ const EFFECTS_ALLOWED: [&str; 15] = [
     // Commands that run on a terminal, and a lookup of the users of the machine.
     "crates/ailurus/src/access.rs",
     "crates/ailurus/src/pages.rs",
+    "crates/ailurus/src/security/store.rs",
     // The program around the simulated machines.
     "sim/src/main.rs",
     "crates/ailurus/src/produce.rs",

@@ -1,5 +1,5 @@
-//! The certificates of all listeners with TLS: loads them, reloads them when their files change, and
-//! reports their expiry.
+//! The certificates of all listeners with TLS: loads them, reloads them when their files change,
+//! and reports their expiry.
 //!
 //! The files are compared by content, so it does not matter how they are replaced: in place, by a
 //! rename, or through a symbolic link as in Kubernetes.

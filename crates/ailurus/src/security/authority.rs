@@ -25,7 +25,7 @@ pub(super) struct Issued {
 /// A CA with its key.
 pub(super) struct Authority {
     issuer: Issuer<'static, KeyPair>,
-    /// Its certificate in PEM.
+    /// The CA's certificate in PEM.
     pub(super) certificate: String,
 }
 

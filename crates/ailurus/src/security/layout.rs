@@ -3,7 +3,8 @@
 //! ```text
 //! ca.pem  ca.key  seeds
 //! brokers/HOST/   ca.pem  keystore.pem  server.properties
-//! clients/NAME/   ca.pem  keystore.pem  cert.pem  key.pem  client.properties  librdkafka.properties
+//! clients/NAME/   ca.pem  keystore.pem  cert.pem  key.pem  client.properties
+//!                 librdkafka.properties
 //! ```
 
 use std::path::PathBuf;

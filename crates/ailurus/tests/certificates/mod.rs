@@ -27,7 +27,7 @@ impl Ca {
         fs::read_to_string(self.0.join(file)).unwrap()
     }
 
-    /// Returns the flags of a broker that requires TLS, with the keystore in the directory `holder`.
+    /// Returns the flags of a broker that requires TLS, with the keystore in `holder`.
     fn flags(&self, holder: &str) -> String {
         let dir = self.0.display();
         format!(

@@ -4,7 +4,7 @@
 //! rustls does all cryptography and keeps the state of the protocol. This module owns the buffers:
 //!
 //! ```text
-//! socket -> Inbound (whole records) -> Session -> the frame of the reader, or the read-ahead buffer
+//! socket -> Inbound (whole records) -> Session -> the reader's frame, or the read-ahead buffer
 //! parts  -> Session (one record at a time) -> one buffer of up to 256 KiB -> socket
 //! ```
 //!

@@ -17,8 +17,8 @@ use super::identity::Identity;
 use super::mapping::MappingRules;
 use super::verify::{BrokerCheck, ServerCheck, ServerNames, roots};
 
-/// The expiry of a certificate is announced this many seconds before, or after three quarters of its
-/// lifetime if that is later. Tools that renew certificates do so after two thirds.
+/// The expiry of a certificate is announced this many seconds before, or after three quarters of
+/// its lifetime if that is later. Tools that renew certificates do so after two thirds.
 const NOTICE_SECONDS: i64 = 14 * 24 * 3600;
 
 /// `ssl.client.auth`.
@@ -65,7 +65,7 @@ pub struct ServerOptions {
 /// The certificate that expires first, of a chain and the trusted CA that has issued it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expiry {
-    /// Its subject.
+    /// The subject of the certificate.
     pub subject: String,
     /// The end of its validity, in seconds since 1970.
     pub at: i64,

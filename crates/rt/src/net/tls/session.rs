@@ -16,8 +16,8 @@ use rustls::{ClientConfig, CommonState, Error, ProtocolVersion, ServerConfig};
 use std::sync::Arc;
 
 /// The most bytes that the other end may send for a handshake, or for a later message of the
-/// protocol. A chain of four certificates with RSA keys of 4096 bits has 8 KiB, and the names of all
-/// public CAs have 17 KiB.
+/// protocol. A chain of four certificates with RSA keys of 4096 bits has 8 KiB, and the names of
+/// all public CAs have 17 KiB.
 pub(super) const HANDSHAKE_BYTES_MAX: usize = 32 << 10;
 
 /// An upper bound of the memory of a connection during its handshake: the receive buffer for the
@@ -230,7 +230,7 @@ impl Session {
     }
 }
 
-/// Lets rustls process `input` until it needs more. Returns the number of bytes that it is done with.
+/// Lets rustls process `input` until it needs more. Returns the number of used bytes.
 fn run(side: &mut Side, input: &mut [u8], output: &mut Output, deliver: &mut dyn FnMut(&[u8])) -> Result<usize, Error> {
     let mut used = 0;
     loop {

@@ -11,8 +11,8 @@ use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
 
-/// The fatal alert unexpected_message. Kafka clients without TLS recognize its first bytes, and tell
-/// their user that the port needs TLS.
+/// The fatal alert unexpected_message. Kafka clients without TLS recognize its first bytes, and
+/// tell their user that the port needs TLS.
 const NOT_TLS_ALERT: [u8; 7] = [21, 3, 3, 0, 2, 2, 10];
 
 /// A socket with its session. The session is never borrowed across an await.

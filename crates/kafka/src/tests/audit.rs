@@ -12,7 +12,7 @@ use ailurus_security::audit::TOPIC;
 use ailurus_security::sasl::{Login, Mechanism};
 use ailurus_security::users::ScramHash;
 use ailurus_wire::alter_user_scram_credentials::{AlterUserScramCredentialsRequest, ScramCredentialUpsertion};
-use ailurus_wire::create_topics::{CreatableTopic, CreateTopicsRequest};
+use ailurus_wire::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
 use ailurus_wire::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use ailurus_wire::delete_topics::DeleteTopicsRequest;
 use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest};
@@ -288,23 +288,33 @@ async fn act(broker: i32, until: rt::Instant) {
 }
 
 #[test]
-fn in_lossless_mode_every_effect_has_its_record_after_a_crash_of_the_leader() {
+fn in_lossless_mode_every_effect_has_its_record_after_crashes_during_a_failover() {
     let settings = &[("audit.enable", "true"), ("audit.lossless", "true"), ("audit.classes", "management,produce")];
     on_three(settings, |trio| async move {
-        ask("b1", "admin", 5, &create("t", 3)).await.unwrap();
-        let victim = leader("b1", TOPIC).await.unwrap();
-        let others: Vec<i32> = (1..=3).filter(|broker| *broker != victim).collect();
-        let until = rt::now() + Duration::from_secs(6);
-        let actors: Vec<_> = (1..=3).map(|broker| rt::spawn(rt::TaskClass::Kafka, act(broker, until))).collect();
-        rt::sleep(Duration::from_millis(500 + rt::random_below(500))).await;
-        trio.on_machine(victim, World::crash);
-        for actor in actors {
-            actor.await;
-        }
-        let survivor = host(others[0]);
+        pause(1).await;
+        let first = leader("b1", TOPIC).await.unwrap();
+        let (second, third) = (first % 3 + 1, (first + 1) % 3 + 1);
+        let mut request = create("t", -1);
+        request.topics[0].num_partitions = -1;
+        request.topics[0].assignments =
+            vec![CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![second, third, first] }];
+        ask("b1", "admin", 5, &request).await.unwrap();
+        assert_eq!(leader("b1", "t").await, Some(second));
+        let until = rt::now() + Duration::from_secs(3);
+        let mut actors: Vec<_> = (1..=3).map(|broker| rt::spawn(rt::TaskClass::Kafka, act(broker, until))).collect();
+        rt::sleep(Duration::from_millis(1500 + rt::random_below(500))).await;
+        // The second broker crashes during the failover, with events that it could not write.
+        trio.on_machine(first, World::crash);
+        rt::sleep(Duration::from_millis(500)).await;
+        trio.on_machine(second, World::crash);
+        trio.start(first, &[1, 2, 3]);
+        pause(10).await;
+        // A crashed machine does not close its connections, so only one actor is sure to end.
+        actors.swap_remove(third as usize - 1).await;
+        let survivor = host(third);
         let log = log(&host(leader(&survivor, TOPIC).await.unwrap())).await;
         let written = values(&host(leader(&survivor, "t").await.unwrap()), "t").await;
-        assert!(written.len() > 20, "{}", written.len());
+        assert!(written.len() > 10, "{}", written.len());
         for value in written {
             let pattern = json!({ "operation": "Write", "client_id": str::from_utf8(&value).unwrap() });
             assert!(count(&log, &pattern) > 0, "{pattern}");

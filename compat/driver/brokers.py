@@ -150,7 +150,7 @@ class Ailurus(Process):
             "start",
             *("--mode", self.mode),
             *("--data-dir", str(self.folder / "data")),
-            *("--kafka-addr", self.address),
+            *(() if "listeners" in self.settings else ("--kafka-addr", self.address)),
             *("--admin-addr", f"{self.host}:{self.admin_port}"),
             *(() if shards is None else ("--shards", str(shards))),
             *settings,

@@ -1,5 +1,6 @@
 """Runs franz-go's own tests of its package `kgo`, from the published module, against the broker."""
 
+import contextlib
 import pathlib
 import re
 import typing
@@ -10,10 +11,10 @@ PACKAGE = "github.com/twmb/franz-go/pkg/kgo"
 PROGRAM = tools.CACHE / "kgo.test"
 #: The records in each of the chains of consume-transform-produce. The package's default is 500,000.
 RECORDS, RECORDS_FULL = 20_000, 500_000
+SCRAM_TESTS = ["TestSCRAMAuth", "TestSCRAMAuthBadCredentials"]
 #: The tests skip themselves if the broker lacks a feature. Only these may.
 SKIPS_ALLOWED = {
-    "TestSCRAMAuth": "needs SASL",
-    "TestSCRAMAuthBadCredentials": "needs SASL",
+    **dict.fromkeys(SCRAM_TESTS, "needs a listener with SASL, and runs in the suite security-tests"),
     "TestIssueProduceBrokerTooOldFailsRecords": "needs a broker that does not advertise Produce v2",
 }
 
@@ -41,6 +42,17 @@ def run(address: str, brokers: int, full: bool, only: list[str], out: typing.Tex
     if not passed:
         raise tools.Failed("no test has run")
     return len(passed)
+
+
+def run_scram(address: str, sasl_address: str, user: str, password: str) -> int:
+    """Runs the tests that need a listener with SCRAM-SHA-256, and returns their number."""
+    env = {"KGO_SEEDS": address, "KGO_TEST_SCRAM_SEEDS": sasl_address, "KGO_TEST_SCRAM": f"{user}:{password}"}
+    with (tools.LOGS / "security-tests.kgo.log").open("w") as out:
+        with contextlib.suppress(tools.Failed):
+            tools.run(out, PROGRAM, "-test.v", f"-test.run={'|'.join(SCRAM_TESTS)}", **env)
+        if missing := set(SCRAM_TESTS) - set(_results(out, "PASS")):
+            raise tools.Failed(f"not passed: {', '.join(missing)}; see {out.name}")
+    return len(SCRAM_TESTS)
 
 
 def _results(out: typing.TextIO, state: str) -> list[str]:

@@ -27,6 +27,8 @@ from . import tools
 
 PACKAGE = "@confluentinc/kafka-javascript@1.10.1"
 FOLDER = tools.CACHE / "librdkafka"
+#: librdkafka fetches OAuth tokens with curl.
+CONFIGURE = ["--disable-gssapi", "--enable-curl"]
 #: Number of tests that run at once. Most tests wait much and compute little.
 AT_ONCE = 7
 TEST_SECONDS = 200
@@ -60,6 +62,16 @@ class Result:
     reason: str = ""
 
 
+@dataclasses.dataclass(frozen=True)
+class Setup:
+    """The settings and the environment of tests that connect with TLS or SASL."""
+
+    #: Distinguishes the results and the logs of a test that runs with several setups.
+    name: str = ""
+    conf: dict[str, object] = dataclasses.field(default_factory=dict)
+    env: dict[str, object] = dataclasses.field(default_factory=dict)
+
+
 def build(out: typing.TextIO) -> None:
     """Unpacks and compiles the test runner and the library."""
     tools.need_program(out, "npm", "npm")
@@ -67,7 +79,8 @@ def build(out: typing.TextIO) -> None:
     tools.need_program(out, "g++", "g++")
     for header, package in (("zlib.h", "zlib1g-dev"), ("zstd.h", "libzstd-dev"), ("rapidjson/rapidjson.h", "rapidjson-dev"), ("openssl/ssl.h", "libssl-dev")):
         tools.need_library(out, header, package)
-    tools.once(out, FOLDER, f"{PACKAGE} {REPLICATION_PATCH}", lambda: _build(out))
+    tools.need_program(out, "curl-config", "libcurl4-openssl-dev")
+    tools.once(out, FOLDER, f"{PACKAGE} {CONFIGURE} {REPLICATION_PATCH}", lambda: _build(out))
 
 
 def _build(out: typing.TextIO) -> None:
@@ -79,7 +92,7 @@ def _build(out: typing.TextIO) -> None:
     shutil.move(unpacked / "package" / "deps" / "librdkafka", FOLDER)
     shutil.rmtree(unpacked)
     (FOLDER / "configure").chmod(0o755)
-    tools.run(out, "./configure", "--disable-gssapi", "--disable-curl", cwd=FOLDER)
+    tools.run(out, "./configure", *CONFIGURE, cwd=FOLDER)
     tools.run(out, "make", "-j2", "libs", cwd=FOLDER)
     _build_runner(out)
 
@@ -201,18 +214,19 @@ def parts() -> list[str]:
     return ["/".join(line.split(None, 1)) for line in lines if line and not line.startswith("#")]
 
 
-def run_one(address: str, scripts: pathlib.Path, unit: str) -> list[Result]:
+def run_one(address: str, scripts: pathlib.Path, unit: str, setup: Setup = Setup()) -> list[Result]:
     """Runs one test file, or one of its subtests, in its own process and folder."""
     head, _, part = unit.partition("/")
     number, protocol = head[:4], head[4:]
     limit = SLOW_TEST_SECONDS if number in reasons("full.txt") else TEST_SECONDS
-    folder = tools.LOGS / "librdkafka" / re.sub(r"\W+", "-", unit).strip("-")
+    folder = tools.LOGS / "librdkafka" / re.sub(r"\W+", "-", f"{unit} {setup.name}").strip("-")
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     with contextlib.suppress(FileExistsError):
         (folder.parent / "src").symlink_to(FOLDER / "src")  # test 0053 expects a schema there
-    (folder / "java").symlink_to(FOLDER / "tests" / "java")
-    conf = {"metadata.broker.list": address, "test.topic.random": "true", "test.timeout.multiplier": "3"}
+    for name in ("java", "fixtures"):
+        (folder / name).symlink_to(FOLDER / "tests" / name)
+    conf = {"metadata.broker.list": address, "test.topic.random": "true", "test.timeout.multiplier": "3"} | setup.conf
     (folder / "test.conf").write_text("".join(f"{name}={value}\n" for name, value in conf.items()))
     report = folder / "report.json"
     env = {
@@ -224,6 +238,7 @@ def run_one(address: str, scripts: pathlib.Path, unit: str) -> list[Result]:
         "TEST_REPORT": str(report),
         "KAFKA_PATH": str(scripts),
         "BROKERS": address,
+        **{name: str(value) for name, value in setup.env.items()},
     }
     if part:
         env["SUBTESTS"] = part

@@ -9,7 +9,7 @@ import sys
 import typing
 import urllib.request
 
-from . import brokers, embedded, kgo, librdkafka, small, tools
+from . import brokers, embedded, kafka_python, kgo, librdkafka, small, tools
 from .brokers import Broker
 
 SUITE_SECONDS = 240
@@ -328,8 +328,53 @@ class ScenarioSuite(Suite):
         tools.run(out, tools.python(out), "-u", tools.COMPAT / self.script, *words, timeout=3600)
 
     def remark(self) -> str:
-        lines = (tools.LOGS / f"{self.name}.log").read_text().splitlines()
-        return "".join(f"\n  {line.removeprefix('result: ')}" for line in lines if line.startswith("result: "))
+        return _results(self.name)
+
+
+@dataclasses.dataclass(kw_only=True)
+class SecuritySuite(Suite):
+    """A script in compat/security, which starts its own cluster."""
+
+    owns_broker = True
+    script: str
+
+    def prepare(self, out: typing.TextIO) -> None:
+        tools.need_program(out, "openssl", "openssl")
+        tools.need_program(out, "go", "golang")
+        tools.python(out)
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        words = ["--bin", brokers.binary(options, out) if options.oracle else broker.program, "--brokers", options.brokers, "--shards", options.shards]
+        words += ["--oracle"] if options.oracle else []
+        words += ["--only", options.only] if options.only else []
+        words += ["--full"] if options.full else []
+        limit = SUITE_SECONDS * (10 if options.full else 2)
+        tools.run(out, tools.python(out), "-u", tools.COMPAT / "security" / self.script, *words, timeout=limit)
+
+    def remark(self) -> str:
+        return _results(self.name)
+
+
+class SecurityClientsSuite(SecuritySuite):
+    """Five clients and Kafka's tools with a secured cluster."""
+
+    def prepare(self, out: typing.TextIO) -> None:
+        super().prepare(out)
+        tools.need_program(out, "npm", "npm")
+        tools.npm(out, tools.COMPAT / "kafkajs", tools.CACHE / "kafkajs")
+        tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
+        tools.javac(out, sorted((tools.COMPAT / "security").glob("*.java")), tools.CACHE / "java", tools.CACHE / "security-classes")
+        tools.run(out, "go", "build", "-o", tools.CACHE / "franz-probe", "./probe", cwd=tools.COMPAT / "franz")
+
+
+class SecurityTestsSuite(SecuritySuite):
+    """The security tests that three clients publish."""
+
+    def prepare(self, out: typing.TextIO) -> None:
+        super().prepare(out)
+        kafka_python.build(out)
+        kgo.build(out)
+        librdkafka.build(out)
 
 
 @dataclasses.dataclass(kw_only=True)
@@ -367,6 +412,12 @@ class SmallSuite(Suite):
         return "".join(f"\n  {remark}" for remark in self.remarks)
 
 
+def _results(suite: str) -> str:
+    """Returns the lines of a suite's log that are marked as results."""
+    lines = (tools.LOGS / f"{suite}.log").read_text().splitlines()
+    return "".join(f"\n  {line.removeprefix('result: ')}" for line in lines if line.startswith("result: "))
+
+
 def _prepare_load(out: typing.TextIO) -> None:
     """Installs the clients of compat/faults/clients.py."""
     tools.need_program(out, "go", "golang")
@@ -395,6 +446,9 @@ def _all() -> list[Suite]:
         PackageSuite("package", "the Debian package: installed, started, upgraded, removed"),
         MetricsSuite("metrics", "promtool on /metrics and on the alert rules"),
         TelemetrySuite("telemetry", "kafka-client-metrics, and the metrics of two clients in /metrics", {"telemetry.enable": "true"}),
+        SecurityClientsSuite("security", "five clients with TLS, SASL, ACLs and quotas; kafka-acls and kafka-configs; the audit", script="suite.py"),
+        SecurityTestsSuite("security-tests", "the security tests of librdkafka, kafka-python and franz-go", script="published.py"),
+        SecuritySuite("secure-rollout", "security is turned on for a new cluster, and for one under load", script="rollout.py"),
         CrashSuite("crash", "kill -9 under producers and a group; nothing acknowledged is lost"),
         CrashShardsSuite("crash-shards", "the same, with another number of shards after each kill"),
         FaultsSuite("faults", "a cluster is killed, paused, cut and emptied under three clients (Linux, as root)"),
@@ -414,6 +468,9 @@ def _all() -> list[Suite]:
             "librdkafka's own test-runner",
             {
                 "num.partitions": "4",
+                # Some tests create ACLs, and all others need none.
+                "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                "allow.everyone.if.no.acl.found": "true",
                 # Some tests count rebalances and start their consumers one after the other.
                 "group.initial.rebalance.delay.ms": "500",
                 # Test 0101 reads from a follower.

@@ -1,8 +1,8 @@
 """A client for a few requests that uses no Kafka library. It measures the first response of a
 broker, and sends batches that no library writes.
 
-It supports Metadata (v4), Produce (v7), Fetch (v4), ListOffsets (v1) and CreateTopics (v2). Every
-current broker supports these versions.
+It supports Metadata (v4), Produce (v7), Fetch (v4), ListOffsets (v1), CreateTopics (v2), and the
+requests of SASL (v1). Every current broker supports these versions.
 """
 
 import socket
@@ -13,6 +13,7 @@ import typing
 from . import tools
 
 METADATA, PRODUCE, FETCH, LIST_OFFSETS, CREATE_TOPICS = (3, 4), (0, 7), (1, 4), (2, 1), (19, 2)
+SASL_HANDSHAKE, SASL_AUTHENTICATE = (17, 1), (36, 1)
 LATEST = -1
 
 
@@ -31,6 +32,18 @@ class Client:
 
     def close(self) -> None:
         self.socket.close()
+
+    def authenticate(self, user: str, password: str) -> int:
+        """Authenticates with PLAIN, and returns the lifetime of the session in milliseconds."""
+        if code := self._call(SASL_HANDSHAKE, _string("PLAIN")).take("h"):
+            raise Broken(f"PLAIN is refused with the error {code}")
+        token = f"\0{user}\0{password}".encode()
+        answer = self._call(SASL_AUTHENTICATE, struct.pack(">i", len(token)) + token)
+        code, message = answer.take("h"), answer.text()
+        if code:
+            raise Broken(f"{user} is refused with the error {code}: {message}")
+        answer.skip(answer.take("i"))
+        return answer.take("q")
 
     def addresses(self) -> set[str]:
         """Returns the addresses of all nodes that the broker knows."""

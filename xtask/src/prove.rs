@@ -162,6 +162,13 @@ const STEPS: &[Step] = &[
         summary: last_suite,
     },
     Step {
+        name: "security",
+        about: "five clients, and the security tests that clients publish, with three secured brokers",
+        command: "compat/run --full --brokers 3 security security-tests secure-rollout",
+        minutes_max: 60,
+        summary: last_line,
+    },
+    Step {
         name: "balance",
         about: "200 times, brokers and shards come and go under real clients",
         command: "compat/run --full balance",

@@ -1,0 +1,28 @@
+"""The suite `security`: real clients and Kafka's tools with a secured cluster."""
+
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+
+import audit  # noqa: E402
+import clients  # noqa: E402
+import commands  # noqa: E402
+import connections  # noqa: E402
+import quotas  # noqa: E402
+import secured  # noqa: E402
+
+CHECKS = {
+    "addresses": connections.check_addresses,
+    "versions": connections.check_versions,
+    "sessions": connections.check_sessions,
+    "clients": clients.check,
+    "commands": commands.check,
+    "quotas": quotas.check,
+    "audit": audit.check,
+    "reload": connections.check_reload,
+}
+
+if __name__ == "__main__":
+    with secured.started("security", secured.parse(), quotas.SETTINGS, audit.SETTINGS) as cluster:
+        secured.run_checks(cluster, CHECKS)

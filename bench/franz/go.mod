@@ -10,4 +10,5 @@ require (
 require (
 	github.com/klauspost/compress v1.18.5 // indirect
 	github.com/pierrec/lz4/v4 v4.1.26 // indirect
+	golang.org/x/crypto v0.50.0 // indirect
 )

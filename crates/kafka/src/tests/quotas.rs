@@ -132,6 +132,23 @@ fn all_connections_of_a_user_share_its_rate_and_are_explained() {
 }
 
 #[test]
+fn a_shard_keeps_reporting_after_charges_that_are_repaid_at_once() {
+    on_two_shards(SHORT, async |broker| {
+        broker.create("t", 1, &[]).await;
+        set(broker, EACH_USER, "producer_byte_rate", 1e12).await;
+        let client = client("a");
+        // Each sweep finds a charge that is repaid, but not yet reported.
+        for _ in 0..150 {
+            produce_once(&client).await;
+            rt::sleep(SECOND / 100).await;
+        }
+        rt::sleep(3 * SECOND).await;
+        let is_done = |shard: &Rc<KafkaShard>| !shard.quota_ledger().has_report();
+        assert_eq!(broker.shards.map(Lane::Kafka, is_done).await, [true, true]);
+    });
+}
+
+#[test]
 fn requests_without_acknowledgement_are_read_at_the_rate() {
     on_two_shards(SHORT, async |broker| {
         broker.create("t", 1, &[]).await;

@@ -116,6 +116,7 @@ impl Accounts {
         self.payer.replace(payer);
     }
 
+    /// Must be called before each charge or wait. The reporter sleeps only without a report.
     fn wake_reporter(&self) {
         if !self.ledger().has_report() {
             self.ledger_changed.notify_all();

@@ -142,9 +142,9 @@ impl Ledger {
         self.throttled.retain(|_, (budget, _)| applies(budget));
     }
 
-    /// Returns whether [`Ledger::sweep`] has nothing left to forget.
+    /// Returns whether the ledger has nothing to report, and [`Ledger::sweep`] nothing to forget.
     pub fn is_empty(&self) -> bool {
-        self.accounts() == 0 && self.throttled.is_empty()
+        self.accounts() == 0 && self.throttled.is_empty() && !self.has_report()
     }
 
     /// Returns the number of accounts that have something to repay.

@@ -143,6 +143,8 @@ fn a_debt_begins_after_the_burst_and_is_repaid_at_the_rate() {
     let raised = Budget { rate: 2000.0, burst: 20_000.0, ..budget };
     assert_eq!(ledger.debt(&raised, 1000 * SECOND), Duration::ZERO);
     ledger.sweep(1012 * SECOND);
+    assert!(!ledger.is_empty(), "repaid charges must still be reported");
+    ledger.take_report();
     assert!(ledger.is_empty());
 }
 

@@ -212,6 +212,8 @@ fn the_removal_of_a_quota_ends_its_waits() {
         assert!(!next.is_finished());
         set(broker, EACH_USER, "producer_byte_rate", 0.0).await;
         assert_eq!(rt::timeout(SECOND, next).await, Ok(true));
+        set(broker, EACH_USER, "producer_byte_rate", 300.0).await;
+        assert_eq!(broker.call(9, &produce(120, 1)).await.throttle_time_ms, 0, "the old debt is forgotten");
     });
 }
 

@@ -147,7 +147,7 @@ impl Accounts {
         if self.rules.replace(rules.clone()) != rules {
             self.is_active.set(!rules.is_empty());
             self.revision.set(cluster.state().revision());
-            self.ledger().retain_waits(|budget| rules.still_has(budget));
+            self.ledger().retain(|limit| rules.has(limit));
             self.rules_changed.notify_all();
         }
     }

@@ -137,9 +137,17 @@ impl Ledger {
         self.throttled.retain(|_, (_, throttling)| now < throttling.until + THROTTLING_KEPT);
     }
 
-    /// Forgets the waits of all budgets that `applies` refuses. Their clients wait no longer.
-    pub fn retain_waits(&mut self, applies: impl Fn(&Budget) -> bool) {
-        self.throttled.retain(|_, (budget, _)| applies(budget));
+    /// Forgets the debts and waits under all limits for which `exists` returns false. The debt
+    /// under a tiny quota could otherwise occupy its account for years.
+    pub fn retain(&mut self, exists: impl Fn(&Limit) -> bool) {
+        self.buckets.retain(|account, _| exists(&account.limit));
+        self.throttled.retain(|account, _| exists(&account.limit));
+        self.unreported.retain(|account, _| exists(&account.limit));
+        for (limit, shares) in [(Limit::BrokerIn, &mut self.broker_in), (Limit::BrokerOut, &mut self.broker_out)] {
+            if !exists(&limit) {
+                *shares = Shares::default();
+            }
+        }
     }
 
     /// Returns whether the ledger has nothing to report, and [`Ledger::sweep`] nothing to forget.

@@ -98,9 +98,10 @@ impl Rules {
         (rate < i32::MAX).then(|| Budget::new(limit(), Entity::default(), rate.max(1).into(), self.burst.as_secs_f64()))
     }
 
-    /// Returns whether the quota or the limit of bytes behind `budget` still exists.
-    pub fn still_has(&self, budget: &Budget) -> bool {
-        match &budget.account.limit {
+    /// Returns whether `limit` exists. The rules do not know the settings for new connections, so
+    /// these always count as existing.
+    pub fn has(&self, limit: &Limit) -> bool {
+        match limit {
             Limit::Quota(key, entity) => self.quotas.of(entity).is_some_and(|(_, values)| values.contains_key(key)),
             Limit::BrokerIn => self.broker_in.is_some(),
             Limit::BrokerOut => self.broker_out.is_some(),

@@ -149,6 +149,35 @@ fn a_debt_begins_after_the_burst_and_is_repaid_at_the_rate() {
 }
 
 #[test]
+fn debts_end_with_their_limit() {
+    let (rules, mut ledger) = (Rules { broker_in: Some(1024.0), ..producers(&["user", "user=a"]) }, Ledger::default());
+    for budget in ["a", "b"].iter().flat_map(|user| rules.budgets(&Principal::user(user), "").produce) {
+        ledger.charge(&budget, 1e9, SECOND);
+        ledger.note_wait(&budget, SECOND, SECOND);
+    }
+    let remaining = producers(&["user"]);
+    ledger.retain(|limit| remaining.has(limit));
+    assert_eq!((ledger.accounts(), ledger.throttled().count(), ledger.take_report().len()), (1, 1, 1));
+    assert!(ledger.debt(&budget(&remaining, "b", ""), SECOND) > SECOND);
+}
+
+#[test]
+fn extreme_rates_give_waits_that_fit_the_protocol() {
+    let longest = Duration::from_millis(i32::MAX as u64);
+    for (rate, expected) in [(5e-324, longest), (1e-300, longest), (1e308, Duration::ZERO), (f64::MAX, Duration::ZERO)]
+    {
+        let (mut rules, mut ledger) = (Rules { mutation_burst: 11 * SECOND, ..producers(&[]) }, Ledger::default());
+        let values = [("request_percentage", Some(rate)), ("controller_mutation_rate", Some(rate))];
+        alter(&mut rules.quotas, "user", &values).unwrap();
+        let Budgets { time, mutations, .. } = rules.budgets(&Principal::user("a"), "");
+        for budget in [time.unwrap(), mutations.unwrap()] {
+            ledger.charge(&budget, 1.0, SECOND);
+            assert_eq!([1, 1000].map(|at| ledger.debt(&budget, at * SECOND)), [expected; 2], "{rate:e}");
+        }
+    }
+}
+
+#[test]
 fn reports_carry_charges_and_waits_to_other_ledgers() {
     let (budget, mut one, mut other) = (budget(&producers(&["user"]), "a", ""), Ledger::default(), Ledger::default());
     one.charge(&budget, 8000.0, SECOND);

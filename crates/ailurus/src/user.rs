@@ -41,7 +41,7 @@ pub(crate) enum User {
 pub(crate) struct Create {
     /// Name of the user.
     name: String,
-    /// Mechanisms with which the user can authenticate, beside PLAIN.
+    /// Mechanisms with which the user can authenticate, in addition to PLAIN.
     #[arg(long, value_delimiter = ',', value_parser = parse_hash, default_value = "SCRAM-SHA-256,SCRAM-SHA-512")]
     mechanism: Vec<ScramHash>,
     /// Number of times that the password is hashed, from 4096 to 16384.

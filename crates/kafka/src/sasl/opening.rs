@@ -20,7 +20,7 @@ use crate::origin::Origin;
 use crate::shard::KafkaShard;
 
 /// Maximum size of a frame in bytes, unless it contains a bearer token. Most tokens fit too. Each
-/// connection may hold this much without a grant.
+/// connection may hold this much without waiting for memory.
 const SMALL_FRAME_BYTES: usize = 16 << 10;
 
 /// The reason why the loop ends early.

@@ -33,7 +33,7 @@ impl Request {
         }
         let mut payers = self.first_budgets(budgets.time.as_slice(), &self.history().has_asked);
         let time = budgets.time.as_ref()?;
-        // As in Kafka, the time that is told is at most one window.
+        // As in Kafka, `throttle_time_ms` is at most one window.
         let window = Duration::from_secs(self.shard().settings().quota_window_size_seconds as u64);
         let wait = self.accounts().ledger().paced_debt(time, window, ledger_time());
         self.throttle_for(self.accounts().note_wait(time, wait).min(window));
@@ -133,8 +133,8 @@ impl Request {
         self.origin().throttle().budgets(self.accounts(), &self.origin().principal(), self.client_id())
     }
 
-    /// Returns the further budgets to charge if this is the connection's first request of its kind,
-    /// and sets `is_done`.
+    /// Returns the additional budgets to charge if this is the connection's first request of its
+    /// kind, and sets `is_done`. If one of them is in debt, marks the request as evading.
     fn first_budgets(&self, budgets: &[Budget], is_done: &Cell<bool>) -> Vec<Budget> {
         if is_done.replace(true) {
             return Vec::new();

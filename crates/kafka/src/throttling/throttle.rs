@@ -33,7 +33,7 @@ struct Resolved {
     budgets: Arc<Budgets>,
 }
 
-/// The things that a connection has done under its present budgets.
+/// The kinds of requests that a connection has sent since its budgets last changed.
 #[derive(Clone, Default)]
 pub(super) struct History {
     pub(super) has_asked: Cell<bool>,

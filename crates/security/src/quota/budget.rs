@@ -87,7 +87,7 @@ impl Budget {
     ///
     /// A client waits after its request, so it could avoid all waits by using a new connection each
     /// time. New connections therefore wait before their request while this budget is in debt. They
-    /// cannot wait for the main budget, because busy connections keep that one in debt for ever.
+    /// cannot wait for the main budget, because busy connections keep that one in debt forever.
     pub fn for_first_requests(&self) -> Budget {
         let extra = match self.account.limit {
             Limit::Quota(Key::RequestPercentage, _) => FIRST_SECONDS_EXTRA,

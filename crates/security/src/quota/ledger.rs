@@ -1,4 +1,4 @@
-//! The ledger: what was spent from each budget, and who was throttled.
+//! The ledger: the spending from each budget, and the waits of its clients.
 //!
 //! Each shard has a ledger for the whole broker. It enters its own charges at once, and collects
 //! them in a report that all other ledgers merge. So the ledgers differ only by the reports that
@@ -32,7 +32,7 @@ const THROTTLING_KEPT: Duration = Duration::from_secs(30);
 /// A series of waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Throttling {
-    /// The begin of the first wait.
+    /// The start of the first wait.
     pub since: Duration,
     /// The latest end of a wait.
     pub until: Duration,
@@ -85,8 +85,8 @@ impl Ledger {
         Duration::try_from_secs_f64(seconds).map_or(WAIT_MAX, |wait| wait.min(WAIT_MAX))
     }
 
-    /// Returns the debt, but at most `step` more than the other clients of the budget still have to
-    /// wait. So the clients together make one request per `step`, however small their budget is.
+    /// Like [`Ledger::debt`], but the wait ends at most `step` after the budget's latest wait. Its
+    /// clients together can therefore make one request per `step`, however small the budget is.
     pub fn paced_debt(&mut self, budget: &Budget, step: Duration, now: Duration) -> Duration {
         let others = self.throttled.get(&self.account_for(budget));
         let others = others.map_or(Duration::ZERO, |(_, throttling)| throttling.until.saturating_sub(now));

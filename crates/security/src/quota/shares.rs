@@ -70,8 +70,8 @@ impl Shares {
         self.order.insert((end.to_bits(), account.clone()));
     }
 
-    /// Returns at most how much is repaid to all accounts until the backlog of `account` ends, if
-    /// nothing is added.
+    /// Returns an upper bound for the amount that all accounts together repay before the backlog of
+    /// `account` ends. It assumes that nothing is added.
     pub(super) fn level(&mut self, account: &Account, now: Duration) -> f64 {
         self.advance(now);
         self.ends.get(account).map_or(0.0, |end| ((end - self.repaid) * self.len() as f64).min(self.total))

@@ -15,7 +15,8 @@ use subtle::ConstantTimeEq;
 use super::failure::Failure;
 use crate::users::{ScramHash, check_name};
 
-/// The classes whose behavior the broker has. Any other one may check something that it does not.
+/// The login modules that the broker implements. Others are refused, because the broker would skip
+/// their checks.
 const LOGIN_MODULES: [&str; 3] = [
     "org.apache.kafka.common.security.plain.PlainLoginModule",
     "org.apache.kafka.common.security.scram.ScramLoginModule",

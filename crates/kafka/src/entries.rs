@@ -11,6 +11,18 @@ pub(crate) fn repeated<K: Hash + Eq + Clone>(keys: impl IntoIterator<Item = K>) 
     keys.into_iter().filter(|key| !seen.insert(key.clone())).collect()
 }
 
+/// Returns, for each name, the numbers that occur more than once with it. A name is hashed once
+/// for each entry and not for each number, because a client may send a very long one.
+pub(crate) fn repeated_numbers<'a>(
+    entries: impl Iterator<Item = (&'a str, impl Iterator<Item = i32>)>,
+) -> HashMap<&'a str, HashSet<i32>> {
+    let mut all: HashMap<&str, Vec<i32>> = HashMap::default();
+    for (name, numbers) in entries {
+        all.entry(name).or_default().extend(numbers);
+    }
+    all.into_iter().map(|(name, numbers)| (name, repeated(numbers))).collect()
+}
+
 /// Keeps the first entry of each key. Handlers with long responses use this to describe an item
 /// once per request, however often it is named. Otherwise a short request could cause a response of
 /// a thousand times its size.
@@ -45,6 +57,13 @@ mod tests {
         let entries = [('a', vec![1, 2, 1]), ('b', vec![1]), ('a', vec![2, 3]), ('b', vec![1])];
         let left = [('a', vec![1, 2]), ('b', vec![1]), ('a', vec![3]), ('b', vec![])];
         assert_eq!(distinct(entries.into_iter()), left);
+    }
+
+    #[test]
+    fn numbers_are_repeated_across_the_entries_of_one_name() {
+        let entries = [("a", [1, 2]), ("b", [1, 3]), ("a", [2, 3])];
+        let twice = repeated_numbers(entries.into_iter().map(|(name, numbers)| (name, numbers.into_iter())));
+        assert_eq!((&twice["a"], twice["b"].len()), (&HashSet::from_iter([2]), 0));
     }
 
     #[test]

@@ -17,7 +17,7 @@ use ailurus_wire::offset_for_leader_epoch::{
 };
 
 use super::fetch::READ_COMMITTED;
-use crate::entries::repeated;
+use crate::entries::repeated_numbers;
 use crate::errors;
 use crate::partitions::{self, ask_leaders};
 use crate::request::{Request, enqueued};
@@ -51,15 +51,15 @@ pub(crate) async fn list_offsets(request: &mut Request, body: ListOffsetsRequest
     let cluster = request.cluster().clone();
     let version = request.version();
     let read_committed = body.isolation_level == READ_COMMITTED;
-    let twice = repeated(body.topics.iter().flat_map(|topic| {
-        let name = &*topic.name;
-        topic.partitions.iter().map(move |wanted| (name, wanted.partition_index))
-    }));
+    let twice = repeated_numbers(
+        body.topics.iter().map(|topic| (&*topic.name, topic.partitions.iter().map(|wanted| wanted.partition_index))),
+    );
     let mut wanted = Vec::new();
     for topic in &body.topics {
         let right = request.check_topic(Operation::Describe, &topic.name);
+        let twice = &twice[&*topic.name];
         for partition in &topic.partitions {
-            let once = !twice.contains(&(&*topic.name, partition.partition_index));
+            let once = !twice.contains(&partition.partition_index);
             let target = right.and_then(|()| match once {
                 true => partitions::find(&cluster, &topic.name, partition.partition_index),
                 false => Err(ErrorCode::InvalidRequest),

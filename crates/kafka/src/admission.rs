@@ -6,9 +6,12 @@
 //!   for small frames, because each kind has its own part.
 //! - Incomplete frames hold at most half of each part for frames (see `intake`).
 
-use std::rc::Rc;
+use std::cell::RefCell;
+use std::rc::{Rc, Weak};
 
+use ailurus_base::HashMap;
 use ailurus_rt::{Memory, Permit};
+use ailurus_security::Principal;
 
 /// Largest size of a small frame, in bytes. Heartbeats, queries and offset commits of ordinary
 /// clients are smaller.
@@ -35,6 +38,8 @@ pub(crate) struct FrameMemory {
     /// Limits how much of `all` incomplete frames may hold: half of it, which is enough for the
     /// largest frame.
     incomplete: Rc<Memory>,
+    /// See [`FrameMemory::allowance`]. An allowance exists while frames use it.
+    allowances: RefCell<HashMap<Principal, Weak<Memory>>>,
 }
 
 /// Memory of a frame that has not arrived completely. `share` counts towards the limit for
@@ -53,7 +58,21 @@ impl Incomplete {
 
 impl FrameMemory {
     fn new(bytes: u64) -> Self {
-        FrameMemory { all: Memory::new(bytes), incomplete: Memory::new(bytes / 2) }
+        FrameMemory { all: Memory::new(bytes), incomplete: Memory::new(bytes / 2), allowances: RefCell::default() }
+    }
+
+    /// Returns the allowance of a principal, from which its frames take their size before they are
+    /// received in parts. It is a quarter of the memory, so that the unfinished frames of one
+    /// principal delay only that principal.
+    pub(crate) fn allowance(&self, principal: &Principal) -> Rc<Memory> {
+        let mut allowances = self.allowances.borrow_mut();
+        if let Some(allowance) = allowances.get(principal).and_then(Weak::upgrade) {
+            return allowance;
+        }
+        allowances.retain(|_, allowance| allowance.strong_count() > 0);
+        let allowance = Memory::new(self.all.largest() / 2);
+        allowances.insert(principal.clone(), Rc::downgrade(&allowance));
+        allowance
     }
 
     /// Returns the whole memory of this size class, from which complete frames take theirs.

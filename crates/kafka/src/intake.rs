@@ -13,11 +13,13 @@
 //!   So frames never wait for each other for ever.
 //!
 //! An incomplete frame that is received in parts and holds memory must arrive at a minimum pace
-//! while other frames wait for memory (see `liveness`).
+//! while other frames wait for memory (see `liveness`). Where clients have principals, such frames
+//! also take from the allowance of their principal, so one principal cannot fill the queue.
 
 use std::io;
+use std::rc::Rc;
 
-use ailurus_rt::{self as rt, ConnRx, Permit};
+use ailurus_rt::{self as rt, ConnRx, Memory, Permit};
 use ailurus_wire::LENGTH_BYTES;
 use bytes::Bytes;
 
@@ -72,7 +74,7 @@ pub(crate) async fn next_frame(
         let principal = origin.principal().clone();
         Box::pin(origin.throttle().until_readable(shard.accounts(), principal, length)).await;
     }
-    let frame = read(rx, length, shard.admission().for_frame(length as u64), liveness).await?;
+    let frame = read(shard, rx, length, liveness, origin).await?;
     let bytes_in = &shard.stats().bytes_in;
     bytes_in.set(bytes_in.get() + length as u64 + LENGTH_BYTES as u64);
     Ok(Some(frame))
@@ -83,7 +85,14 @@ fn frame_bytes_max(shard: &KafkaShard) -> usize {
     (shard.settings().socket_request_max_bytes as usize).min(shard.admission().frame_bytes_max() as usize)
 }
 
-async fn read(rx: &mut ConnRx, length: usize, memory: &FrameMemory, liveness: &Liveness) -> Result<Frame, End> {
+async fn read(
+    shard: &KafkaShard,
+    rx: &mut ConnRx,
+    length: usize,
+    liveness: &Liveness,
+    origin: &Origin,
+) -> Result<Frame, End> {
+    let memory = shard.admission().for_frame(length as u64);
     // A frame that takes more than the largest permit is charged with the largest permit.
     let bytes = (rt::net::footprint(length) as u64).min(memory.all().largest());
     if length <= rx.ahead() {
@@ -94,7 +103,18 @@ async fn read(rx: &mut ConnRx, length: usize, memory: &FrameMemory, liveness: &L
         let frame = receive(rx, length, liveness).await?;
         return Ok((frame, granted.permit));
     }
-    let frame = receive_in_parts(rx, length, bytes, memory, liveness).await;
+    // Without security, all clients have one principal, and an allowance would only slow them down.
+    let has_principal = !origin.principal().is_anonymous() || shard.cluster().authorizer().is_some();
+    let allowance = (has_principal && length > PART).then(|| memory.allowance(&origin.principal()));
+    let _allowed = match &allowance {
+        Some(allowance) => {
+            // A client that only announces a frame must hold nothing.
+            liveness.reading(rx.arrived(PART)).await.map_err(End::of)?;
+            Some(allowance.acquire(bytes.min(allowance.largest())).await)
+        }
+        None => None,
+    };
+    let frame = receive_in_parts(rx, length, bytes, memory, allowance.as_ref(), liveness).await;
     liveness.end_pace();
     frame
 }
@@ -110,6 +130,7 @@ async fn receive_in_parts(
     length: usize,
     bytes: u64,
     memory: &FrameMemory,
+    allowance: Option<&Rc<Memory>>,
     liveness: &Liveness,
 ) -> Result<Frame, End> {
     // The buffer is allocated once memory for its first part is granted, because a client may
@@ -121,7 +142,7 @@ async fn receive_in_parts(
         let missing = begun.as_ref().map_or(length, rt::net::Frame::missing);
         let part = missing.min(PART);
         if held.is_some() {
-            liveness.begin_pace(memory.all());
+            liveness.begin_pace(memory.all(), allowance);
         }
         let arrived = liveness.reading(rx.arrived(part)).await.map_err(End::of)?;
         let is_last = part == missing;
@@ -132,7 +153,7 @@ async fn receive_in_parts(
             let wanted = bytes - held.as_ref().map_or(0, |held| held.permit.bytes());
             let mut permit = memory.all().acquire(wanted).await;
             if !(is_last && arrived) {
-                liveness.begin_pace(memory.all());
+                liveness.begin_pace(memory.all(), allowance);
             }
             let frame = begun.unwrap_or_else(begin);
             let frame = liveness.reading(rx.read_part(frame, missing)).await.map_err(End::of)?;

@@ -49,6 +49,8 @@ pub(crate) struct Liveness {
 /// How fast a frame arrives.
 struct Pace {
     memory: Rc<Memory>,
+    /// The allowance of the frame's principal, if the frame holds a part of it.
+    allowance: Option<Rc<Memory>>,
     /// When the pace was last checked, and how many bytes the connection had received by then.
     seen: (Instant, u64),
     behind: Behind,
@@ -100,11 +102,12 @@ impl Liveness {
         most.is_some_and(|most| now - since >= most)
     }
 
-    /// Requires the connection's frame to keep [`PACE`] while other frames wait for `memory`. Has
-    /// no effect if a pace is required already.
-    pub(crate) fn begin_pace(&self, memory: &Rc<Memory>) {
+    /// Requires the connection's frame to keep [`PACE`] while other frames wait for `memory` or
+    /// `allowance`. Has no effect if a pace is required already.
+    pub(crate) fn begin_pace(&self, memory: &Rc<Memory>, allowance: Option<&Rc<Memory>>) {
         let seen = || (rt::now(), self.closer.received());
-        let begin = || Pace { memory: memory.clone(), seen: seen(), behind: Behind::default() };
+        let begin =
+            || Pace { memory: memory.clone(), allowance: allowance.cloned(), seen: seen(), behind: Behind::default() };
         self.pace.borrow_mut().get_or_insert_with(begin);
     }
 
@@ -121,7 +124,7 @@ impl Liveness {
         let Some(pace) = pace.as_mut() else { return false };
         let received = self.closer.received();
         let (since, before) = std::mem::replace(&mut pace.seen, (now, received));
-        if pace.memory.waiting() == 0 {
+        if pace.memory.waiting() == 0 && pace.allowance.as_ref().is_none_or(|allowance| allowance.waiting() == 0) {
             // No request waits for memory, so a slow client harms no others.
             pace.behind = Behind::default();
             return false;

@@ -333,3 +333,32 @@ fn users_are_altered_and_described_with_the_errors_of_kafka() {
         assert_eq!(attempt(plain("admin", "secret")).await, Err(FAILED), "a remembered password is void");
     });
 }
+
+#[test]
+fn unfinished_frames_delay_only_their_own_principal() {
+    on_shards_with(1, SETTINGS, |broker| async move {
+        let free = broker.shards.local().request_memory_free();
+        let (_, ordinary) = free.into_iter().find(|(purpose, _)| *purpose == "ordinary frames").unwrap();
+        let mut wires = Vec::new();
+        for _ in 0..4 * (ordinary >> 20) + 20 {
+            let mut wire = Wire::open().await;
+            wire.log_in(&plain("listed", "word")).await.unwrap();
+            wires.push(wire);
+        }
+        let unfinished = Bytes::from([&(1u32 << 20).to_be_bytes()[..], &vec![0; (1 << 20) - 10]].concat());
+        let stall = |mut wire: Wire| {
+            let unfinished = unfinished.clone();
+            rt::spawn(rt::TaskClass::Admin, async move { (wire.1.write(vec![unfinished]).await, wire) })
+        };
+        let _stalled: Vec<_> = wires.into_iter().map(stall).collect();
+        rt::sleep(Duration::from_secs(1)).await;
+
+        let mut honest = Wire::open().await;
+        honest.log_in(&plain("admin", "secret")).await.unwrap();
+        let topic = MetadataRequestTopic { name: Some("t".repeat(30_000).into()), ..Default::default() };
+        let large = MetadataRequest { topics: Some(vec![topic; 30]), ..Default::default() };
+        let began = rt::now();
+        assert!(honest.call(9, &large).await.is_some());
+        assert!(rt::now() - began < Duration::from_secs(1), "it waited until a stalled connection was closed");
+    });
+}

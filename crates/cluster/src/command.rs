@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::change::Change;
+use crate::limits::acl_copy_bytes;
 use crate::named::{NamedConfig, NamedKind};
 use crate::orders::{self, Order};
 use crate::plan::{self, Defaults, NewTopic, TopicRefusal};
@@ -246,12 +247,19 @@ impl Decision<'_> {
                 self.attempt(|head, ids| admission::recover(head, partition, survivor, ids)).map(|()| partition.topic)
             }),
             Command::KeepOnly(survivor) => self.take(|head, ids| admission::keep_only(head, survivor, ids)),
-            Command::Security(all) => Reply::Security(all.into_iter().map(|command| self.secure(command)).collect()),
+            Command::Security(all) => {
+                let acl_bytes_max = acl_copy_bytes(defaults.broker());
+                Reply::Security(all.into_iter().map(|command| self.secure(command, acl_bytes_max)).collect())
+            }
         }
     }
 
-    fn secure(&mut self, command: security::Command) -> Result<Vec<security::Change>, security::Refusal> {
-        let changes = self.head.security().decide(command)?;
+    fn secure(
+        &mut self,
+        command: security::Command,
+        acl_bytes_max: usize,
+    ) -> Result<Vec<security::Change>, security::Refusal> {
+        let changes = self.head.security().decide(command, acl_bytes_max)?;
         self.stage(changes.iter().cloned().map(Change::Security).collect());
         Ok(changes)
     }

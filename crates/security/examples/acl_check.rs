@@ -2,7 +2,8 @@
 //!
 //! `cargo run --release -p ailurus-security --example acl_check`. Successive checks ask for
 //! different ACLs in a scattered order, so they do not all hit the same cache lines. The program
-//! fails if a check allocates or returns the wrong answer.
+//! fails if a check allocates or returns the wrong answer, or if the ACLs take more memory than is
+//! counted for them.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, clippy::unwrap_used, reason = "a benchmark")]
 
@@ -55,7 +56,7 @@ impl Case {
 /// A description of ACLs, and the function that makes the one with a given number.
 type Shape = (&'static str, fn(usize) -> Case);
 
-const SHAPES: [Shape; 9] = [
+const SHAPES: [Shape; 10] = [
     ("10,000 principals on one topic", |n| Case::literal(format!("User:u{n}"), "orders".to_owned())),
     ("10,000 topics of one principal", |n| Case::literal("User:one".to_owned(), format!("topic-{n}"))),
     ("1,000 principals with 10 topics", |n| Case::literal(format!("User:u{}", n / 10), format!("topic-{n}"))),
@@ -63,6 +64,10 @@ const SHAPES: [Shape; 9] = [
     ("10,000 names of 249 bytes", |n| Case::literal("User:one".to_owned(), format!("{n:x>249}"))),
     ("10,000 hosts", |n| {
         let (case, host) = (Case::literal("User:one".to_owned(), "orders".to_owned()), Ipv4Addr::from_bits(n as u32));
+        Case { acl: Acl { host: host.to_string(), ..case.acl }, host: host.into(), ..case }
+    }),
+    ("10,000 principals with a host and a topic", |n| {
+        let (case, host) = (Case::literal(format!("User:u{n}"), format!("topic-{n}")), Ipv4Addr::from_bits(n as u32));
         Case { acl: Acl { host: host.to_string(), ..case.acl }, host: host.into(), ..case }
     }),
     ("10,000 topics in 4 roles of the principal", |n| Case {
@@ -82,6 +87,7 @@ fn main() {
         let bytes = (memory.change().bytes_allocated - memory.change().bytes_deallocated) / RULES;
         let (allowed, denied) = (time(&state, &cases, Operation::Read), time(&state, &cases, Operation::Write));
         println!("{name:<44}{allowed:>7.0} ns{denied:>7.0} ns{bytes:>16}");
+        assert!(bytes * RULES <= state.acls().memory_bytes(), "the ACLs take more memory than is counted");
     }
 }
 

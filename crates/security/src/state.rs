@@ -55,13 +55,14 @@ impl SecurityState {
         &self.quotas
     }
 
-    /// Returns the changes that carry out `command`.
+    /// Returns the changes that carry out `command`. ACLs and roles may grow until
+    /// [`Acls::memory_bytes`] reaches `acl_bytes_max`.
     ///
     /// # Errors
     /// [`Refusal`].
-    pub fn decide(&self, command: Command) -> Result<Vec<Change>, Refusal> {
+    pub fn decide(&self, command: Command, acl_bytes_max: usize) -> Result<Vec<Change>, Refusal> {
         Ok(match command {
-            Command::Acl(command) => self.acls.decide(command)?.into_iter().map(Change::Acl).collect(),
+            Command::Acl(command) => self.acls.decide(command, acl_bytes_max)?.into_iter().map(Change::Acl).collect(),
             Command::User(command) => self.users.decide(command)?.into_iter().map(Change::User).collect(),
             Command::Quota(command) => self.quotas.decide(command)?.into_iter().map(Change::Quota).collect(),
         })

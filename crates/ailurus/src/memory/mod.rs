@@ -115,6 +115,7 @@ fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
         (Part::Replication, replication_part(settings, shards)),
         (Part::Telemetry, telemetry_part(settings, limit)),
         (Part::Audit, audit_part(settings, shards)),
+        (Part::Acls, acls_part(settings, limit, shards)),
         (Part::Tails, each("storage.tail.max.bytes")),
         (Part::Cache, each("storage.cache.bytes")),
         (Part::Journal, each("storage.write.caching.max.bytes").map(|bytes| bytes.saturating_mul(JOURNAL_COMMITS))),
@@ -141,6 +142,11 @@ fn audit_part(settings: &BrokerSettings, shards: u64) -> Option<u64> {
     let config = settings.config();
     let outputs = 1 + u64::from(config.audit_file_dir.is_some());
     config.audit_enable.then(|| config.audit_memory_bytes as u64 * outputs * shards)
+}
+
+/// Returns the memory for ACLs and roles if the broker has an authorizer.
+fn acls_part(settings: &BrokerSettings, limit: u64, shards: u64) -> Option<u64> {
+    (!settings.config().authorizer_class_name.is_empty()).then(|| ailurus_cluster::acl_bytes(limit, shards))
 }
 
 /// Returns the memory for the metrics of clients if telemetry is enabled.
@@ -245,6 +251,17 @@ mod tests {
             let plan = divide(&mut settings, None, 1, 1).unwrap();
             assert_eq!(plan.size(Part::Telemetry), part << 20, "{pairs}");
             assert_eq!(settings.config().telemetry_memory_bytes, kept << 20, "{pairs}");
+        }
+    }
+
+    #[test]
+    fn acls_take_their_memory_from_the_limit() {
+        let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+        for (limit, class, mib) in [("224MiB", "", 0), ("224MiB", authorizer, 28), ("64GiB", authorizer, 256)] {
+            let mut settings = BrokerSettings::default();
+            settings.set_pair(&format!("memory.bytes={limit}")).unwrap();
+            settings.set_pair(&format!("authorizer.class.name={class}")).unwrap();
+            assert_eq!(divide(&mut settings, None, 1, 1).unwrap().size(Part::Acls), mib << 20);
         }
     }
 

@@ -87,11 +87,13 @@ pub(crate) enum Part {
     Telemetry,
     /// Audit events: `audit.memory.bytes`. Only a broker with `audit.enable` has it.
     Audit,
+    /// All copies of the ACLs and roles. Only a broker with an authorizer has it.
+    Acls,
 }
 
 impl Part {
     /// All parts, in display order.
-    pub(crate) const ALL: [Part; 16] = [
+    pub(crate) const ALL: [Part; 17] = [
         Part::Program,
         Part::Partitions,
         Part::Connections,
@@ -108,6 +110,7 @@ impl Part {
         Part::Replication,
         Part::Telemetry,
         Part::Audit,
+        Part::Acls,
     ];
 
     /// Returns the name of the part in reports and in JSON output.
@@ -128,6 +131,7 @@ impl Part {
             Part::Replication => "replication",
             Part::Telemetry => "telemetry",
             Part::Audit => "audit",
+            Part::Acls => "acls",
             Part::Partitions => "partitions",
         }
     }
@@ -154,7 +158,7 @@ impl Part {
             Part::Sessions => each([1, 1, 8, 48]),
             Part::Producers => each([1, 2, 16, 64]),
             Part::Transactions => whole(1, 1, 32, 128),
-            Part::Replication | Part::Telemetry | Part::Audit => [0; 4],
+            Part::Replication | Part::Telemetry | Part::Audit | Part::Acls => [0; 4],
             // This part also receives memory that no other part can use.
             Part::Partitions => [3, 32, 256, 512].map(|mib| mib * MIB),
         }

@@ -108,7 +108,8 @@ async fn alter(request: &Request, body: &AlterClientQuotasRequest) -> Vec<Result
     let commands: Vec<_> = parsed.into_iter().map(|command| command.and_then(unique)).collect();
     let valid = commands.iter().flatten().cloned();
     let results: Vec<_> = match body.validate_only {
-        true => valid.map(|command| request.cluster().state().security().decide(command)).collect(),
+        // These commands add no ACL, so they need no memory for one.
+        true => valid.map(|command| request.cluster().state().security().decide(command, 0)).collect(),
         false => request.submit_security(valid.collect()).await,
     };
     let mut results = results.into_iter();

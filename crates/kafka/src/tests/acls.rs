@@ -131,6 +131,19 @@ fn a_request_may_need_several_commands_but_is_limited() {
     });
 }
 
+const WITH_LITTLE_MEMORY: &[(&str, &str)] =
+    &[AUTHORIZER, ("super.users", "User:ANONYMOUS"), ("memory.bytes", "33554432")];
+
+#[test]
+fn acls_are_limited_by_the_memory_of_the_broker() {
+    on_shards_with(1, WITH_LITTLE_MEMORY, async |broker| {
+        let errors = broker.create_acls(3, (0..1100).map(|number| reading(&format!("t{number}"))).collect()).await;
+        assert_eq!((errors[900], errors[1099]), (ErrorCode::None, ErrorCode::PolicyViolation));
+        broker.delete_acls(3, vec![filter(3, Some("t900"))]).await;
+        assert_eq!(broker.create_acls(3, vec![reading("x")]).await, [ErrorCode::None]);
+    });
+}
+
 #[test]
 fn members_have_the_rights_of_their_role() {
     on_shards_with(2, AS_SUPER_USER, async |broker| {

@@ -23,6 +23,12 @@ const HOST_BYTES_MAX: usize = 255;
 /// Maximum length of the name of a role.
 const ROLE_BYTES_MAX: usize = 255;
 
+/// Memory of an ACL or a membership without its texts, including its part of the index. An ACL with
+/// a host has a further table, and counts twice. The example `acl_check` verifies this bound.
+const RULE_BYTES: usize = 1024;
+/// Number of copies of a text: the stored one, and up to two in the index.
+const TEXT_COPIES: usize = 3;
+
 /// One rule that allows or denies an operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Acl {
@@ -131,6 +137,10 @@ impl Acl {
     pub(super) fn text_bytes(&self) -> usize {
         self.name.len() + self.principal.len() + self.host.len()
     }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        RULE_BYTES * (1 + usize::from(self.host != WILDCARD)) + TEXT_COPIES * self.text_bytes()
+    }
 }
 
 impl fmt::Display for Acl {
@@ -170,6 +180,10 @@ impl Membership {
 
     pub(super) fn text_bytes(&self) -> usize {
         self.role.len() + self.member.len()
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        RULE_BYTES + TEXT_COPIES * self.text_bytes()
     }
 }
 

@@ -8,8 +8,7 @@ use super::index::Index;
 use super::rule::{Acl, Membership};
 use crate::refusal::Refusal;
 
-/// Maximum number of ACLs and memberships together. Every shard holds all of them, each with up to
-/// a kilobyte besides its texts.
+/// Maximum number of ACLs and memberships together. A filter or an explanation searches all ACLs.
 pub(super) const RULES_MAX: usize = 50_000;
 /// Maximum length of all their texts. A snapshot of the controller's log has them in one record.
 pub(super) const TEXT_BYTES_MAX: usize = 4 << 20;
@@ -48,6 +47,7 @@ pub struct Acls {
     all: BTreeSet<Acl>,
     memberships: BTreeSet<Membership>,
     text_bytes: usize,
+    memory_bytes: usize,
     index: Index,
 }
 
@@ -76,20 +76,27 @@ impl Acls {
         self.index.roles_of(principal)
     }
 
+    /// Returns an upper bound for the memory of this value, in bytes.
+    pub fn memory_bytes(&self) -> usize {
+        self.memory_bytes
+    }
+
     pub(super) fn index(&self) -> &Index {
         &self.index
     }
 
-    pub(crate) fn decide(&self, command: Command) -> Result<Vec<Change>, Refusal> {
+    pub(crate) fn decide(&self, command: Command, memory_bytes_max: usize) -> Result<Vec<Change>, Refusal> {
         let change = match command {
             Command::Create(acl) if !self.all.contains(&acl) => {
                 acl.validate().map_err(Refusal::Invalid)?;
                 self.check_room(acl.text_bytes())?;
+                self.check_memory(acl.memory_bytes(), memory_bytes_max)?;
                 Change::Added(acl)
             }
             Command::Join(membership) if !self.memberships.contains(&membership) => {
                 membership.validate().map_err(Refusal::Invalid)?;
                 self.check_room(membership.text_bytes())?;
+                self.check_memory(membership.memory_bytes(), memory_bytes_max)?;
                 if self.roles_of(&membership.member).len() >= ROLES_PER_MEMBER_MAX {
                     return Err(Refusal::Full(format!("a principal may have at most {ROLES_PER_MEMBER_MAX} roles")));
                 }
@@ -112,26 +119,40 @@ impl Acls {
         )))
     }
 
+    fn check_memory(&self, bytes: usize, bytes_max: usize) -> Result<(), Refusal> {
+        if self.memory_bytes + bytes <= bytes_max {
+            return Ok(());
+        }
+        Err(Refusal::Full(format!(
+            "the memory for ACLs and roles is used up ({bytes_max} bytes on each shard); \
+             raise memory.bytes, or replace ACLs by prefixes and roles"
+        )))
+    }
+
     pub(crate) fn apply(&mut self, change: &Change) {
         match change {
             Change::Added(acl) => {
                 assert!(self.all.insert(acl.clone()), "the ACL was added twice");
                 self.text_bytes += acl.text_bytes();
+                self.memory_bytes += acl.memory_bytes();
                 self.index.insert(acl);
             }
             Change::Removed(acl) => {
                 assert!(self.all.remove(acl), "the removed ACL does not exist");
                 self.text_bytes -= acl.text_bytes();
+                self.memory_bytes -= acl.memory_bytes();
                 self.index.remove(acl);
             }
             Change::Joined(membership) => {
                 assert!(self.memberships.insert(membership.clone()), "the member was added twice");
                 self.text_bytes += membership.text_bytes();
+                self.memory_bytes += membership.memory_bytes();
                 self.index.join(membership);
             }
             Change::Left(membership) => {
                 assert!(self.memberships.remove(membership), "the removed member does not exist");
                 self.text_bytes -= membership.text_bytes();
+                self.memory_bytes -= membership.memory_bytes();
                 self.index.leave(membership);
             }
         }

@@ -33,7 +33,7 @@ fn membership(role: &str, member: &str) -> Membership {
 }
 
 fn run(acls: &mut Acls, command: Command) -> Result<(), Refusal> {
-    acls.decide(command).map(|changes| changes.iter().for_each(|change| acls.apply(change)))
+    acls.decide(command, usize::MAX).map(|changes| changes.iter().for_each(|change| acls.apply(change)))
 }
 
 /// Returns the ACLs of `texts`, with `User:a` as a member of the role `r`.
@@ -178,6 +178,19 @@ fn rules_are_limited_in_number_and_size() {
     assert_eq!(accepted(&|n| Command::Join(membership(&n.to_string(), "User:a"))), ROLES_PER_MEMBER_MAX);
     assert_eq!(accepted(&|n| Command::Join(membership("r", &format!("User:{n}")))), RULES_MAX);
     assert_eq!(accepted(&|n| Command::Create(acl(&format!("allow User:{n:01017} * Read t")))), TEXT_BYTES_MAX / 1024);
+}
+
+#[test]
+fn rules_beyond_the_memory_are_refused_but_can_be_removed() {
+    let (first, second) = (acl("allow User:a * Read t"), acl("allow User:a * Read u"));
+    let mut acls = stored(&["allow User:a * Read t"]);
+    let full = acls.memory_bytes();
+    for addition in [Command::Create(second.clone()), Command::Join(membership("r", "User:b"))] {
+        assert!(matches!(acls.decide(addition, full), Err(Refusal::Full(_))));
+    }
+    assert_eq!(acls.decide(Command::Create(first.clone()), 0), Ok(Vec::new()));
+    acls.decide(Command::Delete(first), 0).unwrap().iter().for_each(|change| acls.apply(change));
+    assert!(acls.decide(Command::Create(second), full).is_ok());
 }
 
 /// Each host that random ACLs have, with the clients in [`CLIENTS`] to which it applies.

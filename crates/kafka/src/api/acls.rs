@@ -55,19 +55,26 @@ fn admit(request: &Request, operation: Operation, entries: usize) -> Result<(), 
     }
 }
 
-/// Sends the commands to the controller, and returns the result of each. By then, this broker
-/// applies the changes.
+/// Sends the commands to the controller, and returns the result of each. This broker has applied
+/// the changes by then.
+///
+/// Many commands take several steps, and a step can fail. Commands that grant rights are sent last,
+/// so that an ACL never allows something without the denials of the same request that limit it.
 async fn submit(request: &Request, commands: Vec<Command>) -> Vec<Result<(), Failure>> {
-    let mut results = Vec::with_capacity(commands.len());
-    for part in commands.chunks(COMMANDS_MAX) {
-        let decided = request.submit_security(part.iter().cloned().map(security::Command::Acl).collect()).await;
+    let mut order: Vec<usize> = (0..commands.len()).collect();
+    order.sort_by_key(|place| commands[*place].grants());
+    let mut results = vec![Err(refused(&Refusal::Unavailable)); commands.len()];
+    for places in order.chunks(COMMANDS_MAX) {
+        let step = places.iter().map(|place| security::Command::Acl(commands[*place].clone())).collect();
+        let decided = request.submit_security(step).await;
         let is_unavailable = decided.contains(&Err(Refusal::Unavailable));
-        results.extend(decided.into_iter().map(|result| result.map(drop).map_err(|refusal| refused(&refusal))));
+        for (place, result) in places.iter().zip(decided) {
+            results[*place] = result.map(drop).map_err(|refusal| refused(&refusal));
+        }
         if is_unavailable {
             break;
         }
     }
-    results.resize(commands.len(), Err(refused(&Refusal::Unavailable)));
     results
 }
 

@@ -145,6 +145,16 @@ fn acls_are_limited_by_the_memory_of_the_broker() {
 }
 
 #[test]
+fn the_denials_of_a_request_are_stored_before_the_acls_that_allow() {
+    on_shards_with(1, WITH_LITTLE_MEMORY, async |broker| {
+        let denial = AclCreation { permission_type: 2, ..reading("t0-secret") };
+        let acls = (0..1100).map(|number| prefixed(&format!("t{number}"))).chain([denial]).collect();
+        let errors = broker.create_acls(3, acls).await;
+        assert_eq!(errors[1099..], [ErrorCode::PolicyViolation, ErrorCode::None]);
+    });
+}
+
+#[test]
 fn members_have_the_rights_of_their_role() {
     on_shards_with(2, AS_SUPER_USER, async |broker| {
         broker.create_acls(3, vec![AclCreation { principal: "Role:r".into(), ..prefixed("ord") }]).await;

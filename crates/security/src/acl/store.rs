@@ -28,6 +28,17 @@ pub enum Command {
     Leave(Membership),
 }
 
+impl Command {
+    /// Returns whether the command adds an ACL that allows, or removes one that denies.
+    pub fn grants(&self) -> bool {
+        match self {
+            Command::Create(acl) => acl.allows,
+            Command::Delete(acl) => !acl.allows,
+            Command::Join(_) | Command::Leave(_) => false,
+        }
+    }
+}
+
 /// One change of the ACLs or roles. New variants are only added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {

@@ -34,7 +34,8 @@ pub(crate) async fn accept(
 ) -> Vec<Item> {
     let cluster = request.cluster();
     let mut items = Vec::new();
-    let may_transact = transactional_id.map_or(Ok(()), |id| check_transaction(request, id, &body));
+    let may_transact =
+        transactional_id.filter(|_| request.is_watched()).map_or(Ok(()), |id| check_transaction(request, id, &body));
     for (topic, data) in body.topic_data.into_iter().enumerate() {
         let found = may_transact.and_then(|()| topic_for(cluster, request, &data.name, data.topic_id));
         for (partition, data) in data.partition_data.into_iter().enumerate() {

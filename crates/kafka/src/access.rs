@@ -46,8 +46,9 @@ impl Request {
         !self.has_authorizer() || self.as_caller(|caller| self.cluster().allows(caller, operation, resource_type, name))
     }
 
-    /// Like [`Request::allows_quietly`], but whatever `authorizer.mode` is. Use this for a right
-    /// that another one can replace, so that the lack of both is reported in either mode.
+    /// Like [`Request::allows_quietly`], but false for a missing right even if `authorizer.mode` is
+    /// `observe`. Use this for the first of two alternative rights, so that the second is checked
+    /// and reported in either mode.
     pub(crate) fn is_granted(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.cluster().authorizer().is_none_or(|authorizer| {
             let state = self.cluster().state();

@@ -71,8 +71,8 @@ impl Request {
         }
     }
 
-    /// Returns the value of a field `authorized_operations`, which has no value unless it is asked
-    /// for.
+    /// Returns the field `authorized_operations` of a response. It is `i32::MIN` unless the client
+    /// has asked for it.
     pub(crate) fn operations_if(&self, is_asked: bool, resource_type: ResourceType, name: &str) -> i32 {
         if is_asked { self.authorized_operations(resource_type, name) } else { i32::MIN }
     }

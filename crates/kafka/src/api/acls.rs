@@ -40,8 +40,8 @@ fn refused(refusal: &Refusal) -> Failure {
     errors::fields(Some(errors::of_security(refusal)))
 }
 
-/// Checks what all of these requests need: the right on the cluster, an authorizer, and a limited
-/// number of entries.
+/// Checks the conditions of all requests in this module: the right on the cluster, an authorizer,
+/// and a limited number of entries.
 fn admit(request: &Request, operation: Operation, entries: usize) -> Result<(), Failure> {
     if !request.allows_cluster(operation) {
         Err((ErrorCode::ClusterAuthorizationFailed, None))

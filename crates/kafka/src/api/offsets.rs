@@ -312,17 +312,14 @@ fn nowhere(asked: Vec<(String, Vec<i32>)>, error_code: ErrorCode) -> Vec<ShownTo
     asked.into_iter().map(|(name, partitions)| ShownTopic::refused(name, partitions, error_code)).collect()
 }
 
-/// Removes the offsets of the topics that the client may not describe. If the client has named its
-/// topics, these get an error and keep their places. Otherwise they are left out.
+/// Removes the offsets of the topics that the client may not describe. Such a topic gets an error
+/// and keeps its place if the client has named it. Otherwise it is left out.
 fn shown(request: &Request, mut fetched: FetchedTopics, is_named: bool) -> Vec<ShownTopic> {
     if !is_named {
         request.retain_visible(ResourceType::Topic, &mut fetched, |(name, _)| name);
     }
-    let topic = |(name, partitions): (String, Vec<FetchedPartition>)| match if is_named {
-        check_topic(request, Operation::Describe, &name)
-    } else {
-        Ok(())
-    } {
+    let check = |name: &str| if is_named { check_topic(request, Operation::Describe, name) } else { Ok(()) };
+    let topic = |(name, partitions): (String, Vec<FetchedPartition>)| match check(&name) {
         Ok(()) => ShownTopic { name, partitions, error_code: ErrorCode::None },
         Err(denial) => ShownTopic::refused(name, partitions.iter().map(|it| it.partition), denial),
     };

@@ -34,7 +34,7 @@ struct ByGrantee {
     everyone: ByHost,
     principals: HashMap<String, ByHost>,
     roles: HashMap<String, ByHost>,
-    /// All of them once more, to find the resources that have no ACL.
+    /// The ACLs of all grantees and hosts together, to find the resources that have no ACL.
     all: Patterns,
 }
 

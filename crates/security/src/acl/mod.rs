@@ -1,8 +1,7 @@
 //! Authorization: the rights of principals, with the semantics of Kafka's `StandardAuthorizer`.
 //!
 //! An [`Acl`] allows or denies one operation on the resources of a pattern, to a principal or to
-//! the members of a role. A denial always wins. This module leaves to its caller which right a
-//! request needs.
+//! the members of a role. A denial always wins. The caller decides which right a request needs.
 //!
 //! Invariant: the index contains exactly the stored ACLs and memberships. Each change updates it in
 //! place, so a change costs the same however many ACLs exist.

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! A lookup compares each byte of the name at most once, and visits one node for each place at
-//! which a pattern on its way ends or branches off.
+//! which a pattern ends or branches off along the name.
 //!
 //! Invariant: every node below the root has rights or at least two children.
 

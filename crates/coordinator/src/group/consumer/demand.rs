@@ -56,8 +56,8 @@ impl<'a> Demand<'a> {
         Demand { members, ..demand }
     }
 
-    /// Adds the class of the members with the subscription of `first`. Its address stands for all
-    /// of them, so that the number of checks does not grow with the number of members.
+    /// Adds the class of the members with the subscription of `first`. Rights are checked only for
+    /// the address of `first`, so that the number of checks does not grow with that of the members.
     fn add_class(&mut self, stored: &'a Stored, first: &'a Profile, catalog: &dyn Catalog) -> usize {
         let (subscription, host) = (&first.subscription, first.client_host.trim_start_matches('/').parse().ok());
         let is_visible = |topic: &&String| match &subscription.principal {

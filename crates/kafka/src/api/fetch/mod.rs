@@ -75,7 +75,7 @@ struct Item {
 }
 
 impl Item {
-    /// Returns whether the client has no right to the partition. Nobody has one to an unknown id.
+    /// Returns whether the partition is denied. An unknown id counts too, since no ACL can name it.
     fn lacks_right(&self) -> bool {
         matches!(self.target, Err(ErrorCode::TopicAuthorizationFailed | ErrorCode::UnknownTopicId))
     }

@@ -8,7 +8,8 @@
 //! - `error`; `pem`: the files; `name`, `certificate`: the fields of a certificate; `identity`: a
 //!   key with its chain.
 //! - `mapping`: from a subject to a principal; `brokers`: the subjects of brokers.
-//! - `algorithms`: versions and cipher suites; `verify`: the checks of the other end.
+//! - `algorithms`: versions and cipher suites; `trust`: the trusted certificates; `verify`: the
+//!   checks of the other end.
 //! - `client`, `context`: the configurations; `shared`: the handle through which they are replaced.
 
 mod algorithms;
@@ -24,6 +25,7 @@ mod pem;
 mod shared;
 #[cfg(test)]
 mod tests;
+mod trust;
 mod verify;
 
 pub use algorithms::Clock;

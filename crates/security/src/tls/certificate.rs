@@ -3,9 +3,10 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use x509_cert::Version;
 use x509_cert::der::{DateTime, Decode, Encode};
-use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
+use x509_cert::ext::pkix::{BasicConstraints, SubjectAltName};
 
 use super::error::Error;
 use super::name::rfc2253;
@@ -25,6 +26,9 @@ pub struct Certificate {
     pub hosts: Vec<String>,
     /// The encoded SubjectPublicKeyInfo.
     pub public_key: Vec<u8>,
+    /// Whether the holder may issue certificates. X.509 version 1 has no such field, and
+    /// counts as a CA.
+    pub is_authority: bool,
 }
 
 impl Certificate {
@@ -42,6 +46,7 @@ fn decode(der: &[u8]) -> x509_cert::der::Result<Certificate> {
     let fields = x509_cert::Certificate::from_der(der)?.tbs_certificate;
     // The hosts only appear in messages, so a kind of name that cannot be decoded is no error.
     let names = fields.get::<SubjectAltName>().ok().flatten().map(|(_, names)| names.0).unwrap_or_default();
+    let is_marked_as_ca = fields.get::<BasicConstraints>().ok().flatten().is_some_and(|(_, it)| it.ca);
     Ok(Certificate {
         subject: rfc2253(&fields.subject),
         issuer: rfc2253(&fields.issuer),
@@ -49,6 +54,7 @@ fn decode(der: &[u8]) -> x509_cert::der::Result<Certificate> {
         not_after: fields.validity.not_after.to_unix_duration().as_secs() as i64,
         hosts: names.iter().filter_map(host).collect(),
         public_key: fields.subject_public_key_info.to_der()?,
+        is_authority: is_marked_as_ca || fields.version == Version::V1,
     })
 }
 

@@ -9,7 +9,8 @@ use rustls::pki_types::CertificateDer;
 use super::algorithms::{Algorithms, Clock, Time};
 use super::error::Error;
 use super::identity::Identity;
-use super::verify::{ServerCheck, ServerNames, roots};
+use super::trust::Trust;
+use super::verify::{ServerCheck, ServerNames};
 
 /// The TLS settings of a client.
 #[derive(Clone, Debug)]
@@ -34,7 +35,7 @@ pub fn client_config(options: &ClientOptions, clock: Clock) -> Result<Arc<Client
     options.identity.iter().try_for_each(|identity| identity.check_dates(clock() / 1000))?;
     let algorithms = Algorithms::select(&options.protocols, &options.cipher_suites)?;
     let check = ServerCheck {
-        roots: roots(&options.trusted)?,
+        trust: Trust::new(&options.trusted)?,
         algorithms: algorithms.provider.signature_verification_algorithms,
         names: if options.verifies_host { ServerNames::Host } else { ServerNames::Any },
     };

@@ -15,7 +15,8 @@ use super::client;
 use super::error::Error;
 use super::identity::Identity;
 use super::mapping::MappingRules;
-use super::verify::{BrokerCheck, ServerCheck, ServerNames, roots};
+use super::trust::Trust;
+use super::verify::{ClientCheck, ServerCheck, ServerNames};
 
 /// The expiry of a certificate is announced this many seconds before, or after three quarters of
 /// its lifetime if that is later. Tools that renew certificates do so after two thirds.
@@ -96,7 +97,7 @@ impl Context {
     ) -> Result<Context, Error> {
         identity.check_dates(clock() / 1000)?;
         let algorithms = Algorithms::select(&options.protocols, &options.cipher_suites)?;
-        let parts = Parts { identity, roots: roots(trusted)?, algorithms, clock };
+        let parts = Parts { identity, trust: Trust::new(trusted)?, algorithms, clock };
         parts.check_key_type()?;
         let authority = authority_of(identity, trusted);
         let expiry = expiry(identity, authority.as_ref().ok().and_then(Option::as_ref));
@@ -106,7 +107,7 @@ impl Context {
                 let mut warnings = Vec::from_iter(authority.err().map(|error| error.to_string()));
                 warnings.extend(hosts.iter().filter_map(|host| missing_host(identity, host)));
                 warnings.extend(parts.algorithms.left_out.iter().map(|name| format!("{name} is not available")));
-                let server = parts.server(parts.client_check(*auth, "ssl.client.auth")?);
+                let server = parts.for_clients(*auth)?;
                 Ok(Context { server, client: None, rules: rules.clone(), expiry, warnings })
             }
             Peers::Brokers { subjects } => {
@@ -121,7 +122,7 @@ impl Context {
 /// The inputs that all configurations of a context share.
 struct Parts<'a> {
     identity: &'a Identity,
-    roots: Arc<RootCertStore>,
+    trust: Trust,
     algorithms: Algorithms,
     clock: Clock,
 }
@@ -136,14 +137,29 @@ impl Parts<'_> {
         Err(Error::Setting { setting: "ssl.cipher.suites", reason })
     }
 
-    fn client_check(&self, auth: ClientAuth, setting: &'static str) -> Result<Arc<dyn ClientCertVerifier>, Error> {
-        let builder = WebPkiClientVerifier::builder_with_provider(self.roots.clone(), self.algorithms.provider.clone());
-        let built = match auth {
-            ClientAuth::None => return Ok(WebPkiClientVerifier::no_client_auth()),
-            ClientAuth::Requested => builder.allow_unauthenticated().build(),
-            ClientAuth::Required => builder.build(),
+    /// Returns the check of clients that must have a certificate. `setting` asks for it.
+    fn client_check(&self, setting: &'static str) -> Result<ClientCheck, Error> {
+        let provider = &self.algorithms.provider;
+        // This fails only without certificates.
+        let with = |roots: &Arc<RootCertStore>| {
+            WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build().ok()
         };
-        built.map_err(|_| Error::NoTruststore(setting))
+        Ok(ClientCheck {
+            trust: self.trust.clone(),
+            algorithms: provider.signature_verification_algorithms,
+            with_all: with(&self.trust.all).ok_or(Error::NoTruststore(setting))?,
+            with_authorities: with(&self.trust.authorities),
+            is_mandatory: true,
+            subjects: None,
+        })
+    }
+
+    fn for_clients(&self, auth: ClientAuth) -> Result<Arc<ServerConfig>, Error> {
+        if auth == ClientAuth::None {
+            return Ok(self.server(WebPkiClientVerifier::no_client_auth()));
+        }
+        let check = ClientCheck { is_mandatory: auth == ClientAuth::Required, ..self.client_check("ssl.client.auth")? };
+        Ok(self.server(Arc::new(check)))
     }
 
     fn server(&self, check: Arc<dyn ClientCertVerifier>) -> Arc<ServerConfig> {
@@ -165,10 +181,9 @@ impl Parts<'_> {
         let subjects = BrokerSubjects::parse(subjects, &self.identity.certificate().subject)?;
         let (own, intermediates) = self.identity.certified.cert.split_first().expect("a chain is not empty");
         subjects.check(own)?;
-        let chains = self.client_check(ClientAuth::Required, "cluster.ssl.mode")?;
-        let of_clients = BrokerCheck { chains, subjects: subjects.clone() };
+        let of_clients = ClientCheck { subjects: Some(subjects.clone()), ..self.client_check("cluster.ssl.mode")? };
         let of_servers = ServerCheck {
-            roots: self.roots.clone(),
+            trust: self.trust.clone(),
             algorithms: self.algorithms.provider.signature_verification_algorithms,
             names: ServerNames::Brokers(subjects),
         };

@@ -321,3 +321,28 @@ fn the_first_rule_that_matches_the_whole_subject_gives_the_name() {
         assert_says(MappingRules::parse(wrong), "ssl.principal.mapping.rules: ");
     }
 }
+
+#[test]
+fn a_trusted_certificate_that_is_not_a_ca_vouches_only_for_itself() {
+    let (ca, alice) = (ca(), Holder::self_signed(params("alice")));
+    let (own, forged) = (ca.issue(params("own")), alice.issue(params("own")));
+    let trusted = [ca.trusted(), alice.trusted()].concat();
+    let server = |options, own: &Holder, trusted: &[_]| {
+        Tls::new(Context::new(&options, &own.identity(), trusted, || NOW_MS).unwrap())
+    };
+    let visit = |holder: &Holder, server: &Tls| {
+        meet(config(&ClientOptions { trusted: trusted.clone(), ..client(&ca, Some(holder)) }), "broker", server)
+    };
+    for trusted in [&trusted, &alice.trusted()] {
+        let listener = server(for_clients(ClientAuth::Required), &own, trusted);
+        assert_eq!(visit(&alice, &listener).unwrap(), "User:CN=alice");
+        assert_says(visit(&forged, &listener), "server: InvalidCertificate(UnknownIssuer)");
+    }
+    let cluster = server(for_brokers(""), &own, &trusted);
+    assert!(visit(&own, &cluster).is_ok());
+    assert_says(visit(&forged, &cluster), "server: InvalidCertificate(UnknownIssuer)");
+
+    assert!(visit(&own, &server(for_clients(ClientAuth::None), &alice, &[])).is_ok());
+    let impostor = server(for_clients(ClientAuth::None), &forged, &[]);
+    assert_says(visit(&own, &impostor), "client: InvalidCertificate(UnknownIssuer)");
+}

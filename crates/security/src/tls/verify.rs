@@ -1,5 +1,5 @@
 //! The checks of the other end's certificate. rustls verifies chains and signatures. The types here
-//! only choose which name a certificate must have.
+//! only choose the possible issuers of a certificate, and the name that it must have.
 
 use std::sync::Arc;
 
@@ -9,22 +9,13 @@ use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_t
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, OtherError, RootCertStore, SignatureScheme};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, OtherError, SignatureScheme};
 
 use super::brokers::BrokerSubjects;
 use super::error::Error;
+use super::trust::Trust;
 
 type Verdict<T> = Result<T, rustls::Error>;
-
-/// Returns the store of the trusted certificates.
-pub(super) fn roots(trusted: &[CertificateDer<'static>]) -> Result<Arc<RootCertStore>, Error> {
-    let mut roots = RootCertStore::empty();
-    for certificate in trusted {
-        let added = roots.add(certificate.clone());
-        added.map_err(|error| Error::Undecodable { origin: "the truststore".into(), reason: error.to_string() })?;
-    }
-    Ok(Arc::new(roots))
-}
 
 /// The name that the certificate of a server must have.
 #[derive(Debug)]
@@ -40,7 +31,7 @@ pub(super) enum ServerNames {
 /// The check of a server.
 #[derive(Debug)]
 pub(super) struct ServerCheck {
-    pub(super) roots: Arc<RootCertStore>,
+    pub(super) trust: Trust,
     pub(super) algorithms: WebPkiSupportedAlgorithms,
     pub(super) names: ServerNames,
 }
@@ -55,7 +46,8 @@ impl ServerCertVerifier for ServerCheck {
         now: UnixTime,
     ) -> Verdict<ServerCertVerified> {
         let parsed = ParsedCertificate::try_from(own)?;
-        verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, self.algorithms.all)?;
+        let roots = if self.trust.is_pinned(own) { &self.trust.all } else { &self.trust.authorities };
+        verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, self.algorithms.all)?;
         match &self.names {
             ServerNames::Host => verify_server_name(&parsed, host)?,
             ServerNames::Any => {}
@@ -87,17 +79,28 @@ impl ServerCertVerifier for ServerCheck {
     }
 }
 
-/// The check of a client of the port for brokers. A certificate is mandatory.
+/// The check of a client.
 #[derive(Debug)]
-pub(super) struct BrokerCheck {
-    pub(super) chains: Arc<dyn ClientCertVerifier>,
-    pub(super) subjects: BrokerSubjects,
+pub(super) struct ClientCheck {
+    pub(super) trust: Trust,
+    pub(super) algorithms: WebPkiSupportedAlgorithms,
+    /// The check of rustls with all trusted certificates.
+    pub(super) with_all: Arc<dyn ClientCertVerifier>,
+    /// The check of rustls with the trusted CAs, if there are any.
+    pub(super) with_authorities: Option<Arc<dyn ClientCertVerifier>>,
+    pub(super) is_mandatory: bool,
+    /// The admitted subjects, on the port for brokers.
+    pub(super) subjects: Option<BrokerSubjects>,
 }
 
-impl ClientCertVerifier for BrokerCheck {
+impl ClientCertVerifier for ClientCheck {
+    fn client_auth_mandatory(&self) -> bool {
+        self.is_mandatory
+    }
+
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         // A broker has one certificate, so it needs no help to choose.
-        &[]
+        if self.subjects.is_some() { &[] } else { self.with_all.root_hint_subjects() }
     }
 
     fn verify_client_cert(
@@ -106,8 +109,10 @@ impl ClientCertVerifier for BrokerCheck {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Verdict<ClientCertVerified> {
-        let verified = self.chains.verify_client_cert(own, intermediates, now)?;
-        self.subjects.check(own).map(|()| verified).map_err(refusal)
+        let chains = if self.trust.is_pinned(own) { Some(&self.with_all) } else { self.with_authorities.as_ref() };
+        let verified = chains.ok_or(CertificateError::UnknownIssuer)?.verify_client_cert(own, intermediates, now)?;
+        self.subjects.iter().try_for_each(|subjects| subjects.check(own)).map_err(refusal)?;
+        Ok(verified)
     }
 
     fn verify_tls12_signature(
@@ -116,7 +121,7 @@ impl ClientCertVerifier for BrokerCheck {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Verdict<HandshakeSignatureValid> {
-        self.chains.verify_tls12_signature(message, certificate, signature)
+        verify_tls12_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -125,11 +130,11 @@ impl ClientCertVerifier for BrokerCheck {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Verdict<HandshakeSignatureValid> {
-        self.chains.verify_tls13_signature(message, certificate, signature)
+        verify_tls13_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.chains.supported_verify_schemes()
+        self.algorithms.supported_schemes()
     }
 }
 

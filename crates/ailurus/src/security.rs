@@ -11,6 +11,7 @@ mod store;
 use std::path::{Path, PathBuf};
 
 use ailurus_rt as rt;
+use ailurus_security::tls::{Identity, Pem};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -19,7 +20,7 @@ use crate::flags::hidden_connection;
 use crate::report::{Output, Section};
 use authority::Authority;
 use holder::Holder;
-use layout::{CA_CERTIFICATE, CA_KEY, File, Layout, SEEDS};
+use layout::{CA_CERTIFICATE, CA_KEY, File, KEYSTORE, Layout, SEEDS};
 
 /// The commands for certificates.
 #[derive(Debug, Subcommand)]
@@ -78,7 +79,8 @@ pub(crate) struct Options {
 /// The flags of the commands that use an existing CA.
 #[derive(Debug, Args)]
 pub(crate) struct Renewal {
-    /// Replace existing keys and certificates, and keep the settings.
+    /// Replace existing keys and certificates, and keep the settings. A broker that is named by one
+    /// host also keeps its further names.
     #[arg(long)]
     renew: bool,
     #[command(flatten)]
@@ -90,7 +92,7 @@ impl Security {
         match self {
             Security::Init { brokers, options } => init(brokers, &options, output),
             Security::IssueBroker { brokers: holders, renewal }
-            | Security::IssueClient { clients: holders, renewal } => issue(&holders, &renewal, output),
+            | Security::IssueClient { clients: holders, renewal } => issue(holders, &renewal, output),
         }
     }
 }
@@ -106,15 +108,31 @@ fn init(mut holders: Vec<Holder>, options: &Options, output: Output) -> Result<(
     report(&holders, &layout, Some(key), output)
 }
 
-fn issue(holders: &[Holder], Renewal { renew, options }: &Renewal, output: Output) -> Result<(), Fault> {
+fn issue(mut holders: Vec<Holder>, Renewal { renew, options }: &Renewal, output: Output) -> Result<(), Fault> {
     let read = |name: &str| {
         store::read(&options.dir.join(name)).map_err(|fault| fault.hint("`ailurus security init` creates a CA"))
     };
     let authority = Authority::open(read(CA_CERTIFICATE)?, &read(CA_KEY)?, rt::unix_ms() / 1000)?;
     let layout = options.layout(read(SEEDS)?.lines().map(str::to_owned).collect())?;
-    let files = files_of(holders, &authority, &layout, options.days)?;
+    if *renew {
+        holders.iter_mut().for_each(|holder| keep_hosts(holder, &layout));
+    }
+    let files = files_of(&holders, &authority, &layout, options.days)?;
     if *renew { store::renew(&files) } else { store::create(&files) }?;
-    report(holders, &layout, None, output)
+    report(&holders, &layout, None, output)
+}
+
+/// Adds the further hosts of its current certificate to a broker that is named by one host. Clients
+/// that connect to them would otherwise refuse the renewed certificate.
+fn keep_hosts(holder: &mut Holder, layout: &Layout) {
+    let keystore = store::read(&layout.dir_of(holder).join(KEYSTORE)).map(|text| Pem::new(KEYSTORE, text.into()));
+    // A keystore that is damaged has no hosts to keep, and can still be replaced.
+    let current = keystore.ok().and_then(|pem| Identity::parse(&pem, &pem).ok());
+    if let (Holder::Broker(hosts), Some(current)) = (holder, current)
+        && hosts.len() == 1
+    {
+        hosts.extend(current.certificate().hosts.iter().skip(1).cloned());
+    }
 }
 
 fn files_of(holders: &[Holder], authority: &Authority, layout: &Layout, days: u16) -> Result<Vec<File>, Fault> {

@@ -14,6 +14,8 @@ use super::holder::{ADMIN, BROKER_UNIT, Holder};
 
 pub(super) const CA_CERTIFICATE: &str = "ca.pem";
 pub(super) const CA_KEY: &str = "ca.key";
+/// The key and the certificate of a holder.
+pub(super) const KEYSTORE: &str = "keystore.pem";
 /// The hosts of the first brokers, one per line.
 pub(super) const SEEDS: &str = "seeds";
 
@@ -72,7 +74,7 @@ impl Layout {
         let file = |name: &str, text, kind| File { path: dir.join(name), text, kind };
         let installed = self.installed_at.as_ref().unwrap_or(&dir).display().to_string();
         let mut files = vec![
-            file("keystore.pem", issued.key.clone() + &issued.certificate, Kind::Key),
+            file(KEYSTORE, issued.key.clone() + &issued.certificate, Kind::Key),
             file(CA_CERTIFICATE, authority.certificate.clone(), Kind::Settings),
         ];
         match holder {
@@ -127,7 +129,7 @@ impl Layout {
 fn stores(dir: &str) -> String {
     let dir = dir.replace('\\', "\\\\");
     format!(
-        "ssl.keystore.type=PEM\nssl.keystore.location={dir}/keystore.pem\n\
+        "ssl.keystore.type=PEM\nssl.keystore.location={dir}/{KEYSTORE}\n\
          ssl.truststore.type=PEM\nssl.truststore.location={dir}/{CA_CERTIFICATE}\n"
     )
 }

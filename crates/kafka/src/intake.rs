@@ -141,9 +141,6 @@ async fn receive_in_parts(
     loop {
         let missing = begun.as_ref().map_or(length, rt::net::Frame::missing);
         let part = missing.min(PART);
-        if held.is_some() {
-            liveness.begin_pace(memory.all(), allowance);
-        }
         let arrived = liveness.reading(rx.arrived(part)).await.map_err(End::of)?;
         let is_last = part == missing;
         let granted = if is_last { None } else { memory.for_part(part as u64) };
@@ -160,11 +157,56 @@ async fn receive_in_parts(
             held.into_iter().for_each(|held| permit.join(held.permit));
             return Ok((frame.freeze(), permit));
         };
+        // Even the first part may be incomplete: with TLS, its last record may lack its end.
+        liveness.begin_pace(memory.all(), allowance);
         let frame = begun.unwrap_or_else(begin);
         begun = Some(liveness.reading(rx.read_part(frame, part)).await.map_err(End::of)?);
         match &mut held {
             Some(held) => held.join(granted),
             None => held = Some(granted),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+    use std::pin::pin;
+    use std::time::Duration;
+
+    use ailurus_rt::sim::{NetworkFaults, Sim, SimConfig};
+
+    use super::*;
+    use crate::admission::Admission;
+
+    /// Sends a little less than one part, and nothing more.
+    async fn stop_within_a_part(conn: rt::Conn) {
+        let (_rx, mut tx) = conn.split();
+        tx.write(vec![vec![0; PART - 1].into()]).await.unwrap();
+        std::future::pending::<()>().await;
+    }
+
+    /// A small receive buffer ends the wait for a part early, as an incomplete record of TLS does.
+    #[test]
+    fn a_frame_that_stops_within_its_first_part_is_too_slow() {
+        const SECOND: Duration = Duration::from_secs(1);
+        let case = || async {
+            let listener = rt::Listener::bind((Ipv4Addr::LOCALHOST, 0).into()).await.unwrap();
+            let addr = listener.local_addr();
+            let sending = listener.serve_here(rt::Lane::Kafka, rt::Abort::new(), stop_within_a_part);
+            let _sending = rt::spawn(rt::TaskClass::Kafka, sending);
+            let (mut rx, _tx) = rt::Conn::connect(addr).await.unwrap().split();
+            let (admission, liveness) = (Admission::of(64 << 20), Liveness::new(rx.closer()));
+            let memory = admission.for_frame(2 * SMALL);
+            let mut frame = pin!(receive_in_parts(&mut rx, 2 * PART, 2 * SMALL, memory, None, &liveness));
+            assert!(rt::timeout(SECOND, &mut frame).await.is_err());
+
+            let _other = memory.all().acquire(memory.all().largest()).await;
+            let mut waiting = pin!(memory.all().acquire(memory.all().largest()));
+            assert!(rt::timeout(SECOND, &mut waiting).await.is_err());
+            assert!(liveness.is_too_slow(rt::now() + 60 * SECOND));
+        };
+        let network = NetworkFaults { buffer_bytes: 4000, ..NetworkFaults::default() };
+        Sim::new(0, SimConfig { network, ..SimConfig::default() }).run(case).finished();
     }
 }

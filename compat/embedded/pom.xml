@@ -112,5 +112,11 @@
       <artifactId>log4j-core</artifactId>
       <version>2.25.5</version>
     </dependency>
+    <!-- The tests with TLS make their certificates with this library. -->
+    <dependency>
+      <groupId>org.bouncycastle</groupId>
+      <artifactId>bcpkix-jdk18on</artifactId>
+      <version>1.80</version>
+    </dependency>
   </dependencies>
 </project>

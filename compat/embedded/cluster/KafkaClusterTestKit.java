@@ -15,6 +15,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.stream.Collectors;
 import kafka.server.BrokerServer;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.common.config.types.Password;
 import org.apache.kafka.common.utils.Utils;
 
 /**
@@ -31,6 +32,8 @@ public class KafkaClusterTestKit implements AutoCloseable {
     private final Builder wish;
     private final TreeMap<Integer, BrokerServer> brokers = new TreeMap<>();
     private final Map<Integer, String> addresses = new TreeMap<>();
+    /** The listeners without security. They are those of `addresses` unless the test secures these. */
+    private final Map<Integer, String> plainAddresses = new TreeMap<>();
     private final Map<Integer, String> seeds = new TreeMap<>();
     private final Path folder;
 
@@ -44,7 +47,7 @@ public class KafkaClusterTestKit implements AutoCloseable {
         }
 
         public Builder setConfigProp(String name, Object value) {
-            settings.put(name, value.toString());
+            settings.put(name, value instanceof Password secret ? secret.value() : value.toString());
             return this;
         }
 
@@ -57,10 +60,17 @@ public class KafkaClusterTestKit implements AutoCloseable {
         this.wish = wish;
         this.folder = Files.createTempDirectory("ailurus-");
         for (int id = 0; id < Math.max(BROKERS_MIN, wish.nodes.brokerNodes().size()); id++) {
-            addresses.put(id, freeAddress());
+            plainAddresses.put(id, freeAddress());
+            // The certificates of the tests have this name.
+            addresses.put(id, isSecured() ? freeAddress().replace("127.0.0.1", "localhost") : plainAddresses.get(id));
             seeds.put(id, freeAddress());
             brokers.put(id, new BrokerServer(folder.resolve(id + ".properties")));
         }
+    }
+
+    /** Returns whether the test wants TLS or SASL on the listener that Kafka's class gives to clients. */
+    private boolean isSecured() {
+        return wish.settings.getOrDefault("listener.security.protocol.map", "").matches(".*EXTERNAL:(SSL|SASL).*");
     }
 
     /** Writes the settings of each broker. Ailurus formats its data directory at the first start. */
@@ -69,10 +79,15 @@ public class KafkaClusterTestKit implements AutoCloseable {
             Map<String, String> settings = new TreeMap<>(wish.settings);
             TestKitNode node = wish.nodes.brokerNodes().get(id);
             if (node != null) settings.putAll(node.propertyOverrides());
+            String listeners = "PLAINTEXT://" + plainAddresses.get(id);
+            if (isSecured()) {
+                listeners += ",EXTERNAL://" + addresses.get(id);
+                Secured.adapt(settings, folder);
+            }
             settings.putAll(Map.of(
                 "node.id", "" + id,
                 "log.dirs", folder.resolve("data-" + id).toString(),
-                "listeners", "PLAINTEXT://" + addresses.get(id),
+                "listeners", listeners,
                 "admin.listener", "",
                 "cluster.listener", seeds.get(id),
                 "cluster.seeds", String.join(",", seeds.values()),
@@ -89,7 +104,7 @@ public class KafkaClusterTestKit implements AutoCloseable {
 
     /** Waits until each broker knows all others. */
     public void waitForReadyBrokers() throws InterruptedException {
-        for (String address : addresses.values()) {
+        for (String address : plainAddresses.values()) {
             try (Admin admin = Admin.create(Map.of("bootstrap.servers", address, "default.api.timeout.ms", 2000, "request.timeout.ms", 2000))) {
                 long deadline = System.currentTimeMillis() + READY_MS;
                 while (!knowsAll(admin)) {

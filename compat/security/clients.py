@@ -6,6 +6,7 @@ import dataclasses
 import json
 import re
 import sys
+import time
 
 from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import AclOperation, ResourceType
@@ -116,8 +117,9 @@ def _probe(secured: Secured, cases: Cases, client: str) -> list[str]:
     """Runs the probe of a client, and returns a line for each unexpected outcome."""
     rows, file = cases.of(client), secured.folder / f"{client}.json"
     file.write_text(json.dumps([dataclasses.asdict(case) for case, _ in rows]))
+    started = time.monotonic()
     outcomes = json.loads(tools.output(*PROBES[client], file, timeout=180))
-    print("".join(f"{case.name}: {outcomes[case.name]}\n" for case, _ in rows), end="")
+    print("".join(f"{case.name}: {outcomes[case.name]}\n" for case, _ in rows) + f"{client} took {time.monotonic() - started:.0f} s")
     patterns = REPORTS[client] | {Outcome.OK: "^ok$"}
     wrong = [(case.name, expected) for case, expected in rows if not re.search(patterns[expected], outcomes[case.name])]
     return [f"{name}: expected {expected.name}, got {outcomes[name]}" for name, expected in wrong]

@@ -18,13 +18,14 @@ function connect(c) {
     authenticationTimeout: PATIENCE_MS,
     // The default is longer than a session, so the client would authenticate before each request.
     reauthenticationThreshold: 1000,
+    // The client also repeats refused requests. With its default pauses, that takes a minute.
+    retry: { retries: 8, maxRetryTime: 1000 },
     logLevel: logLevel.NOTHING,
   })
 }
 
 async function write(c) {
-  // The client would repeat a refused TLS handshake for ten seconds.
-  const retry = { retries: c.pause_ms ? 0 : c.protocol === 'SSL' ? 2 : 8 }
+  const retry = { retries: c.pause_ms ? 0 : 8 }
   const own = c.transaction ? { transactionalId: c.transaction, idempotent: true, maxInFlightRequests: 1 } : {}
   const producer = connect(c).producer({ createPartitioner: Partitioners.DefaultPartitioner, retry, ...own })
   const batch = { topic: c.topic, messages: Array.from({ length: c.partitions }, (_, partition) => ({ partition, value: c.name })) }

@@ -38,8 +38,12 @@ def write(case: types.SimpleNamespace) -> None:
     def to_each_partition() -> None:
         for partition in range(case.partitions):
             producer.produce(case.topic, case.name, partition=partition, on_delivery=fail)
-        if producer.flush(PATIENCE):
-            raise TimeoutError("records are not acknowledged")
+        # `flush` would report an error of the connection only at the end of its time.
+        deadline = time.monotonic() + PATIENCE
+        while len(producer):
+            if time.monotonic() > deadline:
+                raise TimeoutError("records are not acknowledged")
+            producer.poll(0.05)
 
     if case.transaction:
         producer.init_transactions(PATIENCE)

@@ -9,6 +9,9 @@
 //! - An accepted event is never displaced by a later one.
 //! - The record of an event's [`Ticket`] has equal fields. It counts the event, or an equal one
 //!   that happened less than one window earlier.
+//!
+//! A client chooses its client id, and could fill its room by varying it. Once a source holds half
+//! of its limit, its new events are therefore added without the client id. Changes always keep it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -17,7 +20,7 @@ use std::time::Duration;
 use ailurus_base::HashMap;
 
 use super::category::Category;
-use super::event::{Event, Fields};
+use super::event::{Actor, Event, Fields};
 use super::record::{Occurrences, Record, Stream};
 use super::room::Room;
 
@@ -127,6 +130,9 @@ impl Backlog {
         }
         let (category, source) = (event.category(), event.source());
         let (room, bytes) = (&mut self.rooms[category as usize], size_of_entry(&self.fields, &source));
+        if event.actor.client_id.is_some() && category != Category::Change && !room.fits_in_half(&source, bytes) {
+            return self.add(&Event { actor: Actor { client_id: None, ..event.actor }, ..*event }, now);
+        }
         if !room.fits(&source, bytes) {
             self.drops.add(category, &source, now);
             return None;

@@ -29,7 +29,19 @@ impl Room {
 
     /// Returns whether `source` may take `bytes` more.
     pub(super) fn fits(&self, source: &str, bytes: usize) -> bool {
-        self.held.get(source).unwrap_or(&0) + bytes <= self.free / self.divisor
+        self.held_by(source) + bytes <= self.free / self.divisor
+    }
+
+    /// Returns whether `source` would hold at most half of its limit with `bytes` more.
+    pub(super) fn fits_in_half(&self, source: &str, bytes: usize) -> bool {
+        let held = self.held_by(source);
+        // The source's limit is reached when it holds this much.
+        let limit = (self.free + held) / (self.divisor + 1);
+        held + bytes <= limit / 2
+    }
+
+    fn held_by(&self, source: &str) -> usize {
+        self.held.get(source).copied().unwrap_or(0)
     }
 
     pub(super) fn take(&mut self, source: &Rc<str>, bytes: usize) {

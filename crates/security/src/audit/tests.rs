@@ -91,6 +91,20 @@ fn a_flood_displaces_neither_other_sources_nor_other_categories() {
 }
 
 #[test]
+fn varying_client_ids_do_not_hide_a_later_event_of_the_same_source() {
+    let (mut backlog, eve) = (backlog(8 << 20), Principal::user("eve"));
+    let noise = read(&eve, "noise", Verdict::Denied);
+    for number in 0..600 {
+        let actor = Actor { client_id: Some(&number.to_string()), ..noise.actor };
+        assert!(backlog.add(&Event { actor, ..noise }, at(0)).is_some(), "{number}");
+    }
+    assert!(backlog.add(&read(&eve, "payroll", Verdict::Denied), at(0)).is_some());
+    let records = drain(&mut backlog, 0);
+    assert_eq!((&records[0]["client_id"], &records.last().unwrap()["resource"]), (&json!("0"), &json!("payroll")));
+    assert_eq!(records.iter().map(|record| record["count"].as_u64().unwrap()).sum::<u64>(), 601);
+}
+
+#[test]
 fn texts_of_clients_are_escaped_and_cut() {
     let (mut backlog, user) = (backlog(1 << 20), format!("\"}}\n{}", "é".repeat(10_000)));
     let action = Action::Authentication { mechanism: "PLAIN", user: Some(&user), failure: Some("wrong password") };

@@ -41,10 +41,11 @@ impl<'a> Witness<'a> {
         }
         let ticket = self.recorder.add(&event);
         if self.recorder.is_lossless() {
+            let is_stalled = topic.waiting() >= self.recorder.patience();
             match ticket {
                 Some(ticket) if topic.has_written(ticket) => {}
-                Some(ticket) if topic.waiting() < self.recorder.patience() => trail.extend_to(ticket),
-                _ if self.is_exempt() => {}
+                Some(ticket) if !is_stalled => trail.extend_to(ticket),
+                _ if is_stalled && self.is_exempt() => {}
                 _ => trail.break_off(),
             }
         }
@@ -115,7 +116,7 @@ impl<'a> Witness<'a> {
         self.note(action)
     }
 
-    /// Returns whether the client may continue without durable records, to repair the cluster.
+    /// Returns whether the client may continue while the log is stalled, to repair the cluster.
     fn is_exempt(&self) -> bool {
         let moves_records = matches!(self.api(), Some(ApiKey::Produce | ApiKey::Fetch | ApiKey::ShareFetch));
         !moves_records && self.recorder.is_operator(&self.principal)

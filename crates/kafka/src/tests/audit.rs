@@ -384,3 +384,22 @@ fn an_operator_turns_lossless_mode_off_and_the_records_follow_later() {
         assert_eq!((count(&log, &turned_off), count(&log, &json!({ "client_id": "later" }))), (1, 1));
     });
 }
+
+#[test]
+fn in_lossless_mode_an_operator_is_not_exempt_while_the_log_works() {
+    let settings = &[
+        ("audit.enable", "true"),
+        ("audit.lossless", "true"),
+        ("audit.classes", "describe"),
+        ("audit.memory.bytes", "1MiB"),
+        ("audit.operators", "User:ANONYMOUS"),
+    ];
+    on_shards_with(1, settings, |_| async {
+        for (topics, is_answered) in [(10, true), (1000, false)] {
+            let topic = |number| MetadataRequestTopic { name: Some(format!("t{number}").into()), ..Default::default() };
+            let topics = Some((0..topics).map(topic).collect());
+            let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
+            assert_eq!(ask(ALONE, "admin", 9, &request).await.is_some(), is_answered);
+        }
+    });
+}

@@ -11,8 +11,12 @@ use ailurus_rt::sim::World;
 use ailurus_security::audit::TOPIC;
 use ailurus_security::sasl::{Login, Mechanism};
 use ailurus_security::users::ScramHash;
+use ailurus_wire::alter_client_quotas::{AlterClientQuotasRequest, EntityData, EntryData, OpData};
+use ailurus_wire::alter_roles::AlterRolesRequest;
 use ailurus_wire::alter_user_scram_credentials::{AlterUserScramCredentialsRequest, ScramCredentialUpsertion};
+use ailurus_wire::create_acls::{AclCreation, CreateAclsRequest};
 use ailurus_wire::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
+use ailurus_wire::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use ailurus_wire::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use ailurus_wire::delete_topics::DeleteTopicsRequest;
 use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest};
@@ -136,6 +140,75 @@ fn changes_are_recorded_with_details_and_without_secrets() {
         assert!(!json!(log).to_string().contains("hunter2"));
         assert_eq!(count(&log, &json!({ "type": "started" })), 1);
     });
+}
+
+#[test]
+fn changes_of_acls_and_roles_are_recorded_with_details() {
+    let settings = &[
+        ("audit.enable", "true"),
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("super.users", "User:ANONYMOUS"),
+    ];
+    on_shards_with(1, settings, |broker| async move {
+        let creations = vec![AclCreation {
+            resource_type: 2,
+            resource_name: "ord".into(),
+            resource_pattern_type: 4,
+            principal: "Role:r".into(),
+            host: "*".into(),
+            operation: 3,
+            permission_type: 3,
+        }];
+        ask(ALONE, "admin", 3, &CreateAclsRequest { creations }).await.unwrap();
+        // The filter matches every ACL. The record must name the ACL that was deleted.
+        let filters = vec![DeleteAclsFilter {
+            resource_type_filter: 1,
+            resource_name_filter: None,
+            pattern_type_filter: 1,
+            principal_filter: None,
+            host_filter: None,
+            operation: 1,
+            permission_type: 1,
+        }];
+        ask(ALONE, "admin", 3, &DeleteAclsRequest { filters }).await.unwrap();
+        let admin = User::with(broker, "ANONYMOUS", &[]).await;
+        for (added, removed) in [(vec!["User:b".into()], vec![]), (vec![], vec!["User:b".into()])] {
+            admin.call(0, &AlterRolesRequest { role: "r".into(), added, removed }).await;
+        }
+        pause(1).await;
+        let (log, member) = (log(ALONE).await, json!({ "member": "User:b" }));
+        let acl = json!({
+            "permission": "Allow", "principal": "Role:r", "host": "*",
+            "operation": "Read", "resource_type": "Topic", "pattern_type": "Prefixed",
+        });
+        assert_changed(&log, "Create", ("Acl", "ord"), &acl);
+        assert_changed(&log, "Delete", ("Acl", "ord"), &acl);
+        assert_changed(&log, "AddMember", ("Role", "r"), &member);
+        assert_changed(&log, "RemoveMember", ("Role", "r"), &member);
+    });
+}
+
+#[test]
+fn changes_of_quotas_are_recorded_with_details() {
+    on_shards_with(1, &[("audit.enable", "true")], |_| async {
+        let entity = vec![EntityData { entity_type: "user".into(), entity_name: Some("b".into()) }];
+        let ops = vec![
+            OpData { key: "producer_byte_rate".into(), value: 1000.0, remove: false },
+            OpData { key: "consumer_byte_rate".into(), value: 0.0, remove: true },
+        ];
+        let request = AlterClientQuotasRequest { entries: vec![EntryData { entity, ops }], validate_only: false };
+        ask(ALONE, "admin", 1, &request).await.unwrap();
+        pause(1).await;
+        let details = json!({ "set": { "producer_byte_rate": 1000.0 }, "delete": ["consumer_byte_rate"] });
+        assert_changed(&log(ALONE).await, "Alter", ("Quota", "user=b"), &details);
+    });
+}
+
+/// Asserts that `log` has both records of a successful change.
+fn assert_changed(log: &[Value], operation: &str, (resource_type, resource): (&str, &str), details: &Value) {
+    let pattern = json!({ "operation": operation, "resource_type": resource_type, "resource": resource });
+    let steps: Vec<_> = matching(log, &pattern).iter().map(|it| json!([it["outcome"], it["details"]])).collect();
+    assert_eq!(steps, [json!(["requested", details]), json!(["succeeded", details])], "{pattern}");
 }
 
 #[test]

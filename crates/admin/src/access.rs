@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 pub enum Anonymous {
     /// No address.
     None,
-    /// The loopback addresses.
+    /// The loopback addresses, if the request names a local host.
     #[default]
     Loopback,
     /// Every address.
@@ -29,13 +29,25 @@ impl Anonymous {
         }
     }
 
-    pub(crate) fn admits(self, address: IpAddr) -> bool {
+    /// Returns whether a request from `address` with the header `Host` needs no credentials.
+    pub(crate) fn admits(self, address: IpAddr, host: &str) -> bool {
         match self {
             Anonymous::None => false,
-            Anonymous::Loopback => address.to_canonical().is_loopback(),
+            Anonymous::Loopback => address.to_canonical().is_loopback() && is_local(host),
             Anonymous::All => true,
         }
     }
+}
+
+/// Returns whether `host` is an IP address, a name below `localhost`, or a name without a domain.
+///
+/// The owner of any other name can point it at the loopback address, and then read the responses
+/// through a browser on this machine (DNS rebinding).
+fn is_local(host: &str) -> bool {
+    let name = host.rsplit_once(':').map_or(host, |(name, _port)| name);
+    let last_label = name.trim_end_matches('.').rsplit('.').next().unwrap_or_default();
+    let is_address = host.starts_with('[') || name.parse::<IpAddr>().is_ok();
+    is_address || !name.contains('.') || last_label.eq_ignore_ascii_case("localhost")
 }
 
 /// The proof of identity in a request. It has no `Debug` output, because it contains secrets.
@@ -107,7 +119,20 @@ mod tests {
             ("::ffff:10.0.0.1", false),
         ];
         for (address, is_admitted) in cases {
-            assert_eq!(Anonymous::default().admits(address.parse().unwrap()), is_admitted, "{address}");
+            assert_eq!(Anonymous::default().admits(address.parse().unwrap(), "localhost"), is_admitted, "{address}");
+        }
+    }
+
+    #[test]
+    fn a_loopback_request_must_name_a_local_host() {
+        let loopback = IpAddr::from([127, 0, 0, 1]);
+        for host in
+            ["", "LocalHost:1", "localhost.", "a.localhost", "127.0.0.1:1", "0.0.0.0", "[::1]", "[::1]:1", "b1:1"]
+        {
+            assert!(Anonymous::Loopback.admits(loopback, host), "{host}");
+        }
+        for host in ["evil.example", "evil.example:1", "localhost.evil.example", "127.0.0.1.evil.example", "evil."] {
+            assert!(!Anonymous::Loopback.admits(loopback, host) && Anonymous::All.admits(loopback, host), "{host}");
         }
     }
 

@@ -17,7 +17,7 @@ use ailurus_security::tls::Tls;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
-use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE};
+use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, WWW_AUTHENTICATE};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
@@ -270,8 +270,9 @@ async fn answer_one(
 
 async fn handle(shared: &Shared, peer: &Peer, credentials: Credentials, request: hyper::Request<Incoming>) -> Response {
     let accept = request.headers().get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let host = request.headers().get(HOST).map(|value| String::from_utf8_lossy(value.as_bytes())).unwrap_or_default();
     let request = Request { method: request.method().as_str(), path: request.uri().path(), accept };
-    let (need, may_be_anonymous) = (need(request), shared.protection.anonymous.admits(peer.address));
+    let (need, may_be_anonymous) = (need(request), shared.protection.anonymous.admits(peer.address, &host));
     // Orchestrators send probes without credentials, and restart a broker that refuses them.
     let is_probe = matches!(need, Need::Liveness | Need::Health);
     if !is_probe {
@@ -403,13 +404,13 @@ mod tests {
     }
 
     fn ask(addr: SocketAddr, path: &str) -> TcpStream {
-        ask_with(addr, path, "")
+        ask_with(addr, path, "host: localhost\r\n")
     }
 
     fn ask_with(addr: SocketAddr, path: &str, headers: &str) -> TcpStream {
         #[allow(clippy::disallowed_methods, reason = "a test speaks to the real socket")]
         let mut socket = TcpStream::connect(addr).unwrap();
-        write!(socket, "GET {path} HTTP/1.1\r\nhost: x\r\n{headers}connection: close\r\n\r\n").unwrap();
+        write!(socket, "GET {path} HTTP/1.1\r\n{headers}connection: close\r\n\r\n").unwrap();
         socket
     }
 
@@ -429,6 +430,7 @@ mod tests {
         assert!(metrics.contains("ailurus_tests_total 1"), "{metrics}");
         assert!(get(addr, "/healthz").contains("\"shards\":2"));
         assert!(get(addr, "/else").starts_with("HTTP/1.1 404"));
+        assert!(reply(ask_with(addr, "/metrics", "host: evil.example\r\n")).starts_with("HTTP/1.1 401"));
         admin.stop();
         #[allow(clippy::disallowed_methods, reason = "a test speaks to the real socket")]
         let again = TcpStream::connect(addr);

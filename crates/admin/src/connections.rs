@@ -1,7 +1,8 @@
 //! The open connections of the admin server, and the choice of one that must make room.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use tokio::sync::Mutex;
 use tokio::task::{AbortHandle, JoinSet};
@@ -12,18 +13,20 @@ use tokio::task::{AbortHandle, JoinSet};
 pub(crate) const CONNECTIONS_MAX: usize = 32;
 
 /// The other end of a connection.
-#[derive(Clone)]
 pub(crate) struct Peer {
     pub(crate) address: IpAddr,
     /// Held while credentials are checked. All connections from the address share it.
     pub(crate) turn: Arc<Mutex<()>>,
 }
 
+/// The tasks of the open connections. There are at most [`CONNECTIONS_MAX`].
 #[derive(Default)]
 pub(crate) struct Connections {
     tasks: JoinSet<()>,
     /// The oldest is first.
-    open: Vec<(Peer, AbortHandle)>,
+    open: Vec<(IpAddr, AbortHandle)>,
+    /// The turns that a connection or a check still uses. A check may outlive its connection.
+    turns: BTreeMap<IpAddr, Weak<Mutex<()>>>,
 }
 
 impl Connections {
@@ -35,15 +38,22 @@ impl Connections {
     ) {
         while self.tasks.try_join_next().is_some() {}
         self.open.retain(|(_, task)| !task.is_finished());
-        let known = self.open.iter().map(|(peer, _)| peer).find(|peer| peer.address == address);
-        let peer = known.cloned().unwrap_or_else(|| Peer { address, turn: Arc::default() });
+        let peer = Peer { address, turn: self.turn_of(address) };
         if self.open.len() >= CONNECTIONS_MAX {
-            let addresses: Vec<IpAddr> = self.open.iter().map(|(peer, _)| peer.address).collect();
+            let addresses: Vec<IpAddr> = self.open.iter().map(|(address, _)| *address).collect();
             self.open.remove(to_replace(&addresses)).1.abort();
         }
-        self.open.push((peer.clone(), self.tasks.spawn(serve(peer))));
+        self.open.push((address, self.tasks.spawn(serve(peer))));
     }
 
+    fn turn_of(&mut self, address: IpAddr) -> Arc<Mutex<()>> {
+        self.turns.retain(|_, turn| turn.strong_count() > 0);
+        let turn = self.turns.get(&address).and_then(Weak::upgrade).unwrap_or_default();
+        self.turns.insert(address, Arc::downgrade(&turn));
+        turn
+    }
+
+    /// Waits until all connections have ended.
     pub(crate) async fn ended(mut self) {
         while self.tasks.join_next().await.is_some() {}
     }
@@ -58,6 +68,17 @@ fn to_replace(addresses: &[IpAddr]) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_reconnect_does_not_evade_the_check_that_is_running() {
+        let (mut connections, [first, second]) =
+            (Connections::default(), [1, 2].map(|last| IpAddr::from([10, 0, 0, last])));
+        let check = connections.turn_of(first).try_lock_owned().unwrap();
+        assert!(connections.turn_of(first).try_lock().is_err());
+        drop(check);
+        assert!(connections.turn_of(second).try_lock().is_ok());
+        assert_eq!(connections.turns.len(), 1);
+    }
 
     #[test]
     fn the_address_with_the_most_connections_loses_its_oldest() {

@@ -70,7 +70,7 @@ impl AuditLog {
         parts.map(Lane::Kafka, |part| part.recorder.outputs().for_each(Output::hasten)).await;
     }
 
-    /// Writes all events, unless an output stands still for `patience`. The note `stopped` follows
+    /// Writes all events, unless an output is stalled for `patience`. The note `stopped` follows
     /// only if nothing is lost. Must be called on shard 0, when no more events can come.
     pub(crate) async fn stop(self, patience: Duration) {
         self.hasten().await;
@@ -117,10 +117,7 @@ impl Part {
         for output in self.recorder.outputs() {
             if !output.until(patience, || output.is_flushed()).await {
                 let events = output.unreported();
-                tracing::error!(
-                    events,
-                    "stopping although a batch of audit records and further events are not written"
-                );
+                tracing::error!(events, "stopping with audit events that are not written");
                 is_complete = false;
             }
         }

@@ -7,7 +7,7 @@ use ailurus_base::sync::Notify;
 use ailurus_rt::{self as rt, Instant};
 use ailurus_security::audit::{Backlog, Batch, Category, Event, Now, Ticket};
 
-/// The numbers of one output since the broker started.
+/// The statistics of one output since the broker started.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OutputStats {
     /// Events that were accepted, by [`Category`].
@@ -25,12 +25,12 @@ pub(super) struct Output {
     backlog: RefCell<Backlog>,
     /// The records up to this ticket are durable.
     written: Cell<Ticket>,
-    /// When the batch was taken that is being written.
+    /// The time at which the present batch was taken. `None` while the writer is idle.
     busy_since: Cell<Option<Instant>>,
     is_closing: Cell<bool>,
     /// Notified when the writer may have work.
     work: Notify,
-    /// Notified when there is more room, or more is written.
+    /// Notified when memory was freed or a batch was written.
     progress: Notify,
     stats: RefCell<OutputStats>,
 }

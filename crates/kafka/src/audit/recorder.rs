@@ -63,7 +63,7 @@ impl Recorder {
         }
     }
 
-    /// Returns the numbers of each output, with its name.
+    /// Returns the statistics of each output, with its name.
     pub fn stats(&self) -> Vec<(&'static str, OutputStats)> {
         ["topic", "file"].into_iter().zip(self.outputs().map(Output::stats)).collect()
     }

@@ -1,7 +1,8 @@
 //! Reports the events of one client, and holds its requests back if `audit.lossless` is set.
 //!
 //! With that setting, each event leaves its ticket in the connection's trail. A request *settles*
-//! the trail before it is answered, and before it does something that cannot be undone.
+//! the trail, which means that it waits for these records, before it is answered and before it does
+//! something that cannot be undone.
 
 use std::time::Duration;
 

@@ -24,7 +24,7 @@ use super::event::{Actor, Event, Fields};
 use super::record::{Occurrences, Record, Stream};
 use super::room::Room;
 
-/// Memory of an entry beside its texts: its slots in the table and in both queues, which may be
+/// Memory of an entry without its texts: its slots in the table and in both queues, which may be
 /// half empty.
 const ENTRY_BYTES: usize = 320;
 

@@ -9,7 +9,7 @@ use super::event::{Action, Event};
 /// The operator's choice of events.
 ///
 /// Invariant: changes of the audit topic and of brokers are always selected. The settings of the
-/// audit log belong to brokers, so nobody weakens it without a record.
+/// audit log belong to brokers, so each change of them has a record.
 #[derive(Debug)]
 pub struct Policy {
     selected: [bool; Category::ALL.len()],

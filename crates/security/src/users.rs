@@ -180,13 +180,13 @@ mod tests {
     fn decoys_look_real_and_depend_only_on_the_stored_state() {
         let mut users = Users::default();
         let decoy = |users: &Users, name: &str| users.credential_or_decoy(name, Sha256).0;
-        run(&mut users, command("java", &[(Sha256, 8192, b"1x3v0q9zk2m4c8b7n5l6j0h1gf")], &[])).unwrap();
+        run(&mut users, command("java", &[(Sha256, 8192, b"1a3v0q9zk2m4c8b7n5l6j0h1gf")], &[])).unwrap();
         let first = decoy(&users, "nobody");
-        assert_eq!((first.iterations, first.salt.len()), (8192, 26));
+        assert_eq!(first.iterations, 8192);
         assert!(first.salt.iter().all(u8::is_ascii_alphanumeric));
         assert_ne!(first.salt, decoy(&users, "nobody2").salt);
 
-        let same_shape = command("other", &[(Sha256, 8192, b"00000000000000000000000000")], &[]);
+        let same_shape = command("other", &[(Sha256, 8192, b"zq9zk2m4c8b7n5l6j0h1gf000")], &[]);
         run(&mut users, Command { decoy_key: DecoyKey([8; 32]), ..same_shape }).unwrap();
         let mut restored = Users::default();
         users.snapshot().for_each(|change| restored.apply(&change));
@@ -197,5 +197,30 @@ mod tests {
         run(&mut users, command("c", &[(Sha256, 4096, &[0xff; 64])], &[])).unwrap();
         let long = (0..100).filter(|name| decoy(&users, &name.to_string()).salt.len() == 64).count();
         assert!((25..75).contains(&long), "{long} of 100 decoys have the second shape");
+    }
+
+    /// Returns the salts of 400 unknown names in a cluster whose users have these salts.
+    fn decoy_salts(real: &[&[u8]]) -> Vec<Vec<u8>> {
+        let mut users = Users::default();
+        for (user, salt) in real.iter().enumerate() {
+            run(&mut users, command(&format!("user{user}"), &[(Sha256, 4096, salt)], &[])).unwrap();
+        }
+        (0..400).map(|name| users.credential_or_decoy(&name.to_string(), Sha256).0.salt).collect()
+    }
+
+    #[test]
+    fn decoys_imitate_the_salts_of_every_tool() {
+        let java = decoy_salts(&[b"zq9zk2m4c8b7n5l6j0h1gf000"]);
+        assert!(java.iter().all(|salt| salt[0] != b'0' && (salt.len() < 26 || salt[0] == b'1')));
+        assert!((130..200).contains(&java.iter().filter(|salt| salt.len() == 26).count()), "41 % have 26 digits");
+        assert!(decoy_salts(&[b"00ff17c3"]).concat().iter().all(u8::is_ascii_hexdigit));
+        let mixed = decoy_salts(&[b"Zq9zK2m4"]).concat();
+        assert!(mixed.iter().all(u8::is_ascii_alphanumeric) && mixed.iter().any(u8::is_ascii_uppercase));
+
+        let real: Vec<&[u8]> = (16..40).map(|length| &[0xff; 40][..length]).collect();
+        let (before, after) = (decoy_salts(&real[1..]), decoy_salts(&real));
+        assert!(real.iter().all(|real| after.iter().any(|salt| salt.len() == real.len())), "no shape is left out");
+        let is_kept_or_new = |(old, new): (&Vec<u8>, &Vec<u8>)| old == new || (new.len() == 16 && old[..16] != new[..]);
+        assert!(before.iter().zip(&after).all(is_kept_or_new));
     }
 }

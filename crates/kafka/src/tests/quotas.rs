@@ -182,6 +182,51 @@ fn new_connections_and_client_ids_do_not_evade_the_quota_of_a_user() {
 }
 
 #[test]
+fn connections_that_were_opened_beforehand_do_not_multiply_the_burst() {
+    for has_produced in [false, true] {
+        on_two_shards(SHORT, async move |broker| {
+            broker.create("t", 1, &[]).await;
+            set(broker, EACH_USER, "producer_byte_rate", 10_000.0).await;
+            let clients: Vec<_> = (0..20).map(|_| client("a")).collect();
+            for client in &clients {
+                call(client, 4, &ListGroupsRequest::default()).await;
+                if has_produced {
+                    call(client, 9, &produce(200, 1)).await;
+                }
+            }
+            let end = async || broker.at_owner("t", 0, |it| it.high_watermark().unwrap().0).await as u32;
+            let before = end().await;
+            let send = |client| async move { drop(call(&client, 9, &produce(500_000, 1)).await) };
+            let _sending: Vec<_> = clients.into_iter().map(|it| rt::spawn(rt::TaskClass::Kafka, send(it))).collect();
+            rt::sleep(10 * SECOND).await;
+            // Each shard admits the burst of first requests before it hears from the other one.
+            assert_total(&[end().await - before], 3..=6);
+            rt::sleep(1000 * SECOND).await;
+            assert_eq!(end().await - before, 20);
+        });
+    }
+}
+
+#[test]
+fn producers_that_share_a_quota_wait_only_as_long_as_they_are_told() {
+    on_two_shards(SHORT, async |broker| {
+        broker.create("t", 1, &[]).await;
+        set(broker, EACH_USER, "producer_byte_rate", 100_000.0).await;
+        let begun = rt::now();
+        let step = async move |client: &Client| {
+            let sent = rt::now();
+            let told = call(client, 9, &produce(300_000, 1)).await.throttle_time_ms;
+            assert!(sent - begun < 20 * SECOND || sent.elapsed() < SECOND, "{:?}", sent.elapsed());
+            rt::sleep(Duration::from_millis(told as u64)).await;
+            true
+        };
+        let counts = repeat(&["a"; 8], 150, step).await;
+        assert_total(&counts, 47..=52);
+        assert!(counts.iter().all(|count| *count >= 4), "{counts:?}");
+    });
+}
+
+#[test]
 fn the_throttle_time_is_told_and_kept_and_is_no_idle_time() {
     on_two_shards(&[("quota.window.num", "2"), ("connections.max.idle.ms", "2000")], async |broker| {
         broker.create("t", 1, &[]).await;

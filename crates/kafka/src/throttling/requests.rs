@@ -1,6 +1,8 @@
 //! Charges requests to the budgets of their clients, and decides how long the clients wait.
 //!
 //! - A Produce request is charged when it arrives, and is carried out even if it causes a debt.
+//!   After its wait, the connection has a *turn*: its next frame is read whatever the debt is then.
+//!   Other large frames count as first requests (see [`Budget::for_first_requests`]).
 //! - A fetch is charged with its response. While its budget is in debt, it gets an empty response
 //!   with the throttle time. After that time it gets records, even if others have caused a new
 //!   debt.
@@ -25,11 +27,20 @@ impl Request {
     /// Charges a request that has just arrived. Returns the payer of its CPU time.
     pub(crate) fn charge_arrival(&self, api: ApiKey) -> Option<Arc<Payer>> {
         let budgets = self.budgets();
+        let throttle = self.origin().throttle();
+        let is_out_of_turn = throttle.release(self.accounts(), self.frame_bytes());
         if api == ApiKey::Produce {
             let bytes = (LENGTH_BYTES + self.frame_bytes()) as f64;
-            let firsts = self.first_budgets(&budgets.produce, &self.history().has_produced);
+            let firsts = if is_out_of_turn {
+                self.history().has_produced.set(true);
+                budgets.produce.iter().map(Budget::for_first_requests).collect()
+            } else {
+                self.first_budgets(&budgets.produce, &self.history().has_produced)
+            };
             budgets.produce.iter().chain(&firsts).for_each(|budget| self.accounts().charge(budget, bytes));
-            self.throttle_for(self.accounts().wait_for(&budgets.produce));
+            let wait = self.accounts().wait_for(&budgets.produce);
+            self.throttle_for(wait);
+            throttle.grant_turn(self.frame_bytes(), wait);
         }
         let mut payers = self.first_budgets(budgets.time.as_slice(), &self.history().has_asked);
         let time = budgets.time.as_ref()?;

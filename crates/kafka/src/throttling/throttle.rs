@@ -15,6 +15,13 @@ use super::accounts::Accounts;
 /// known before they are read, and a producer must not lock out the other clients of its user.
 const SMALL_FRAME_BYTES: usize = 1 << 10;
 
+/// A producer keeps its turn for this time after its wait. So turns cannot be collected on many
+/// connections and used at once.
+const TURN_TIME: Duration = Duration::from_secs(1);
+
+/// A turn covers a frame of this many times the size of the request for which the producer waited.
+const TURN_GROWTH: usize = 2;
+
 /// The throttle time of one request.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Throttled {
@@ -41,6 +48,8 @@ pub(super) struct History {
     pub(super) has_mutated: Cell<bool>,
     /// The end of the wait of a throttled fetch. The next fetch that arrives after it gets records.
     pub(super) fetch_turn: Cell<Option<Instant>>,
+    /// The end of the producer's turn, and the size of the largest frame that the turn covers.
+    produce_turn: Cell<(Instant, usize)>,
 }
 
 /// The state of quotas on one connection.
@@ -48,6 +57,8 @@ pub(super) struct History {
 pub(crate) struct Throttle {
     resolved: RefCell<Option<Box<Resolved>>>,
     muted_until: Cell<Instant>,
+    /// The budgets to which the frame that is being read was charged in advance.
+    reserved: RefCell<Vec<Budget>>,
     pub(super) history: History,
 }
 
@@ -72,9 +83,10 @@ impl Throttle {
         }
         let budgets = Arc::new(accounts.rules().budgets(principal, client_id));
         if let Some(known) = resolved.as_deref().filter(|known| known.budgets != budgets) {
-            let History { has_asked, has_produced, has_mutated, fetch_turn } = &self.history;
+            let History { has_asked, has_produced, has_mutated, fetch_turn, produce_turn } = &self.history;
             [has_asked, has_produced, has_mutated].iter().for_each(|fact| fact.set(false));
             fetch_turn.set(None);
+            produce_turn.take();
             if is_same_client(known) {
                 // An operator has changed the quota, so the wait for the old one ends.
                 self.muted_until.set(Instant::ZERO);
@@ -102,25 +114,48 @@ impl Throttle {
         }
     }
 
-    /// Returns whether [`Throttle::until_readable`] may have to wait for a frame of `bytes` bytes.
-    pub(crate) fn may_delay(&self, bytes: usize) -> bool {
-        let History { has_asked, has_produced, .. } = &self.history;
-        !has_asked.get() || (bytes > SMALL_FRAME_BYTES && !has_produced.get()) || rt::now() < self.muted_until()
+    /// Gives the connection a turn after it has waited `wait` for a Produce request of `bytes`
+    /// bytes.
+    pub(super) fn grant_turn(&self, bytes: usize, wait: Duration) {
+        self.history.produce_turn.set((rt::now() + wait + TURN_TIME, bytes * TURN_GROWTH));
     }
 
-    /// Waits until the connection may read a frame of `bytes` bytes.
+    /// Returns whether a frame counts as a first request: it is large, and no turn covers it.
+    fn is_out_of_turn(&self, bytes: usize) -> bool {
+        let (end, bytes_max) = self.history.produce_turn.get();
+        bytes > SMALL_FRAME_BYTES && (bytes > bytes_max || rt::now() > end)
+    }
+
+    /// Returns whether [`Throttle::until_readable`] may have to wait for a frame of `bytes` bytes.
+    pub(crate) fn may_delay(&self, bytes: usize) -> bool {
+        !self.history.has_asked.get() || self.is_out_of_turn(bytes) || rt::now() < self.muted_until()
+    }
+
+    /// Waits until the connection may read a frame of `bytes` bytes. A frame that is out of turn is
+    /// charged in advance, so that the frames of other connections wait while it is read.
     pub(crate) async fn until_readable(&self, accounts: &Accounts, principal: Principal, bytes: usize) {
         loop {
             self.until_unmuted(accounts, &principal, Duration::MAX).await;
             let budgets = self.latest_budgets(accounts, &principal);
             let time = budgets.time.iter().filter(|_| !self.history.has_asked.get());
-            let produce =
-                budgets.produce.iter().filter(|_| bytes > SMALL_FRAME_BYTES && !self.history.has_produced.get());
-            let firsts: Vec<_> = time.chain(produce).map(Budget::for_first_requests).collect();
-            match accounts.wait_for(&firsts) {
-                Duration::ZERO => return,
-                wait => self.mute_for(wait),
+            let produce = budgets.produce.iter().filter(|_| self.is_out_of_turn(bytes));
+            let [time, produce]: [Vec<_>; 2] =
+                [time.map(Budget::for_first_requests).collect(), produce.map(Budget::for_first_requests).collect()];
+            let wait = accounts.wait_for(&time).max(accounts.wait_for(&produce));
+            if wait.is_zero() {
+                produce.iter().for_each(|budget| accounts.charge(budget, bytes as f64));
+                self.reserved.replace(produce);
+                return;
             }
+            self.mute_for(wait);
         }
+    }
+
+    /// Takes back the advance charge for a frame of `bytes` bytes, whose API and client id are
+    /// known now. Returns whether there was one.
+    pub(super) fn release(&self, accounts: &Accounts, bytes: usize) -> bool {
+        let reserved = self.reserved.take();
+        reserved.iter().for_each(|budget| accounts.charge(budget, -(bytes as f64)));
+        !reserved.is_empty()
     }
 }

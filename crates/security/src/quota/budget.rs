@@ -83,7 +83,8 @@ impl Budget {
     }
 
     /// Returns a second budget of the same rate, to which only the first request of each connection
-    /// is charged.
+    /// is charged. A large Produce request after a pause or after a much smaller one counts as
+    /// well.
     ///
     /// A client waits after its request, so it could avoid all waits by using a new connection each
     /// time. New connections therefore wait before their request while this budget is in debt. They

@@ -70,6 +70,12 @@ impl Origin {
         self.session.as_ref().expect("the listener has SASL").borrow_mut()
     }
 
+    /// Returns the time at which the SASL session expires, if it does. Call this during the turn of
+    /// a request, because a later request may begin another authentication.
+    pub(crate) fn session_end(&self) -> Option<Instant> {
+        Some(Instant::ZERO + self.session.as_ref()?.borrow().expires_at()?)
+    }
+
     /// Records that the client has authenticated.
     pub(crate) fn set_principal(&self, principal: Principal) {
         self.principal.replace(principal);

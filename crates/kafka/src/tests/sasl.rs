@@ -12,12 +12,15 @@ use ailurus_wire::alter_user_scram_credentials::{
 };
 use ailurus_wire::api_versions::ApiVersionsRequest;
 use ailurus_wire::describe_user_scram_credentials::DescribeUserScramCredentialsRequest;
+use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic};
 use ailurus_wire::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use ailurus_wire::sasl_handshake::SaslHandshakeRequest;
+use ailurus_wire::share_fetch::ShareFetchRequest;
 use ailurus_wire::{ApiKey, ErrorCode, Request, decode_response, encode_request};
 use bytes::Bytes;
 
+use super::share_member::{Member, shown};
 use super::{Broker, PORT, on_shards_with};
 use crate::sasl::{Counted, refresh};
 
@@ -231,6 +234,37 @@ fn a_session_ends_unless_the_same_user_authenticates_again() {
         rt::sleep(Duration::from_secs(11)).await;
         assert!(wires[0].is_served().await && !wires[3].is_served().await);
         assert_eq!(broker.sasl_count(Counted::Expiry).await, 1);
+    });
+}
+
+#[test]
+fn fetches_deliver_nothing_that_is_produced_after_their_session() {
+    on_shards_with(1, SETTINGS, |broker| async move {
+        broker.create("t", 1, &[]).await;
+        let mut member = Member::at("localhost", "a").await;
+        member.join().await;
+        let (mut wire, mut sharing) = (Wire::open().await, Wire::open().await);
+        sharing.log_in(&plain("listed", "word")).await.unwrap();
+        wire.log_in(&plain("listed", "word")).await.unwrap();
+        rt::sleep(Duration::from_secs(57)).await;
+        member.join().await;
+
+        let partitions = vec![FetchPartition { partition_max_bytes: 1000, ..Default::default() }];
+        let topics = vec![FetchTopic { topic: "t".into(), partitions, ..Default::default() }];
+        let fetch = FetchRequest { max_wait_ms: 20_000, min_bytes: 1, max_bytes: 1000, topics, ..Default::default() };
+        wire.1.write([frame(12, &fetch), frame(12, &fetch)].concat()).await.unwrap();
+        let _producing = rt::spawn(rt::TaskClass::Kafka, async move {
+            rt::sleep(Duration::from_secs(4)).await;
+            broker.produce("t", 0, &[(None, b"late")]).await;
+        });
+        let (began, request) = (rt::now(), ShareFetchRequest { max_wait_ms: 20_000, ..member.request(1) });
+        assert_eq!(shown(&sharing.call(2, &request).await.unwrap()), "");
+        assert!(began.elapsed() > Duration::from_secs(1), "the fetch waits while its session lasts");
+        for _ in 0..2 {
+            let response: FetchResponse = decode_response(&mut wire.receive().await.unwrap(), 12).unwrap().1;
+            let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+            assert!(partitions.all(|it| it.error_code == ErrorCode::None && it.high_watermark == 0));
+        }
     });
 }
 

@@ -251,6 +251,14 @@ impl Session {
         matches!(self.state, State::Authenticated { .. })
     }
 
+    /// Returns the time at which the session expires, if it is authenticated and has a limit.
+    pub fn expires_at(&self) -> Option<Duration> {
+        match self.state {
+            State::Authenticated { expires_at } => expires_at,
+            _ => None,
+        }
+    }
+
     /// Returns whether the connection must be closed.
     pub fn has_failed(&self) -> bool {
         matches!(self.state, State::Failed)

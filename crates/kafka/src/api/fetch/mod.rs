@@ -103,10 +103,17 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
     let mut limits = if kept.is_some() { limits } else { limits.waiting_at_most(WAIT_WITHOUT_MEMORY) };
     let stay = if kept.is_some() { Duration::MAX } else { STAY_WITHOUT_MEMORY };
     request.keep_of_frame(bytes, kept);
+    let session_end = request.origin().session_end();
     request.end_turn();
     // Records are read only once all earlier responses have been sent. So a client that does not
     // read its responses holds no memory for further ones.
     rt::timeout(stay, request.until_next()).await.ok()?;
+    if let Some(end) = session_end {
+        if rt::now() >= end {
+            return Some(throttled(&shard, &fetchable));
+        }
+        limits = limits.waiting_at_most(end - rt::now());
+    }
     let Some(allowance) = request.fetch_allowance() else { return Some(throttled(&shard, &fetchable)) };
     limits = limits.returning_at_most(allowance);
     loop {
@@ -129,8 +136,8 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
     }
 }
 
-/// Returns the empty response of a throttled fetch. As in Kafka, it continues a session but opens
-/// none.
+/// Returns the empty response of a fetch that is throttled, or whose SASL session has expired. As
+/// in Kafka, it continues a fetch session but opens none.
 fn throttled(shard: &KafkaShard, fetchable: &Fetchable) -> FetchResponse {
     if fetchable.incremental {
         return FetchResponse { session_id: fetchable.session, ..Default::default() };

@@ -83,6 +83,8 @@ pub(crate) async fn share_fetch(request: &mut Request, body: ShareFetchRequest) 
 async fn fetch(request: &mut Request, body: ShareFetchRequest) -> Result<ShareFetchResponse, Explained> {
     let (key, epoch) = (key_of(request, body.group_id.as_ref(), body.member_id.as_ref())?, body.share_session_epoch);
     let mut limits = Limits::of(request, &body)?;
+    let session_end = request.origin().session_end();
+    limits.deadline = session_end.map_or(limits.deadline, |end| end.min(limits.deadline));
     check_count(request.cluster(), body.topics.iter().map(|topic| topic.partitions.len()).sum())?;
     let (update, acknowledgements) = parse(body, partitions_max(request.cluster()));
     if epoch == OPEN && !acknowledgements.is_empty() {
@@ -109,12 +111,12 @@ async fn fetch(request: &mut Request, body: ShareFetchRequest) -> Result<ShareFe
     request.keep_of_frame(bytes, kept);
     // A client that does not read its responses gets no memory for further ones.
     request.until_next().await;
-    match request.fetch_allowance() {
+    match request.fetch_allowance().filter(|_| session_end.is_none_or(|end| rt::now() < end)) {
         Some(bytes) => {
             limits.bytes_max = limits.bytes_max.min(bytes);
             limits.bytes_min = limits.bytes_min.min(bytes as u64);
         }
-        // A throttled fetch only acknowledges.
+        // A fetch that is throttled, or whose SASL session has expired, only acknowledges.
         None => limits.records_max = 0,
     }
     let mut deliveries = poll(request, &session, wanted, limits).await;

@@ -114,6 +114,7 @@ pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), Start
 fn peering(own: IpAddr, seeds: &[IpAddr]) -> Peering {
     let address = |ip: &IpAddr| brokers::Address { host: ip.to_string(), port: CLUSTER_PORT };
     Peering {
+        is_closed_if_alone: false,
         listen: SocketAddr::new(own, CLUSTER_PORT),
         advertised: address(&own),
         seeds: seeds.iter().map(address).collect(),

@@ -83,8 +83,8 @@ pub(crate) struct Banner {
     pub(crate) admin: Option<String>,
     pub(crate) admin_has_tls: bool,
     pub(crate) cluster: String,
-    /// The address to which other brokers connect.
-    pub(crate) cluster_addr: String,
+    /// The address to which other brokers connect, if the port is open.
+    pub(crate) cluster_addr: Option<String>,
     /// Whether only this machine can reach the cluster port.
     pub(crate) cluster_on_loopback: bool,
     pub(crate) cluster_requires_tls: bool,
@@ -144,7 +144,10 @@ impl Banner {
             (false, true) => "not authenticated, loopback only",
             (false, false) => "not authenticated, keep it in a private network",
         };
-        line("peers", &format!("{} for other brokers, {protection}", self.cluster_addr));
+        match &self.cluster_addr {
+            Some(address) => line("peers", &format!("{address} for other brokers, {protection}")),
+            None => line("peers", "off; set cluster.listener to add brokers"),
+        }
         line("shards", &self.shards.to_string());
         line("I/O", &self.backend);
         line("files", self.files.words());
@@ -201,7 +204,7 @@ mod tests {
             admin: Some("127.0.0.1:9644".into()),
             admin_has_tls: false,
             cluster: "abc".into(),
-            cluster_addr: "127.0.0.1:7092".into(),
+            cluster_addr: Some("127.0.0.1:7092".into()),
             cluster_on_loopback: true,
             cluster_requires_tls: false,
             node: 1,

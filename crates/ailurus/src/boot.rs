@@ -189,7 +189,7 @@ impl Broker {
         };
         let address = cluster.state().broker(cluster.node()).and_then(|own| own.address.clone());
         Banner {
-            cluster_addr: address.expect("the start has registered the address").to_string(),
+            cluster_addr: address.map(|address| address.to_string()),
             cluster_on_loopback: self.cluster_ip.is_loopback(),
             cluster_requires_tls: plan.config.cluster_ssl_mode == "require",
             mode: plan.mode,

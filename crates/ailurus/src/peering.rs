@@ -43,14 +43,25 @@ pub(crate) async fn prepare(
     let advertised = advertised.unwrap_or(Address { host, port: listen.port() });
     // Without a cluster address, a broker is meant to run alone and starts at once.
     let invitation_wait = config.cluster_listener.as_ref().map_or(Duration::ZERO, |_| INVITATION_TIME_MAX);
-    if !protection.is_required() && !listen.ip().is_loopback() && protects_clients(config) {
+    let is_bypass = !protection.is_required() && restricts_clients(config, listen.ip());
+    let is_closed_if_alone = is_bypass && config.cluster_listener.is_none() && seeds.is_empty();
+    if is_bypass && !is_closed_if_alone {
         tracing::warn!(
             %listen,
             "THE PORT FOR BROKERS IS NOT PROTECTED: anyone who reaches it can read and change all data, whatever \
              the listeners for clients require; set cluster.ssl.mode=require (see docs/operations/tls.md)"
         );
     }
-    Ok(Peering { listen, advertised, protection, seeds, invitation_wait, replication: replication(config), rescue })
+    Ok(Peering {
+        listen,
+        is_closed_if_alone,
+        advertised,
+        protection,
+        seeds,
+        invitation_wait,
+        replication: replication(config),
+        rescue,
+    })
 }
 
 async fn protection(config: &BrokerConfig, certificates: &Certificates) -> Result<Protection, Broken> {
@@ -73,9 +84,12 @@ async fn protection(config: &BrokerConfig, certificates: &Certificates) -> Resul
     }
 }
 
-/// Returns whether a listener for clients has TLS or SASL.
-fn protects_clients(config: &BrokerConfig) -> bool {
-    config.client_listeners().is_ok_and(|all| all.iter().any(|listener| listener.protocol != "PLAINTEXT"))
+/// Returns whether the listeners for clients give less access than an unprotected cluster port at
+/// `ip`. A port on loopback adds nothing to an open listener without an authorizer.
+fn restricts_clients(config: &BrokerConfig, ip: IpAddr) -> bool {
+    let listeners = config.client_listeners().unwrap_or_default();
+    let protected = listeners.iter().filter(|listener| listener.protocol != "PLAINTEXT").count();
+    !config.authorizer_class_name.is_empty() || protected == listeners.len() || (protected > 0 && !ip.is_loopback())
 }
 
 fn parse(setting: &str, text: &str) -> Result<Address, Broken> {

@@ -326,3 +326,25 @@ fn listeners_that_cannot_be_served_stop_the_start() {
         assert!(code == 64 && said.contains(part), "{settings}: {code} {said}");
     }
 }
+
+#[test]
+fn a_protected_broker_opens_its_cluster_port_only_for_a_cluster() {
+    const AUTHORIZER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let dir = fresh("connections-cluster-port");
+    std::fs::create_dir_all(&dir).unwrap();
+    let start = |more: &[&str]| {
+        let broker = Broker::with_log("warn", &dir.join("log"), &dir.join("data"), more);
+        let is_warned = std::fs::read_to_string(dir.join("log")).unwrap().contains("NOT PROTECTED");
+        (broker.banner["cluster_addr"].as_str().map(str::to_owned), is_warned, broker)
+    };
+    for (more, expected) in [(&[][..], (true, false)), (&["--set", AUTHORIZER], (false, false))] {
+        let (address, is_warned, _broker) = start(more);
+        assert_eq!((address.is_some(), is_warned), expected, "{more:?}");
+    }
+    let (address, is_warned, first) = start(&["--set", AUTHORIZER, "--cluster-addr", "127.0.0.1:0"]);
+    assert!(is_warned);
+    let _second = Broker::start(&dir.join("second"), &["--seeds", &address.unwrap()]);
+    drop(first);
+    let _first = Broker::begin_with_log(&dir.join("log"), &dir.join("data"), &["--set", AUTHORIZER]);
+    until("the port is opened", || std::fs::read_to_string(dir.join("log")).unwrap().contains("several brokers"));
+}

@@ -31,6 +31,9 @@ pub struct ClusterOptions {
 pub struct Peering {
     /// The address on which the broker listens for other brokers.
     pub listen: SocketAddr,
+    /// Whether the broker listens only if its data directory belongs to a cluster of several
+    /// brokers.
+    pub is_closed_if_alone: bool,
     /// The address to which other brokers connect. Port 0 stands for the port of the listener.
     pub advertised: Address,
     /// The use of TLS between brokers.

@@ -33,12 +33,15 @@ pub(crate) struct Transport {
     /// The address to which other brokers connect.
     pub(crate) address: Option<Address>,
     replication: ailurus_replica::Config,
+    /// The port for other brokers, while it is not known whether it is needed.
+    reserved: RefCell<Option<rt::Listener>>,
     server: RefCell<Option<Server>>,
     hosts: Cell<Option<Sharded<Host>>>,
 }
 
 impl Transport {
-    /// Begins to listen for other brokers, if there is `peering`.
+    /// Begins to listen for other brokers, if there is `peering`. A port that is closed for a
+    /// single broker is only reserved, until [`Transport::open_reserved`].
     pub(crate) async fn start(peering: Option<&Peering>) -> io::Result<Transport> {
         let listener = match peering {
             Some(peering) => Some(rt::Listener::bind(peering.listen).await?),
@@ -53,14 +56,33 @@ impl Transport {
         let config = rpc::Config { queue_bytes_max: QUEUE_BYTES_MAX, ..of_visitor.clone() };
         let identity = anonymous();
         let rpcs = Sharded::start(move |_| Rpc::new(config.clone(), identity.clone())).await;
+        let is_reserved = peering.is_some_and(|peering| peering.is_closed_if_alone);
+        let (reserved, listener) = if is_reserved { (listener, None) } else { (None, listener) };
         Ok(Transport {
             rpcs,
             gateway: Gateway::start(rpcs, of_visitor),
             address,
             replication: peering.map(|peering| peering.replication.clone()).unwrap_or_default(),
+            reserved: RefCell::new(reserved),
             server: RefCell::new(listener.map(|listener| Server::start(rpcs, listener))),
             hosts: Cell::new(None),
         })
+    }
+
+    /// Opens the reserved port if it `is_needed`, and releases it otherwise.
+    pub(crate) fn open_reserved(&self, is_needed: bool) {
+        let Some(listener) = self.reserved.take().filter(|_| is_needed) else { return };
+        tracing::warn!(
+            listen = %listener.local_addr(),
+            "THE PORT FOR BROKERS IS NOT PROTECTED: it is open because the cluster has several brokers, and any \
+             user of this machine can read and change all data; set cluster.ssl.mode=require"
+        );
+        self.server.replace(Some(Server::start(self.rpcs, listener)));
+    }
+
+    /// Returns the address to which other brokers connect, if the port is open.
+    pub(crate) fn open_address(&self) -> Option<Address> {
+        self.address.clone().filter(|_| self.server.borrow().is_some())
     }
 
     /// Tells other brokers from now on who this broker is, and starts the hosts of its replicas.
@@ -80,7 +102,7 @@ impl Transport {
         self.hosts.set(Some(hosts));
         networks.map(Lane::Cluster, move |network| network.deliver_to(hosts)).await;
         networks.stop().await;
-        if let Some(address) = self.address.clone() {
+        if let Some(address) = self.open_address() {
             self.gateway.addresses.learn(KnownBroker { broker: node, directory, replica, address });
         }
         hosts

@@ -160,22 +160,25 @@ impl Entry<'_> {
         Ok(Some(identity))
     }
 
-    /// Learns where the other brokers were when this broker last ran.
+    /// Learns where the other brokers were when this broker last ran, and opens a reserved port if
+    /// there are any.
     fn learn_addresses(&self, identity: &Identity, latest: &ClusterState) -> Result<(), Refused> {
         let others =
             identity.known_founders().chain(latest.known_brokers()).filter(|known| known.broker != identity.node);
         let others: Vec<_> = others.collect();
         let before = latest.broker(identity.node).and_then(|own| own.address.as_ref());
         let was_remote = !others.is_empty() && before.is_some_and(|before| !before.is_loopback());
+        let has_peers = !others.is_empty() || identity.controller_founders().is_empty();
         let is_unreachable = match &self.transport.address {
             Some(own) => was_remote && own.is_loopback() && self.seeds().is_empty() && self.rescue() == Rescue::No,
-            None => !others.is_empty() || identity.controller_founders().is_empty(),
+            None => has_peers,
         };
         if is_unreachable {
             return Err(Refused(
                 "this data directory belongs to a cluster of several brokers: set --cluster-addr".to_owned(),
             ));
         }
+        self.transport.open_reserved(has_peers);
         others.into_iter().for_each(|known| self.transport.gateway.addresses.guess(known));
         Ok(())
     }
@@ -255,7 +258,7 @@ impl Entry<'_> {
             directory: Some(identity.directory),
             endpoints: self.options.endpoints.clone(),
             rack: self.options.settings.config().broker_rack,
-            address: self.transport.address.clone(),
+            address: self.transport.open_address(),
         });
         let decide_here = async |command| match controller.submit(command, &self.options.settings, &[]).await {
             Ok(Reply::Refused(reason)) => Err(StartError::Refused(Refused(reason))),

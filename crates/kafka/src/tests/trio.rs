@@ -61,6 +61,7 @@ async fn serve(trio: Rc<Trio>, id: i32, machine: MachineId, settings: Settings, 
     let address = |id| Address { host: format!("b{id}"), port: CLUSTER_PORT };
     let peering = Peering {
         listen: (Ipv4Addr::UNSPECIFIED, CLUSTER_PORT).into(),
+        is_closed_if_alone: false,
         advertised: address(id),
         seeds: seeds.iter().copied().map(address).collect(),
         replication: Default::default(),

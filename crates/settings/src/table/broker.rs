@@ -45,7 +45,7 @@ settings! {
     "The data directory. There is only one; to use several disks, join them in one file system."
     log_dirs: Vec<String> = "log.dirs" { default: Some("ailurus-data"), valid: NotEmpty, synonyms: &[("log.dir", 1)], example: "/var/lib/ailurus" }
 
-    "Address on which the broker listens for other brokers. Unless `cluster.ssl.mode` is `require`, they are not authenticated, so only brokers must be able to reach it. If unset, the loopback address with the port of `listeners` minus 2000, which is 7092 by default, or with any free port if that one is not available."
+    "Address on which the broker listens for other brokers. Unless `cluster.ssl.mode` is `require`, they are not authenticated, so only brokers must be able to reach it. If unset, the loopback address with the port of `listeners` minus 2000, which is 7092 by default, or with any free port if that one is not available. A single broker that has an authorizer, or TLS or SASL on all listeners, does not open that default port unless `cluster.ssl.mode` is `require`."
     cluster_listener: Option<String> = "cluster.listener" { example: "10.0.0.1:7092" }
     "Address to which other brokers connect. If unset, the address in `cluster.listener`."
     cluster_advertised_listener: Option<String> = "cluster.advertised.listener" { example: "broker-1.example.net:7092" }

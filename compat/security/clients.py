@@ -11,6 +11,7 @@ import time
 from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import AclOperation, ResourceType
 
+import slow_link
 from cases import OWNERS, PARTITIONS, WRITER, Cases, Outcome
 from driver import observe, scenarios, secure, tools
 from secured import Secured
@@ -83,6 +84,8 @@ REPORTS = {
         Outcome.NO_TRANSACTION: "^write.*Failed to find group coordinator",
     },
 }
+#: In these cases, the broker sends an error and closes the connection.
+REFUSED_BY_SASL = {Outcome.BAD_CREDENTIALS, Outcome.BAD_TOKEN, Outcome.BAD_MECHANISM}
 #: In these cases, the broker accepts the records.
 WRITTEN = {Outcome.OK, Outcome.NO_READ, Outcome.NO_GROUP}
 
@@ -116,9 +119,14 @@ def _prepare(secured: Secured) -> None:
 def _probe(secured: Secured, cases: Cases, client: str) -> list[str]:
     """Runs the probe of a client, and returns a line for each unexpected outcome."""
     rows, file = cases.of(client), secured.folder / f"{client}.json"
-    file.write_text(json.dumps([dataclasses.asdict(case) for case, _ in rows]))
     started = time.monotonic()
-    outcomes = json.loads(tools.output(*PROBES[client], file, timeout=180))
+    with contextlib.ExitStack() as links:
+        for case, expected in rows:
+            # kafka-python drops a response if it reads the end of the connection together with it.
+            if client == "kafka-python" and expected in REFUSED_BY_SASL:
+                case.address = links.enter_context(slow_link.to(case.address))
+        file.write_text(json.dumps([dataclasses.asdict(case) for case, _ in rows]))
+        outcomes = json.loads(tools.output(*PROBES[client], file, timeout=180))
     print("".join(f"{case.name}: {outcomes[case.name]}\n" for case, _ in rows) + f"{client} took {time.monotonic() - started:.0f} s")
     patterns = REPORTS[client] | {Outcome.OK: "^ok$"}
     wrong = [(case.name, expected) for case, expected in rows if not re.search(patterns[expected], outcomes[case.name])]

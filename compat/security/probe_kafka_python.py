@@ -16,7 +16,7 @@ from kafka.errors import KafkaError, KafkaTimeoutError
 from kafka.net.sasl.oauth import AbstractTokenProvider
 
 PATIENCE = 60
-ATTEMPT_SECONDS = 2
+ATTEMPT_SECONDS = 3
 
 
 class Token(AbstractTokenProvider):

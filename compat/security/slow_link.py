@@ -1,4 +1,4 @@
-"""A TCP proxy that delays the responses of a broker, as a real network does."""
+"""A TCP proxy that delays each response of a broker, and then the end of the connection."""
 
 import contextlib
 import socket
@@ -22,7 +22,7 @@ def to(address: str) -> typing.Iterator[str]:
 
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), serve) as server:
         server.daemon_threads = True
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        threading.Thread(target=server.serve_forever, args=(DELAY_SECONDS,), daemon=True).start()
         yield f"127.0.0.1:{server.server_address[1]}"
         server.shutdown()
 
@@ -32,4 +32,5 @@ def _copy(source: socket.socket, sink: socket.socket, delay_seconds: float) -> N
         while data := source.recv(1 << 16):
             time.sleep(delay_seconds)
             sink.sendall(data)
+        time.sleep(delay_seconds)
         sink.shutdown(socket.SHUT_WR)

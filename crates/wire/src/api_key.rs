@@ -4,8 +4,29 @@ use std::{fmt, ops::RangeInclusive};
 
 use crate::WireError;
 pub use crate::generated::api_key::ApiKey;
+use crate::generated::api_key::{FACTS, Facts};
+
+/// The place of each API in [`FACTS`], indexed by [`ApiKey::slot`].
+const PLACES: [u8; 256] = {
+    let (mut places, mut place) = ([0; 256], 0);
+    while place < ApiKey::ALL.len() {
+        places[ApiKey::ALL[place].slot()] = place as u8;
+        place += 1;
+    }
+    places
+};
 
 impl ApiKey {
+    /// Returns a small number that no other API has. Kafka's keys are below 128, and those of
+    /// Ailurus begin at 30,000.
+    const fn slot(self) -> usize {
+        if self.code() < 128 { self.code() as usize } else { self.code() as usize - 30_000 + 128 }
+    }
+
+    const fn facts(self) -> &'static Facts {
+        &FACTS[PLACES[self.slot()] as usize]
+    }
+
     /// Returns the API's number in the protocol.
     pub const fn code(self) -> i16 {
         self as i16

@@ -14,13 +14,14 @@ const OWN_KEYS_FROM: i16 = 10_000;
 /// Generates the enum of all APIs with the facts from the table.
 pub fn api_key(apis: &[Api]) -> String {
     let (mut variants, mut facts, mut all) = (String::new(), String::new(), String::new());
+    let count = apis.len();
     for api in apis {
         writeln!(variants, "{}{} = {},", doc(&api.doc), api.name, api.key).expect(STRING);
         writeln!(all, "ApiKey::{},", api.name).expect(STRING);
         let flexible = if api.flexible == i16::MAX { "None".into() } else { format!("Some({})", api.flexible) };
         writeln!(
             facts,
-            "ApiKey::{0} => Facts {{ name: \"{0}\", versions: ({1}, {2}), advertised: ({3}, {4}), flexible: {flexible} }},",
+            "Facts {{ name: \"{0}\", versions: ({1}, {2}), advertised: ({3}, {4}), flexible: {flexible} }},",
             api.name, api.versions.min, api.versions.max, api.advertised.min, api.advertised.max
         )
         .expect(STRING);
@@ -44,13 +45,11 @@ pub fn api_key(apis: &[Api]) -> String {
         impl ApiKey {{
             /// Every API, by rising number.
             pub const ALL: &[ApiKey] = &[\n{all}];
+        }}
 
-            #[rustfmt::skip]
-            #[expect(clippy::too_many_lines, reason = \"a flat table of all APIs\")]
-            pub(crate) const fn facts(self) -> Facts {{
-                match self {{\n{facts}}}
-            }}
-        }}\n"
+        /// The rows of the message table, in the order of [`ApiKey::ALL`].
+        #[rustfmt::skip]
+        pub(crate) const FACTS: &[Facts; {count}] = &[\n{facts}];\n"
     )
 }
 

@@ -19,9 +19,13 @@ use crate::units::{show_age, show_bytes};
 #[derive(Debug, Subcommand)]
 pub(crate) enum Quota {
     /// Set quotas of a user, a client id or an address.
+    #[command(override_usage = "ailurus quota set <--user|--client-id|--ip|--default-...> <KEY=VALUE>...")]
     Set(Set),
     /// Remove quotas of a user, a client id or an address.
-    #[command(visible_alias = "rm")]
+    #[command(
+        visible_alias = "rm",
+        override_usage = "ailurus quota delete <--user|--client-id|--ip|--default-...> [KEY]..."
+    )]
     Delete(Delete),
     /// List all quotas.
     #[command(visible_alias = "ls", after_help = "Examples:\n  ailurus quota list")]

@@ -4,10 +4,10 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 
+use ailurus_rt::net::Unauthenticated;
 use ailurus_rt::{self as rt, Abort};
 
 use crate::liveness::Liveness;
-use crate::unauthenticated::Unauthenticated;
 
 /// The connections that a shard serves.
 #[derive(Default)]

@@ -15,8 +15,7 @@
 //! Reading order:
 //! - [`server`]: starts and stops the listeners; [`shard`]: the state that a shard's connections
 //!   and handlers share; [`nodes`]: the broker nodes that clients see.
-//! - [`listener`]: the listeners; `handshake`: TLS and SASL at the beginning of a connection;
-//!   `unauthenticated`: the limit for connections in that phase.
+//! - [`listener`]: the listeners; `handshake`: TLS and SASL at the beginning of a connection.
 //! - `connection`: reads requests and sends the responses in order; `intake`: reads frames;
 //!   `admission`: how the memory for requests is divided; `connections` and `addresses`: count
 //!   connections; `liveness` and `sweeper`: close connections that are idle or too slow.
@@ -66,7 +65,6 @@ pub mod telemetry;
 #[cfg(test)]
 mod tests;
 mod throttling;
-mod unauthenticated;
 
 pub use denials::DenialCounts;
 pub use listener::{BoundListener, ClientListener};

@@ -7,8 +7,8 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::task::Poll;
 
-use ailurus_base::sync::Semaphore;
-use ailurus_rt::{self as rt, Abort, Conn, Lane, Listener, Sharded, TaskClass};
+use ailurus_rt::net::Unauthenticated;
+use ailurus_rt::{self as rt, Abort, Conn, Gate, Lane, Listener, Sharded, TaskClass};
 
 use crate::admission::{Facts, judge, name};
 use crate::connection::{Connection, End, Opened, Remote};
@@ -21,8 +21,8 @@ use crate::transport::{Stream, Writer};
 
 /// Connections whose handshake may be in progress at the same time. Each of them takes a few KiB,
 /// or up to [`rt::net::TLS_HANDSHAKE_MEMORY_MAX`] with TLS, for at most
-/// [`crate::Config::opening_max`].
-const HANDSHAKES_MAX: u64 = 256;
+/// [`crate::Config::opening_max`]. Beyond this limit, the address with the most loses its oldest.
+const HANDSHAKES_MAX: usize = 256;
 
 /// The largest message of a sender that names no cluster. It only probes and joins, and sends no
 /// record batches.
@@ -33,30 +33,33 @@ pub struct Server {
     shards: Sharded<Rpc>,
     addr: SocketAddr,
     stop: Abort,
-    /// One unit for each handshake that may be in progress.
-    places: Rc<Semaphore>,
+    /// Entered by each handshake that is in progress.
+    handshakes: Gate,
     accepting: rt::Task<()>,
 }
 
 impl Server {
     /// Accepts connections for `shards` until [`Server::stop`] is called.
     pub fn start(shards: Sharded<Rpc>, listener: Listener) -> Server {
-        let (addr, stop, places) = (listener.local_addr(), Abort::new(), Semaphore::new(HANDSHAKES_MAX));
-        let core = shards.local().core.clone();
+        let (addr, stop, handshakes) = (listener.local_addr(), Abort::new(), Gate::new());
+        let (core, places) = (shards.local().core.clone(), Rc::new(Unauthenticated::default()));
         let serve = {
-            let (stop, places) = (stop.clone(), places.clone());
+            let (stop, handshakes) = (stop.clone(), handshakes.clone());
             move |conn: Conn| {
-                let (core, stop, place) = (core.clone(), stop.clone(), places.try_acquire(1));
+                let (core, stop, pass) = (core.clone(), stop.clone(), handshakes.enter());
+                let (host, displaced) = (conn.peer().ip(), Abort::new());
+                let place = places.enter(host, displaced.clone(), HANDSHAKES_MAX);
                 async move {
-                    match place {
-                        Some(_place) => unless(&stop, greet(shards, &core, conn)).await,
-                        None => core.note_refusal(conn.peer().ip(), "too many handshakes are in progress"),
+                    let Ok(_pass) = pass else { return };
+                    unless(&stop, unless(&displaced, greet(shards, &core, conn))).await;
+                    if !place.leave() {
+                        core.note_refusal(host, "too many handshakes are in progress");
                     }
                 }
             }
         };
         let accepting = rt::spawn(TaskClass::Raft, listener.serve_here(Lane::Raft, stop.clone(), serve));
-        Server { shards, addr, stop, places, accepting }
+        Server { shards, addr, stop, handshakes, accepting }
     }
 
     /// Returns the address of the listener, with the port that the operating system selected.
@@ -69,8 +72,7 @@ impl Server {
     pub async fn stop(self) {
         self.stop.request();
         self.accepting.await;
-        // All places are free once the handshakes in progress have ended.
-        self.places.acquire(HANDSHAKES_MAX).await;
+        self.handshakes.close().await;
         // The last connections may still be on their way to their shards. A call behind them waits
         // until they have arrived.
         self.shards.map(Lane::Raft, |_| ()).await;

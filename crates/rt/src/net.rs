@@ -9,7 +9,7 @@
 //! Everything above the single operation on a socket is the same code.
 //!
 //! Reading order: `listener`, `connection`, `frame` (the buffers), `wire` (the socket of a
-//! connection), `kernel` (the operating system's sockets), `count`, `tls`.
+//! connection), `kernel` (the operating system's sockets), `count`, `tls`, `unauthenticated`.
 
 mod connection;
 mod count;
@@ -19,6 +19,7 @@ mod listener;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod unauthenticated;
 mod wire;
 
 use crate::blocking::run_blocking;
@@ -33,6 +34,7 @@ pub(crate) use frame::as_uninit;
 pub use frame::{Frame, READ_AHEAD, footprint};
 pub use listener::Listener;
 pub use tls::{TLS_HANDSHAKE_MEMORY_MAX, TlsError, TlsInfo};
+pub use unauthenticated::{Newcomer, Unauthenticated};
 
 /// Returns all addresses of `host`, as reported by the operating system's resolver.
 ///

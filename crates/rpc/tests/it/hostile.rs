@@ -124,11 +124,11 @@ fn many_silent_connections_keep_nobody_out() {
         for _ in 0..300 {
             silent.push(connect().await);
         }
+        connect_as_broker(LIMITS).await;
         rt::sleep(3 * SECOND).await;
         for (rx, _tx) in silent {
             assert!(until_closed(rx).await < SECOND / 10, "it was closed before");
         }
-        connect_as_broker(LIMITS).await;
     });
 }
 

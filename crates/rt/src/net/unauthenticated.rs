@@ -1,4 +1,4 @@
-//! The connections of one shard that are not authenticated yet.
+//! A limit for connections that are not authenticated yet.
 //!
 //! Anybody can open such connections, so their number is limited. A new one is never refused,
 //! because a client that holds all places would then keep all others out. It displaces the oldest
@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::rc::Rc;
 
-use ailurus_rt::Abort;
+use crate::gate::Abort;
 
 /// The connections that are not authenticated yet.
 #[derive(Default)]
-pub(crate) struct Unauthenticated {
+pub struct Unauthenticated {
     /// The connections of each source, by ascending ticket. No source is without connections.
     sources: RefCell<BTreeMap<IpAddr, BTreeMap<u64, Abort>>>,
     count: Cell<usize>,
@@ -21,7 +21,7 @@ pub(crate) struct Unauthenticated {
 }
 
 /// One counted connection. Dropping this value frees its place.
-pub(crate) struct Newcomer {
+pub struct Newcomer {
     all: Rc<Unauthenticated>,
     source: IpAddr,
     ticket: u64,
@@ -30,7 +30,7 @@ pub(crate) struct Newcomer {
 impl Unauthenticated {
     /// Counts a connection from `address`, and displaces others until there are at most `most`.
     /// `end` is requested when the connection is displaced itself.
-    pub(crate) fn enter(self: &Rc<Self>, address: IpAddr, end: Abort, most: usize) -> Newcomer {
+    pub fn enter(self: &Rc<Self>, address: IpAddr, end: Abort, most: usize) -> Newcomer {
         let (source, ticket) = (source_of(address), self.next_ticket.get());
         self.next_ticket.set(ticket + 1);
         self.sources.borrow_mut().entry(source).or_default().insert(ticket, end);
@@ -42,7 +42,7 @@ impl Unauthenticated {
     }
 
     /// Returns the number of connections.
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         self.count.get()
     }
 
@@ -69,7 +69,7 @@ impl Unauthenticated {
 
 impl Newcomer {
     /// Frees the place. Returns false if the connection was displaced before.
-    pub(crate) fn leave(self) -> bool {
+    pub fn leave(self) -> bool {
         self.all.remove(self.source, self.ticket).is_some()
     }
 }

@@ -58,21 +58,23 @@ fn admit(request: &Request, operation: Operation, entries: usize) -> Result<(), 
 /// Sends the commands to the controller, and returns the result of each. This broker has applied
 /// the changes by then.
 ///
-/// Many commands take several steps, and a step can fail. Commands that grant rights are sent last,
-/// so that an ACL never allows something without the denials of the same request that limit it.
+/// The commands are sent in steps, which end when the controller is unavailable or full. Commands
+/// that grant rights come last, so that an ACL never allows something without the denials of the
+/// same request that limit it.
 async fn submit(request: &Request, commands: Vec<Command>) -> Vec<Result<(), Failure>> {
-    let mut order: Vec<usize> = (0..commands.len()).collect();
-    order.sort_by_key(|place| commands[*place].grants());
-    let mut results = vec![Err(refused(&Refusal::Unavailable)); commands.len()];
-    for places in order.chunks(COMMANDS_MAX) {
+    let (grants, limits): (Vec<usize>, Vec<usize>) = (0..commands.len()).partition(|place| commands[*place].grants());
+    let mut results = vec![Ok(()); commands.len()];
+    let mut stop = None;
+    for places in limits.chunks(COMMANDS_MAX).chain(grants.chunks(COMMANDS_MAX)) {
         let step = places.iter().map(|place| security::Command::Acl(commands[*place].clone())).collect();
-        let decided = request.submit_security(step).await;
-        let is_unavailable = decided.contains(&Err(Refusal::Unavailable));
+        let decided = match &stop {
+            None => request.submit_security(step).await,
+            Some(refusal) => vec![Err(Refusal::clone(refusal)); places.len()],
+        };
+        let stops = |refusal: &&Refusal| matches!(refusal, Refusal::Unavailable | Refusal::Full(_));
+        stop = decided.iter().filter_map(|result| result.as_ref().err()).find(stops).cloned();
         for (place, result) in places.iter().zip(decided) {
             results[*place] = result.map(drop).map_err(|refusal| refused(&refusal));
-        }
-        if is_unavailable {
-            break;
         }
     }
     results

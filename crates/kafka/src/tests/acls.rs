@@ -151,6 +151,12 @@ fn the_denials_of_a_request_are_stored_before_the_acls_that_allow() {
         let acls = (0..1100).map(|number| prefixed(&format!("t{number}"))).chain([denial]).collect();
         let errors = broker.create_acls(3, acls).await;
         assert_eq!(errors[1099..], [ErrorCode::PolicyViolation, ErrorCode::None]);
+
+        // The free memory suffices for the grant, but not for the denial with its host.
+        broker.delete_acls(3, vec![filter(4, Some("t900"))]).await;
+        let denial = AclCreation { permission_type: 2, host: "10.0.0.1".into(), ..reading("t900-secret") };
+        assert_eq!(broker.create_acls(3, vec![prefixed("t900"), denial]).await, [ErrorCode::PolicyViolation; 2]);
+        assert_eq!(broker.create_acls(3, vec![prefixed("t900")]).await, [ErrorCode::None]);
     });
 }
 

@@ -10,6 +10,7 @@ use std::cell::RefCell;
 use std::rc::{Rc, Weak};
 
 use ailurus_base::HashMap;
+use ailurus_base::sync::Semaphore;
 use ailurus_rt::{Memory, Permit};
 use ailurus_security::Principal;
 
@@ -39,7 +40,7 @@ pub(crate) struct FrameMemory {
     /// largest frame.
     incomplete: Rc<Memory>,
     /// See [`FrameMemory::allowance`]. An allowance exists while frames use it.
-    allowances: RefCell<HashMap<Principal, Weak<Memory>>>,
+    allowances: RefCell<HashMap<Principal, Weak<Semaphore>>>,
 }
 
 /// Memory of a frame that has not arrived completely. `share` counts towards the limit for
@@ -61,16 +62,21 @@ impl FrameMemory {
         FrameMemory { all: Memory::new(bytes), incomplete: Memory::new(bytes / 2), allowances: RefCell::default() }
     }
 
+    /// Returns the size of each allowance: a quarter of the memory.
+    pub(crate) fn allowance_bytes(&self) -> u64 {
+        self.all.largest() / 2
+    }
+
     /// Returns the allowance of a principal, from which its frames take their size before they are
-    /// received in parts. It is a quarter of the memory, so that the unfinished frames of one
-    /// principal delay only that principal.
-    pub(crate) fn allowance(&self, principal: &Principal) -> Rc<Memory> {
+    /// received in parts. A larger frame takes all of it. The unfinished frames of one principal
+    /// therefore leave at least a quarter of the memory to others.
+    pub(crate) fn allowance(&self, principal: &Principal) -> Rc<Semaphore> {
         let mut allowances = self.allowances.borrow_mut();
         if let Some(allowance) = allowances.get(principal).and_then(Weak::upgrade) {
             return allowance;
         }
         allowances.retain(|_, allowance| allowance.strong_count() > 0);
-        let allowance = Memory::new(self.all.largest() / 2);
+        let allowance = Semaphore::new(self.allowance_bytes());
         allowances.insert(principal.clone(), Rc::downgrade(&allowance));
         allowance
     }

@@ -19,7 +19,8 @@
 use std::io;
 use std::rc::Rc;
 
-use ailurus_rt::{self as rt, ConnRx, Memory, Permit};
+use ailurus_base::sync::Semaphore;
+use ailurus_rt::{self as rt, ConnRx, Permit};
 use ailurus_wire::LENGTH_BYTES;
 use bytes::Bytes;
 
@@ -71,10 +72,13 @@ pub(crate) async fn next_frame(
         return Err(End::Refused(why_too_large(prefix)));
     }
     if shard.accounts().is_active() && origin.throttle().may_delay(length) {
+        // The frame may be charged in advance, so it must be more than an announcement.
+        liveness.reading(rx.arrived(length.min(PART))).await.map_err(End::of)?;
         let principal = origin.principal().clone();
         Box::pin(origin.throttle().until_readable(shard.accounts(), principal, length)).await;
     }
-    let frame = read(shard, rx, length, liveness, origin).await?;
+    let frame = read(shard, rx, length, liveness, origin).await;
+    let frame = frame.inspect_err(|_| _ = origin.throttle().release(shard.accounts(), length))?;
     let bytes_in = &shard.stats().bytes_in;
     bytes_in.set(bytes_in.get() + length as u64 + LENGTH_BYTES as u64);
     Ok(Some(frame))
@@ -99,18 +103,20 @@ async fn read(
         let permit = memory.all().acquire(bytes).await;
         return Ok((receive(rx, length, liveness).await?, permit));
     }
-    if let Some(granted) = memory.for_whole(bytes) {
+    // Without security, all clients have one principal, and an allowance would only slow them down.
+    let has_principal = || !origin.principal().is_anonymous() || shard.cluster().authorizer().is_some();
+    if (bytes <= memory.allowance_bytes() || !has_principal())
+        && let Some(granted) = memory.for_whole(bytes)
+    {
         let frame = receive(rx, length, liveness).await?;
         return Ok((frame, granted.permit));
     }
-    // Without security, all clients have one principal, and an allowance would only slow them down.
-    let has_principal = !origin.principal().is_anonymous() || shard.cluster().authorizer().is_some();
-    let allowance = (has_principal && length > PART).then(|| memory.allowance(&origin.principal()));
+    let allowance = (length > PART && has_principal()).then(|| memory.allowance(&origin.principal()));
     let _allowed = match &allowance {
         Some(allowance) => {
             // A client that only announces a frame must hold nothing.
             liveness.reading(rx.arrived(PART)).await.map_err(End::of)?;
-            Some(allowance.acquire(bytes.min(allowance.largest())).await)
+            Some(allowance.acquire(bytes.min(memory.allowance_bytes())).await)
         }
         None => None,
     };
@@ -130,7 +136,7 @@ async fn receive_in_parts(
     length: usize,
     bytes: u64,
     memory: &FrameMemory,
-    allowance: Option<&Rc<Memory>>,
+    allowance: Option<&Rc<Semaphore>>,
     liveness: &Liveness,
 ) -> Result<Frame, End> {
     // The buffer is allocated once memory for its first part is granted, because a client may

@@ -12,6 +12,7 @@ use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
+use ailurus_base::sync::Semaphore;
 use ailurus_rt::{self as rt, Abort, Closer, Instant, Memory};
 
 use crate::origin::Origin;
@@ -50,7 +51,7 @@ pub(crate) struct Liveness {
 struct Pace {
     memory: Rc<Memory>,
     /// The allowance of the frame's principal, if the frame holds a part of it.
-    allowance: Option<Rc<Memory>>,
+    allowance: Option<Rc<Semaphore>>,
     /// When the pace was last checked, and how many bytes the connection had received by then.
     seen: (Instant, u64),
     behind: Behind,
@@ -104,7 +105,7 @@ impl Liveness {
 
     /// Requires the connection's frame to keep [`PACE`] while other frames wait for `memory` or
     /// `allowance`. Has no effect if a pace is required already.
-    pub(crate) fn begin_pace(&self, memory: &Rc<Memory>, allowance: Option<&Rc<Memory>>) {
+    pub(crate) fn begin_pace(&self, memory: &Rc<Memory>, allowance: Option<&Rc<Semaphore>>) {
         let seen = || (rt::now(), self.closer.received());
         let begin =
             || Pace { memory: memory.clone(), allowance: allowance.cloned(), seen: seen(), behind: Behind::default() };

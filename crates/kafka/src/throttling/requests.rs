@@ -1,8 +1,9 @@
 //! Charges requests to the budgets of their clients, and decides how long the clients wait.
 //!
 //! - A Produce request is charged when it arrives, and is carried out even if it causes a debt.
-//!   After its wait, the connection has a *turn*: its next frame is read whatever the debt is then.
-//!   Other large frames count as first requests (see [`Budget::for_first_requests`]).
+//!   After its wait, the connection has a *turn*: for a second, a frame of up to twice the size is
+//!   read whatever the debt is then. Other large frames count as first requests (see
+//!   [`Budget::for_first_requests`]).
 //! - A fetch is charged with its response. While its budget is in debt, it gets an empty response
 //!   with the throttle time. After that time it gets records, even if others have caused a new
 //!   debt.

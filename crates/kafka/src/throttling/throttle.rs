@@ -114,7 +114,7 @@ impl Throttle {
         }
     }
 
-    /// Gives the connection a turn after it has waited `wait` for a Produce request of `bytes`
+    /// Grants a turn that ends [`TURN_TIME`] after `wait`, the wait for a Produce request of `bytes`
     /// bytes.
     pub(super) fn grant_turn(&self, bytes: usize, wait: Duration) {
         self.history.produce_turn.set((rt::now() + wait + TURN_TIME, bytes * TURN_GROWTH));
@@ -151,9 +151,9 @@ impl Throttle {
         }
     }
 
-    /// Takes back the advance charge for a frame of `bytes` bytes, whose API and client id are
-    /// known now. Returns whether there was one.
-    pub(super) fn release(&self, accounts: &Accounts, bytes: usize) -> bool {
+    /// Takes back the advance charge for a frame of `bytes` bytes, which is decoded now or was
+    /// never completed. Returns whether there was such a charge.
+    pub(crate) fn release(&self, accounts: &Accounts, bytes: usize) -> bool {
         let reserved = self.reserved.take();
         reserved.iter().for_each(|budget| accounts.charge(budget, -(bytes as f64)));
         !reserved.is_empty()

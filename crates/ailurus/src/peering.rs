@@ -84,8 +84,8 @@ async fn protection(config: &BrokerConfig, certificates: &Certificates) -> Resul
     }
 }
 
-/// Returns whether the listeners for clients give less access than an unprotected cluster port at
-/// `ip`. A port on loopback adds nothing to an open listener without an authorizer.
+/// Returns whether an unprotected cluster port at `ip` would bypass the restrictions on clients.
+/// A port on loopback adds nothing to an open listener without an authorizer.
 fn restricts_clients(config: &BrokerConfig, ip: IpAddr) -> bool {
     let listeners = config.client_listeners().unwrap_or_default();
     let protected = listeners.iter().filter(|listener| listener.protocol != "PLAINTEXT").count();

@@ -82,9 +82,8 @@ impl Budget {
         Budget { account, rate, burst: rate * burst_seconds }
     }
 
-    /// Returns a second budget of the same rate, to which only the first request of each connection
-    /// is charged. A large Produce request after a pause or after a much smaller one counts as
-    /// well.
+    /// Returns a second budget of the same rate, to which the first request of each connection is
+    /// charged. So is a large Produce request after a pause or after a much smaller one.
     ///
     /// A client waits after its request, so it could avoid all waits by using a new connection each
     /// time. New connections therefore wait before their request while this budget is in debt. They

@@ -1,8 +1,9 @@
 //! The trusted certificates, and the certificates that each of them can vouch for.
 //!
 //! A truststore may contain the self-signed certificate of one client or server. rustls takes every
-//! trusted certificate for a CA, so the holder of that one could issue itself any subject, even that
-//! of a broker. Here, a trusted certificate that is not a CA vouches only for itself.
+//! trusted certificate for a CA, so the holder of such a certificate could issue itself any
+//! subject, even that of a broker. Here, a trusted certificate that is not a CA vouches only for
+//! itself. A certificate of version 1 cannot say what it is, and counts as a CA.
 
 use std::sync::Arc;
 

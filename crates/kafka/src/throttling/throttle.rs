@@ -114,8 +114,8 @@ impl Throttle {
         }
     }
 
-    /// Grants a turn that ends [`TURN_TIME`] after `wait`, the wait for a Produce request of `bytes`
-    /// bytes.
+    /// Grants a turn that ends [`TURN_TIME`] after `wait`, the wait for a Produce request of
+    /// `bytes` bytes.
     pub(super) fn grant_turn(&self, bytes: usize, wait: Duration) {
         self.history.produce_turn.set((rt::now() + wait + TURN_TIME, bytes * TURN_GROWTH));
     }

@@ -17,7 +17,7 @@ pub(crate) fn gather_all(outside: Outside, kafka: Sharded<KafkaShard>) -> Gather
 pub(crate) fn families(ledger: &Ledger) -> Vec<Family> {
     let mut waits = Family::counter("ailurus_quota_throttles_total", "Times that a quota made a client wait.");
     let mut time =
-        Family::counter("ailurus_quota_throttle_milliseconds_total", "The time for which quotas made clients wait.");
+        Family::counter("ailurus_quota_throttle_seconds_total", "The time for which quotas made clients wait.");
     let mut clients = Family::gauge(
         "ailurus_quota_throttled_clients",
         "Users, client ids and addresses that have waited within the last 30 seconds.",
@@ -26,7 +26,7 @@ pub(crate) fn families(ledger: &Ledger) -> Vec<Family> {
         let total = ledger.total(name);
         let throttled = ledger.throttled().filter(|(budget, _)| budget.account.limit.name() == name).count();
         waits = waits.count(&[("quota", &name)], total.map_or(0, |total| total.count));
-        time = time.count(&[("quota", &name)], total.map_or(0, |total| total.time.as_millis() as u64));
+        time = time.amount(&[("quota", &name)], total.map_or(0.0, |total| total.time.as_secs_f64()));
         clients = clients.level(&[("quota", &name)], throttled as f64);
     }
     let accounts = Family::gauge("ailurus_quota_accounts", "Budgets of clients whose spending is not yet repaid.");

@@ -112,7 +112,9 @@ class Steps:
         self._watch(lambda: self.load.until_read(self.partitions))
         self.places = until_balanced()
         for client in self.load.clients:
-            require(not client.errors + client.read_errors, f"{client.name} reports no error: {(client.errors + client.read_errors)[:3]}")
+            # franz-go reports it if its coordinator is killed while it joins, and then joins again.
+            errors = client.errors + [error for error in client.read_errors if not is_join_of_killed_broker(error)]
+            require(not errors, f"{client.name} reports no error: {errors[:3]}")
 
     def _balanced_places(self) -> list[Place] | None:
         self.cluster.check_running()
@@ -148,6 +150,10 @@ class Steps:
 def _leader_place(partition: dict[str, typing.Any]) -> Place | None:
     shard = next((replica["shard"] for replica in partition["replicas"] if replica["broker"] == partition["leader"]), None)
     return None if shard is None else Place(partition["leader"], shard)
+
+
+def is_join_of_killed_broker(error: str) -> bool:
+    return error.startswith("unable to join group session: unable to dial") and error.endswith("connection refused")
 
 
 def require(holds: bool, what: str) -> None:

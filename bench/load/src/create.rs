@@ -20,6 +20,9 @@ pub(crate) struct Create {
     /// name].
     #[arg(long)]
     count: Option<usize>,
+    /// Number of replicas of each partition.
+    #[arg(long, default_value_t = 1)]
+    replicas: i32,
     /// A setting of the topic, such as flush.messages=1. May be repeated.
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = client::setting)]
     settings: Vec<(String, String)>,
@@ -56,7 +59,7 @@ impl Create {
     }
 
     fn topic<'a>(&'a self, name: &'a str) -> NewTopic<'a> {
-        let topic = NewTopic::new(name, self.target.partitions, TopicReplication::Fixed(1));
+        let topic = NewTopic::new(name, self.target.partitions, TopicReplication::Fixed(self.replicas));
         self.settings.iter().fold(topic, |topic, (name, value)| topic.set(name, value))
     }
 

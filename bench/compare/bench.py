@@ -8,6 +8,7 @@ A row is one measurement of one subject: a flat dictionary of `subject`, `class`
 import argparse
 import contextlib
 import dataclasses
+import itertools
 import json
 import time
 import traceback
@@ -29,7 +30,20 @@ SAID = "said_"
 SERIES = "said_series"
 #: Seconds between the last acknowledgement and the end of the measurement, because work that a
 #: broker does later belongs to its cost.
-TAIL_SECONDS = 3
+TAIL_SECONDS = 2
+#: The load that warms a subject up for small requests: 5,000 records/s, nearly each in its own request.
+WARM_REQUESTS = clients.Shape(WARM_PARTITIONS, producers=16, consumers=2, rate=5000, warmup=0, keyed=True)
+#: Seconds of this load. Kafka needs the longer time to compile its code.
+WARM_SECONDS, WARM_SECONDS_KAFKA = 2, 30
+#: Kafka's settings where subjects run side by side. By default, it would remove the files of a deleted
+#: topic a minute later, during the window of another subject.
+KAFKA_DELETES_AT_ONCE = {"log.segment.delete.delay.ms": "200", "log.initial.task.delay.ms": "200"}
+#: The machine is quiet if it uses less than this share of one CPU during this time. A window begins
+#: after the time limit even if it is not.
+QUIET_SHARE, QUIET_SECONDS, QUIET_SECONDS_MAX = 0.15, 0.25, 3
+
+#: A subject's name, and the classes in which it is measured.
+Entrants = dict[str, typing.Iterable[str]]
 
 
 @dataclasses.dataclass
@@ -45,6 +59,7 @@ class Bench:
     #: The measured rows by workload.
     rows: dict[str, list[Row]] = dataclasses.field(default_factory=dict)
     failures: list[str] = dataclasses.field(default_factory=list)
+    topic_numbers: typing.Iterator[int] = dataclasses.field(default_factory=itertools.count)
     began: float = dataclasses.field(default_factory=time.monotonic)
 
     @property
@@ -69,7 +84,8 @@ class Bench:
         """Returns whether this subject is selected and available."""
         if self.options.subjects and name not in self.options.subjects:
             return False
-        return name != "null" or self.programs.null is not None
+        optional = {"null": self.programs.null, "krabka": self.programs.krabka}
+        return name not in optional or optional[name] is not None
 
     def classes(self, wanted: typing.Iterable[str] = (D, R)) -> list[str]:
         return [klass for klass in wanted if not self.options.classes or klass in self.options.classes]
@@ -90,11 +106,11 @@ class Bench:
         """
         self.clients.prefix = setup.load_prefix()
         with (
-            subjects.made(name, klass, setup, self.programs, settings or {}, self.log) as process,
-            subjects.running(name, process, setup) as subject,
+            subjects.made(name, klass, setup, self.programs, settings or {}, self.log) as processes,
+            subjects.running(name, processes, setup) as subject,
         ):
             if warm:
-                self._warm(subject, klass)
+                self.warm_with_bytes(subject, klass)
             subjects.flush_disk()
             yield subject
 
@@ -114,6 +130,50 @@ class Bench:
                         with self.attempt(f"{workload} {name} {klass}"):
                             once(subject, klass, repeat)
 
+    def side_by_side(self, workload: str, entrants: Entrants, setup: subjects.Setup, warm: "Warm", once: "Once") -> None:
+        """Starts and warms up each subject once, and then calls `once` for each repeat, subject and
+        class in turn. Unlike `rounds`, this does not wait for a new JVM in each repeat.
+
+        The other subjects are idle meanwhile. `once` must delete its topics, so that they stay idle.
+        """
+        with contextlib.ExitStack() as stack:
+            turns: list[tuple[subjects.Subject, str]] = []
+            for name, wanted in entrants.items():
+                classes = self.classes(wanted) if self.wants(name) else []
+                for together in filter(None, [[klass] for klass in classes] if name == "null" else [classes]):
+                    with self.attempt(f"{workload} start of {name}"):
+                        settings = KAFKA_DELETES_AT_ONCE if name == "kafka" else {}
+                        subject = stack.enter_context(self.broker(name, together[0], setup, False, settings))
+                        warm(subject, together[-1])
+                        turns += [(subject, klass) for klass in together]
+            for repeat in range(self.options.repeats):
+                for at in range(len(turns)):
+                    subject, klass = turns[(at + repeat) % len(turns)]
+                    with self.attempt(f"{workload} {subject.name} {klass}"):
+                        once(subject, klass, repeat)
+
+    @contextlib.contextmanager
+    def topic(self, subject: subjects.Subject, klass: str, partitions: int) -> typing.Iterator[str]:
+        """Yields the name of a new topic as soon as the machine is quiet. Deletes the topic afterwards."""
+        name = f"topic-{next(self.topic_numbers)}"
+        self.create(subject, name, partitions, klass)
+        try:
+            self.settle()
+            yield name
+        finally:
+            if subject.name != "null":  # the null broker overwrites its oldest records
+                self.delete(subject, name)
+
+    def settle(self) -> None:
+        """Waits until earlier work has ended, such as the removal of files or a JVM's compilation."""
+        deadline = time.monotonic() + self.pick(QUIET_SECONDS_MAX, 0)
+        while True:
+            before = probe.machine_seconds()
+            subjects.flush_disk()
+            time.sleep(QUIET_SECONDS)
+            if probe.machine_seconds() - before < QUIET_SHARE * QUIET_SECONDS or time.monotonic() > deadline:
+                return
+
     @contextlib.contextmanager
     def attempt(self, what: str) -> typing.Iterator[None]:
         """Logs and records a failed measurement. The other measurements continue."""
@@ -130,50 +190,56 @@ class Bench:
         Waits until each partition reports its end offset, because Kafka lists leaders before they
         serve requests.
         """
-        self.clients.create(subject.address, topic, partitions, subject.topic_settings(klass), seconds, count)
-        if subject.name != "null":  # the null broker is ready when it answers
+        self.clients.create(subject.address, topic, partitions, subject.topic_settings(klass), seconds, count, subject.setup.brokers)
+        if subject.setup.brokers > 1:  # no single broker knows all ends, so records are written instead
+            self.clients.run(subject.address, topic, clients.Shape(partitions, producers=1, rate=2000, warmup=0, duration=0.1, keyed=True))
+        elif subject.name != "null":  # the null broker is ready when it answers
             for name in [topic] if count is None else [f"{topic}-{number}" for number in range(count)]:
                 wire.wait_for_ends(subject.address, name, partitions, seconds)
 
     def delete(self, subject: subjects.Subject, topic: str) -> None:
         """Deletes a topic to free its disk space, because a ramp may write more than the disk
-        holds. Kafka frees the space a minute later.
+        holds. By default, Kafka frees the space a minute later.
         """
         with self.clients.child(self.programs.ailurus, "topic", "delete", topic, "--yes", "--bootstrap", subject.address) as child:
             child.finish(60)
 
-    def _warm(self, subject: subjects.Subject, klass: str) -> None:
+    def warm_with_bytes(self, subject: subjects.Subject, klass: str) -> None:
+        """Produces and consumes `--warm-gb`."""
         records = int(self.options.warm_gb * 1e9 / clients.RECORD_BYTES)
-        if not records:
-            return
-        self.create(subject, "warm", WARM_PARTITIONS, klass)
-        with self.clients.consume(subject.address, "warm", WARM_PARTITIONS, records) as consumer:
-            background = clients.Background(consumer, 600)
-            with self.clients.produce(subject.address, "warm", records) as producer:
-                producer.finish(600)
-            clients.consumed_to_end(consumer, background, 60)
-            background.finish()
+        if records:
+            with self.topic(subject, klass, WARM_PARTITIONS) as topic:
+                self.clients.pass_through(subject.address, topic, WARM_PARTITIONS, records)
+
+    def warm_with_requests(self, subject: subjects.Subject, klass: str) -> None:
+        """Produces and consumes in small requests."""
+        seconds = self.pick(WARM_SECONDS_KAFKA if subject.name == "kafka" else WARM_SECONDS, 0.5)
+        with self.topic(subject, klass, WARM_PARTITIONS) as topic:
+            self.clients.run(subject.address, topic, dataclasses.replace(WARM_REQUESTS, duration=seconds))
 
     def keep(self, workload: str, subject: subjects.Subject, klass: str, case: str, repeat: int, numbers: Row) -> None:
         """Prints a row and stores it at once, so that later failures do not lose it."""
         head = {"subject": subject.name, "class": klass, "setup": subject.setup.name, "case": case, "repeat": repeat}
-        memory = {
-            "peak_resident_mib": probe.memory_bytes(subject.pid, "VmHWM") >> 20,
-            "peak_group_mib": subject.group.peak_bytes() >> 20,
-        }
         self.say(f"{workload} {repeat + 1}/{self.options.repeats} {subject.name} {klass} {case}: {spoken(numbers)}")
         kept = {key: value for key, value in numbers.items() if not key.startswith(SAID)}
-        row = {**head, **kept, **memory}
+        row = {**head, **subject.memory(), **kept}
         self.rows.setdefault(workload, []).append(row)
         print(json.dumps({"workload": workload, **row}, separators=(",", ":")), file=self.journal, flush=True)
 
 
 #: A function that measures one subject in one class and one repeat, and keeps the rows.
 Once = typing.Callable[[subjects.Subject, str, int], None]
+#: A function that warms a subject up with topics of a class.
+Warm = typing.Callable[[subjects.Subject, str], None]
 
 
 class Window:
-    """Observes a broker at the beginning and at the end of a window."""
+    """Observes a subject at the beginning and at the end of a window.
+
+    The CPU time of the subject's processes counts from `begin` to `end`. The machine's counts until
+    `close`, so that it includes the kernel's write-back of the page cache. The machine's time
+    *without load* leaves out all other programs: it is that of the subject and of kernel threads.
+    """
 
     def __init__(self, subject: subjects.Subject):
         self.subject = subject
@@ -181,21 +247,39 @@ class Window:
         self.first: probe.Look | None = None
         self.last: probe.Look | None = None
         self.after: dict[str, float] = {}
+        self.machine_before = 0.0
+        self.kernel_before: dict[int, float] | None = None
 
     def begin(self) -> None:
-        probe.forget_peak(self.subject.pid)
+        for pid in self.subject.pids:
+            probe.forget_peak(pid)
         self.before = self.subject.counters()
-        self.first = probe.look(self.subject.pid)
+        self.first = probe.look(*self.subject.pids)
+        self.machine_before, self.kernel_before = probe.machine_seconds(), probe.kernel_threads()
 
     def end(self) -> None:
-        self.last = probe.look(self.subject.pid)
+        self.last = probe.look(*self.subject.pids)
         self.after = self.subject.counters()
 
-    def numbers(self) -> Row:
-        """Returns the differences in /proc and, for Ailurus, in /metrics during the window."""
+    def end_after_tail(self) -> None:
+        """Ends the window after `TAIL_SECONDS`. The page cache is written back meanwhile."""
+        end = time.monotonic() + TAIL_SECONDS
+        subjects.flush_disk()
+        time.sleep(max(0, end - time.monotonic()))
+        self.end()
+
+    def close(self) -> Row:
+        """Writes the page cache back. Returns the subject's memory, and the differences in /proc
+        and, for Ailurus, in /metrics during the window.
+        """
         if self.first is None or self.last is None:
             raise tools.Failed("the load did not say where its window begins and ends")
+        subjects.flush_disk()
         found = probe.difference(self.first, self.last, set(self.subject.setup.load_cpus))
+        found |= {"machine_cpu_seconds": round(probe.machine_seconds() - self.machine_before, 4), **self.subject.memory()}
+        if self.kernel_before is not None:
+            own = sum(map(probe.cpu_seconds, self.subject.pids)) - self.first.cpu_seconds
+            found["without_load_cpu_seconds"] = round(own + probe.seconds_between(self.kernel_before, probe.kernel_threads()), 4)
         for key, counter in COUNTERS.items():
             if counter in self.after:
                 found[key] = self.after[counter] - self.before.get(counter, 0)
@@ -224,6 +308,12 @@ def measured(bench: Bench, subject: subjects.Subject, topic: str, klass: str, sh
     return loaded(bench, subject, topic, shape)
 
 
+def measured_alone(bench: Bench, subject: subjects.Subject, klass: str, shape: clients.Shape) -> Row:
+    """Like `measured`, on a quiet machine and with a topic that is deleted afterwards."""
+    with bench.topic(subject, klass, shape.partitions) as topic:
+        return loaded(bench, subject, topic, shape)
+
+
 def loaded(bench: Bench, subject: subjects.Subject, topic: str, shape: clients.Shape, at_end: typing.Callable[[], None] = lambda: None) -> Row:
     """Like `measured`, for an existing topic. `at_end` is called at the end of the window."""
     window = Window(subject)
@@ -233,15 +323,49 @@ def loaded(bench: Bench, subject: subjects.Subject, topic: str, shape: clients.S
         at_end()
 
     report = bench.clients.run(subject.address, topic, shape, window.begin, end)
-    return {**window.numbers(), **flat(report), **costs(window, report["bytes_per_second_in"] * report["seconds"])}
+    found = window.close()
+    return {**found, **flat(report), **costs(found, report["bytes_per_second_in"] * report["seconds"])}
 
 
-def costs(window: Window, bytes_in: float) -> Row:
-    """Returns the CPU time for each GB that was produced in the window, and consumed if there were
+def flooded(bench: Bench, subject: subjects.Subject, load: typing.Callable[[], dict[str, float]]) -> Row:
+    """Measures the cost of `load`, which runs rdkafka_performance and returns its counts."""
+    window = Window(subject)
+    stored = [probe.stored_bytes(pid) for pid in subject.pids]
+    window.begin()
+    counts = load()
+    # The load's CPU counts as busy only while records are sent, because it is idle afterwards.
+    sending = probe.difference(window.first, probe.look(*subject.pids), set(subject.setup.load_cpus))
+    window.end_after_tail()
+    found = window.close()
+    stored = [(probe.stored_bytes(pid) - before) / counts["bytes"] for pid, before in zip(subject.pids, stored)]
+    return {
+        **found,
+        **costs(found, counts["bytes"]),
+        "load_busy": sending["load_busy"],
+        "mb_per_s_in": round(counts["bytes"] / counts["seconds"] / MB, 2),
+        "switches_per_gb": round((found["switches_voluntary"] + found["switches_involuntary"]) / (counts["bytes"] / 1e9)),
+        # Of the broker that has stored the least.
+        "stored_per_byte": round(min(stored), 2),
+    }
+
+
+#: The three CPU times of a window.
+CPU_TIMES = ("cpu_seconds", "without_load_cpu_seconds", "machine_cpu_seconds")
+#: These times per GB, with their titles for the tables of workloads.
+COST_COLUMNS = {"cpu_s_per_gb": "broker CPU s/GB", "without_load_s_per_gb": "machine without load", "machine_s_per_gb": "machine"}
+MEMORY_COLUMNS = {"peak_resident_mib": "peak RSS MiB", "page_cache_mib": "page cache MiB"}
+
+
+def costs(found: Row, bytes_in: float) -> Row:
+    """Returns the CPU times for each GB that was produced in the window, and consumed if there were
     consumers.
     """
-    cpu = window.last.cpu_seconds - window.first.cpu_seconds
-    return {"cpu_s_per_gb": round(cpu / (bytes_in / 1e9), 4)} if bytes_in else {}
+    return cpu_per(found, bytes_in / 1e9, COST_COLUMNS) if bytes_in else {}
+
+
+def cpu_per(found: Row, divisor: float, names: typing.Iterable[str]) -> Row:
+    """Returns the `CPU_TIMES` of a window, divided by `divisor`, under these names."""
+    return {name: round(found[key] / divisor, 4) for key, name in zip(CPU_TIMES, names) if key in found}
 
 
 def flat(report: Row) -> Row:
@@ -270,6 +394,8 @@ def spoken(numbers: Row) -> str:
         "publish_p99_ms": "publish p99 {:.2f} ms",
         "e2e_p99_ms": "e2e p99 {:.2f} ms",
         "cpu_s_per_gb": "{:.2f} CPU s/GB",
+        "without_load_s_per_gb": "{:.2f} with kernel threads",
+        "peak_resident_mib": "{} MiB",
         "load_busy": "load {:.0%} busy",
         "lost": "{} lost",
         "errors": "{} errors",

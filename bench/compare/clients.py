@@ -27,6 +27,8 @@ FOLDER = tools.CACHE / "rdkafka-performance"
 LOAD_MANIFEST = tools.ROOT / "bench" / "load" / "Cargo.toml"
 #: Maximum time that a performance tool of Kafka may take to load its classes and to join its group.
 JAVA_START_SECONDS = 60
+#: Maximum time for a few GB at full speed. The slowest subject needs a tenth of it.
+FLOOD_SECONDS_MAX = 300
 
 
 class Child:
@@ -189,10 +191,10 @@ class Clients:
     def child(self, *words: object) -> Child:
         return Child([*self.prefix, *map(str, words)], self.log)
 
-    def create(self, address: str, topic: str, partitions: int, settings: dict[str, str], seconds: float = 60, count: int | None = None) -> None:
+    def create(self, address: str, topic: str, partitions: int, settings: dict[str, str], seconds: float = 60, count: int | None = None, replicas: int = 1) -> None:
         """Creates a topic, or `count` topics with numbered names, and waits until they exist."""
         options = [word for name, value in settings.items() for word in ("--set", f"{name}={value}")]
-        words = ["create", "--brokers", address, "--topic", topic, "--partitions", partitions, *options]
+        words = ["create", "--brokers", address, "--topic", topic, "--partitions", partitions, "--replicas", replicas, *options]
         if count is not None:
             words += ["--count", count]
         with self.child(self.load, *words) as child:
@@ -250,6 +252,27 @@ class Clients:
         words = ["-C", "-t", topic, "-b", address, "-c", records, "-o", start, "-i", 1000, "-q", *chosen]
         return self.child(self.performance, *words, *_statistics(statistics))
 
+    def fill(self, address: str, topic: str, records: int) -> dict[str, float]:
+        """Produces records as fast as possible, and returns the producer's counts."""
+        with self.produce(address, topic, records) as producer:
+            return performance_counts(producer.finish(FLOOD_SECONDS_MAX))
+
+    def read_all(self, address: str, topic: str, partitions: int, records: int) -> dict[str, float]:
+        """Consumes existing records as fast as possible, and returns the consumer's counts."""
+        with self.consume(address, topic, partitions, records) as consumer:
+            return performance_counts(consumer.finish(FLOOD_SECONDS_MAX))
+
+    def pass_through(self, address: str, topic: str, partitions: int, records: int) -> dict[str, float]:
+        """Like `fill`, while a second instance consumes. Raises `Failed` if it misses records."""
+        with self.consume(address, topic, partitions, records) as consumer:
+            background = Background(consumer, 2 * FLOOD_SECONDS_MAX)
+            produced = self.fill(address, topic, records)
+            consumed_to_end(consumer, background, 60)
+            consumed = performance_counts(background.finish())
+        if consumed["bytes"] < 0.999 * produced["bytes"]:
+            raise tools.Failed(f"{consumed['bytes']:,} bytes were consumed of {produced['bytes']:,}")
+        return produced
+
     def java(self, name: str, *words: object) -> Child:
         """Starts a tool from org.apache.kafka.tools, with the heap size of Kafka's scripts and with
         its clock in UTC.
@@ -299,12 +322,16 @@ class Shape:
 
 
 def performance_counts(lines: list[str]) -> dict[str, float]:
-    """Returns the records and bytes in the last summary that rdkafka_performance has printed."""
+    """Returns the records, bytes and seconds in the last summary that rdkafka_performance has
+    printed. Raises `Failed` if records were not delivered.
+    """
     for line in reversed(lines):
-        found = re.search(r"%\s+(\d+) messages (?:produced )?\((\d+) bytes\)", line)
+        found = re.search(r"%\s+(\d+) messages (?:produced )?\((\d+) bytes\).* in (\d+)ms", line)
+        if found and re.search(r" [1-9]\d* failed\)", line):
+            raise tools.Failed(f"records were not delivered: {line}")
         if found:
-            return {"records": int(found[1]), "bytes": int(found[2])}
-    return {"records": 0, "bytes": 0}
+            return {"records": int(found[1]), "bytes": int(found[2]), "seconds": int(found[3]) / 1000}
+    return {"records": 0, "bytes": 0, "seconds": 0}
 
 
 def consumed_to_end(consumer: Child, background: Background, seconds: float) -> None:

@@ -21,6 +21,8 @@ Row = dict[str, typing.Any]
 #: Share of its core above which the load generator counts as the bottleneck.
 CLIENT_BOUND = 0.85
 CLIENT_BOUND_WORD = "client-bound"
+#: The CPU time per GB of the brokers' processes, and of the machine without the load generators.
+CPU_PER_GB = ("cpu_s_per_gb", "without_load_s_per_gb")
 
 
 @dataclasses.dataclass
@@ -74,6 +76,11 @@ def client_bound(rows: list[Row]) -> bool:
 def exact(value: float | None) -> Found | None:
     """Returns a value that does not depend on the client: CPU time per GB, counts, bytes."""
     return None if value is None else Found(value, value, value)
+
+
+def cost(rows: list[Row], key: str, **wanted: typing.Any) -> Found | None:
+    """Returns the median of a value that does not depend on the client."""
+    return exact(median(rows, key, **wanted))
 
 
 def latency(rows: list[Row], key: str, **wanted: typing.Any) -> Found | None:
@@ -152,7 +159,7 @@ def ratio(
     against: str,
     at_most: float | None = None,
     at_least: float | None = None,
-    kind: typing.Callable[..., Found | None] = lambda *rows, **wanted: exact(median(*rows, **wanted)),
+    kind: typing.Callable[..., Found | None] = cost,
     **wanted: typing.Any,
 ) -> Goal:
     """Compares Ailurus with another subject in the same class, by the medians of all repeats.
@@ -161,6 +168,34 @@ def ratio(
     ours = kind(rows, key, subject="ailurus", **{"class": klass}, **wanted)
     theirs = kind(rows, key, subject=against, **{"class": klass}, **wanted)
     return quotient(what, ours, theirs, at_most, at_least)
+
+
+def best(found: list[Found | None]) -> Found | None:
+    """Returns the lowest of some costs or latencies. It is unknown if one of them was not measured."""
+    if not found or None in found:
+        return None
+    lowest = min(found, key=lambda each: each.value)
+    return Found(lowest.value, min(each.low for each in found), min(each.high for each in found), lowest.client_bound)
+
+
+def of_best(rows: list[Row], key: str, names: typing.Iterable[str], klass: str, kind: typing.Callable[..., Found | None] = cost) -> Found | None:
+    """Returns the lowest median of these subjects in one class."""
+    return best([kind(rows, key, subject=name, **{"class": klass}) for name in names])
+
+
+def cpu_ratios(rows: list[Row], what: str, klass: str, against: typing.Iterable[str], at_most: float, keys: tuple[str, str] = CPU_PER_GB) -> list[Goal]:
+    """Compares the CPU time of Ailurus with the lowest one of other subjects in the same class. The
+    goal is judged twice: by the brokers' processes, and by the machine without the load generators.
+    """
+    return [
+        quotient(f"{what}: {whose}", of_best(rows, key, ["ailurus"], klass), of_best(rows, key, against, klass), at_most)
+        for whose, key in zip(("process", "machine without load"), keys)
+    ]
+
+
+def stated(what: str, above: Found | None, below: Found | None) -> Goal:
+    """Returns a ratio that has no bound."""
+    return Goal(what, "stated", quotient(what, above, below, at_most=1).measured, None)
 
 
 def bounded(what: str, found: Found | None, at_most: float, unit: str = "") -> Goal:

@@ -13,7 +13,7 @@ matplotlib.rcParams.update({"svg.fonttype": "none", "svg.hashsalt": "ailurus", "
 
 from matplotlib import pyplot  # noqa: E402
 
-COLOURS = {"ailurus": "#c8553d", "ailurus-direct": "#e29578", "kafka": "#33658a", "null": "#8d99ae"}
+COLOURS = {"ailurus": "#c8553d", "ailurus-direct": "#e29578", "kafka": "#33658a", "krabka": "#55a630", "null": "#8d99ae"}
 
 
 def bars(file: pathlib.Path, title: str, unit: str, groups: list[str], series: dict[str, list[tuple[float, float, float] | None]]) -> None:

@@ -1,4 +1,4 @@
-"""Reads the state of a process and of the CPUs from /proc, and compares two such states."""
+"""Reads the state of processes and of the CPUs from /proc, and compares two such states."""
 
 import contextlib
 import dataclasses
@@ -8,6 +8,12 @@ import time
 import urllib.request
 
 TICK = os.sysconf("SC_CLK_TCK")
+#: The CPU time of all tasks in nanoseconds, with control groups of version 1.
+CPU_USAGE = pathlib.Path("/sys/fs/cgroup/cpuacct/cpuacct.usage")
+#: The process that starts all kernel threads. It is not visible in a container.
+KERNEL = pathlib.Path("/proc/2/task/2")
+#: Calls between shards that timers and scrapes cause, about one a second with or without records.
+TIMED_LANES = ('lane="cluster"', 'lane="admin"')
 
 
 @dataclasses.dataclass
@@ -24,7 +30,7 @@ class Thread:
 
 @dataclasses.dataclass
 class Look:
-    """The state of a process and of the machine at one moment."""
+    """The state of a subject's processes and of the machine at one moment."""
 
     at: float
     cpu_seconds: float
@@ -33,21 +39,45 @@ class Look:
     busy: dict[int, float]
 
 
-def look(pid: int) -> Look:
-    """Reads the current state. The CPU time of the process has a resolution of 10 ms, that of its
-    threads is finer.
-    """
+def look(*pids: int) -> Look:
+    """Reads the current state of these processes together."""
     threads = {}
-    for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+    for task in (task for pid in pids for task in pathlib.Path(f"/proc/{pid}/task").iterdir()):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread may have ended
             threads[int(task.name)] = _thread(task)
-    return Look(time.monotonic(), cpu_seconds(pid), threads, cpus_busy())
+    return Look(time.monotonic(), sum(map(cpu_seconds, pids)), threads, cpus_busy())
 
 
 def cpu_seconds(pid: int) -> float:
     """Returns the user and system time of all threads, including those that have ended."""
-    fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / TICK
+    # Linux derives the id of a process's CPU clock from its process id.
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def machine_seconds() -> float:
+    """Returns the CPU time of all processes and kernel threads since the machine started.
+
+    /proc/stat is used only if there is no exact sum, because its times are samples at clock ticks.
+    """
+    return int(CPU_USAGE.read_text()) / 1e9 if CPU_USAGE.exists() else sum(cpus_busy().values())
+
+
+def kernel_threads() -> dict[int, float] | None:
+    """Returns the CPU time of each kernel thread by its id, or None if they are not visible."""
+    if not (KERNEL / "children").exists() or (KERNEL / "comm").read_text() != "kthreadd\n":
+        return None
+    found = {}
+    for pid in map(int, (KERNEL / "children").read_text().split()):
+        with contextlib.suppress(OSError):  # the thread may have ended
+            found[pid] = cpu_seconds(pid)
+    return found
+
+
+def seconds_between(before: dict[int, float], after: dict[int, float]) -> float:
+    """Returns the CPU time between two results of `kernel_threads`. The kernel ends its workers only
+    after minutes without work, so those that have ended are left out.
+    """
+    return sum(seconds - before.get(pid, 0) for pid, seconds in after.items())
 
 
 def memory_bytes(pid: int, field: str = "VmRSS") -> int:
@@ -59,9 +89,18 @@ def read_bytes(pid: int) -> int:
     """Returns the bytes that the process has read so far from files and connections, or 0 if it has
     ended.
     """
+    return _io(pid, "rchar")
+
+
+def stored_bytes(pid: int) -> int:
+    """Returns the bytes that the process has written so far to disks or to their page cache."""
+    return _io(pid, "write_bytes")
+
+
+def _io(pid: int, field: str) -> int:
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
         for line in pathlib.Path(f"/proc/{pid}/io").read_text().splitlines():
-            if line.startswith("rchar:"):
+            if line.startswith(f"{field}:"):
                 return int(line.split()[1])
     return 0
 
@@ -112,21 +151,22 @@ def difference(begin: Look, end: Look, load_cpus: set[int]) -> dict[str, float]:
     where = load_cpus or set(end.busy)
     return {
         "seconds": round(seconds, 3),
-        "cpu_seconds": round(end.cpu_seconds - begin.cpu_seconds, 3),
+        "cpu_seconds": round(end.cpu_seconds - begin.cpu_seconds, 4),
         **of_threads(""),
         **({"shard_cpu_seconds": round(grown("cpu_seconds", shards), 3), **of_threads("shard_", shards)} if shards else {}),
         "load_busy": round(sum(end.busy[cpu] - begin.busy[cpu] for cpu in where) / seconds / len(where), 3),
-        "machine_cpu_seconds": round(sum(end.busy[cpu] - begin.busy[cpu] for cpu in end.busy), 3),
     }
 
 
 def counters(admin: str) -> dict[str, float]:
-    """Returns the counters in /metrics of an Ailurus broker, each summed over its samples."""
+    """Returns the counters in /metrics of an Ailurus broker, each summed over its samples, without
+    those of `TIMED_LANES`.
+    """
     sums: dict[str, float] = {}
     with urllib.request.urlopen(f"http://{admin}/metrics", timeout=10) as answer:
         for line in answer.read().decode().splitlines():
             name = line.partition(" ")[0].partition("{")[0]
-            if name.endswith("_total"):
+            if name.endswith("_total") and not any(lane in line for lane in TIMED_LANES):
                 sums[name] = sums.get(name, 0) + float(line.rpartition(" ")[2])
     return sums
 

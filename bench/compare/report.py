@@ -15,23 +15,28 @@ import typing
 from driver import tools
 
 import goals
-from subjects import TWO_SHARED
+from subjects import ONE_AND_ONE
 from bench import Row
 
 PAGE = tools.ROOT / "docs" / "benchmarks"
-ORDER = {"ailurus": 0, "ailurus-direct": 1, "kafka": 2, "null": 3}
+ORDER = {"ailurus": 0, "ailurus-direct": 1, "kafka": 2, "krabka": 3, "null": 4}
 
-HEAD = """# Comparison with Apache Kafka and the null broker
+HEAD = """# Comparison with Apache Kafka, Krabka and the null broker
 
 This page is written by `cargo xtask bench`. [bench/README.md](../../bench/README.md) describes the
-workloads. Ailurus, Apache Kafka (KRaft, its published jars, the flags of its own scripts) and the
-*null broker* take turns on one machine with the same clients. The null broker receives batches,
-checks their CRC, writes them to one preallocated file, and serves fetches from memory. It shows the
-limit of this machine.
+workloads. Ailurus, Apache Kafka (KRaft, its published jars, the flags of its own scripts), Krabka
+and the *null broker* take turns on one machine with the same clients. The null broker receives
+batches, checks their CRC, writes them to one preallocated file, and serves fetches from memory. It
+shows the limit of this machine.
 
 Figures are medians of the repeats, with the smallest and the largest in brackets. In class **D**,
 records are flushed before they are acknowledged. In class **R**, they are acknowledged from memory.
-The classes are never compared with each other.
+A goal compares subjects of the same class unless it says otherwise. The *best peer* is the better
+of Kafka and Krabka in the same run. Krabka is measured only in class R.
+
+*Broker* or *process* CPU is the CPU time of the brokers' processes. *Machine* is all CPU time, until
+the kernel has written the page cache back. *Machine without load* is that time without the load
+generators and other programs: that of the brokers and of the kernel's threads.
 """
 
 
@@ -83,8 +88,8 @@ def save(folder: pathlib.Path, workload: typing.Any, rows: list[Row], facts: dic
 def facts(options: typing.Any, versions: dict[str, str]) -> dict[str, typing.Any]:
     """Returns the properties of a measurement: machine, time and versions."""
     return {
-        # A binary given with --bin was not built from this tree, and its commit is unknown.
-        "commit": "unknown (--bin)" if options.bin else _commit(),
+        # A binary given with --bin was not built from this tree, so only the user knows its commit.
+        "commit": (options.commit or "unknown (--bin)") if options.bin else _commit(),
         "date": datetime.datetime.now(datetime.UTC).strftime("%F %H:%M UTC"),
         "machine": machine(),
         "versions": versions,
@@ -115,7 +120,9 @@ def write(folder: pathlib.Path, workloads: list[typing.Any]) -> list[goals.Goal]
         text.append("Nothing has been measured yet.\n")
     if any(data["quick"] for data in saved.values()):
         text.append("**Quick run: it only shows that the benchmark works.**\n")
-    all_goals = [goal for name, data in saved.items() for goal in known[name].goals(data["rows"])]
+    # The goals of cost are listed even if their workload has never run.
+    judged = [workload for name, workload in known.items() if name in saved or getattr(workload, "IS_COST", False)]
+    all_goals = [goal for workload in judged for goal in workload.goals(saved.get(workload.NAME, {}).get("rows", []))]
     if all_goals:
         text += ["## Goals\n", _goal_table(all_goals)]
     for name, data in saved.items():
@@ -163,7 +170,7 @@ def _table(workload: typing.Any, rows: list[Row]) -> str:
     lines.append("")
     if bound:
         failed = ", there or at the step that failed" if any("failed_load_busy" in row for row in rows) else ""
-        unpinned = ", or both cores where it is not pinned," if any(row["setup"] == TWO_SHARED.name for row in rows) else ""
+        unpinned = ", or both cores where it is not pinned," if any(row["setup"] != ONE_AND_ONE.name for row in rows) else ""
         when = f"the load's core{unpinned} was at least {goals.CLIENT_BOUND:.0%} busy{failed}"
         lines.append(f"\\* {goals.CLIENT_BOUND_WORD}: {when}. Such a row compares only CPU per GB. Its other figures decide about a goal only where a bound is sufficient.\n")
     return "\n".join(lines)

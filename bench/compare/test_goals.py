@@ -12,9 +12,16 @@ import unittest
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent.parent / "compat")]
 
+# These tests draw nothing, and must run without matplotlib.
+sys.modules["plots"] = types.ModuleType("plots")
+
+import clients  # noqa: E402
 import goals  # noqa: E402
+import probe  # noqa: E402
 import report  # noqa: E402
+from driver import tools  # noqa: E402
 from goals import Found  # noqa: E402
+from workloads import memory, shared, single_client, small, three_brokers, w1_peers, w8_cost, w9_latency  # noqa: E402
 
 BUSY = {"load_busy": 0.9}
 IDLE = {"load_busy": 0.3}
@@ -84,6 +91,100 @@ class Verdicts(unittest.TestCase):
         self.assertEqual({value: goals.number(value) for value in said}, said)
         self.assertEqual(goals.spread([3, 1, 2]), "2 (1..3)")
         self.assertEqual(goals.spread([3]), "3")
+
+
+def measured(subject: str, klass: str, case: str = "", **numbers: float) -> goals.Row:
+    return {**row(subject, IDLE, **numbers), "class": klass, "case": case}
+
+
+def cpu(subject: str, klass: str, process: float, machine: float | None = None, case: str = "") -> goals.Row:
+    """Returns a row with a CPU time under each of the names that workloads use."""
+    machine = machine or process
+    return measured(subject, klass, case, cpu_s_per_gb=process, cpu_percent=process, without_load_s_per_gb=machine, without_load_percent=machine)
+
+
+def results(workload: types.ModuleType, rows: list[goals.Row], *words: str) -> list[bool | None]:
+    """Returns the results of the goals that have a bound, and all of `words` in their description."""
+    return [goal.reached for goal in workload.goals(rows) if goal.bound != "stated" and all(word in goal.what for word in words)]
+
+
+class GoalsOfCost(unittest.TestCase):
+    def test_each_cpu_goal_is_reached_at_its_bound_and_missed_above(self):
+        both, produced = w8_cost.BOTH, w8_cost.PRODUCED
+        cases = [
+            (w8_cost, "GB, class R, against Krabka", "R", both, ["krabka"], 1),
+            (w8_cost, "class R, against Kafka", "R", both, ["kafka"], 1 / 4),
+            (w8_cost, "produced only", "R", produced, ["krabka"], 1),
+            (w8_cost, "class D, against Kafka", "D", both, ["kafka"], 1 / 5),
+            (w8_cost, "class D, against the null", "D", both, ["null"], 1.25),
+            (w8_cost, "class R, against the null", "R", both, ["null"], 1.25),
+            (shared, "against Kafka", "R", "", ["kafka"], 1 / 2),
+            (small, "CPU", "R", "", ["kafka", "krabka"], 1 / 2),
+            (three_brokers, "class D", "D", "", ["kafka"], 1 / 2),
+            (three_brokers, "class R", "R", "", ["kafka", "krabka"], 1 / 2),
+        ]
+        for workload, words, klass, case, peers, bound in cases:
+            with self.subTest(workload.NAME, words=words):
+                theirs = [cpu(peer, klass, 20, case=case) for peer in peers]
+                for factor, reached in ((1, True), (1.01, False)):
+                    ours = cpu("ailurus", klass, 20 * bound * factor, case=case)
+                    self.assertEqual(results(workload, [ours, *theirs], words), [reached, reached])
+
+    def test_the_process_and_the_machine_are_judged_separately(self):
+        rows = [cpu("ailurus", "R", 1.0, 1.1, w8_cost.PRODUCED), cpu("krabka", "R", 0.9, 1.3, w8_cost.PRODUCED)]
+        self.assertEqual(results(w8_cost, rows, "produced only", "process"), [False])
+        self.assertEqual(results(w8_cost, rows, "produced only", "machine"), [True])
+
+    def test_the_best_peer_may_be_either(self):
+        for kafka, krabka in ((10, 3), (3, 10)):
+            rows = [cpu("ailurus", "R", 2), cpu("kafka", "R", kafka), cpu("krabka", "R", krabka)]
+            self.assertEqual(results(three_brokers, rows, "class R"), [False, False])
+
+    def test_without_krabka_no_goal_against_the_best_peer_is_reached(self):
+        keys = ["cpu_percent", "without_load_percent", *goals.CPU_PER_GB, "e2e_p99_ms", "e2e_p999_ms", "publish_p999_ms", "peak_resident_mib"]
+        values = {"ailurus": 1, "kafka": 100, "null": 1}
+        rows = [measured(name, klass, memory.LOADED, **dict.fromkeys(keys, value)) for name, value in values.items() for klass in "DR"]
+        with_krabka = [*rows, measured("krabka", "R", memory.LOADED, **dict.fromkeys(keys, 100))]
+        for workload in (small, three_brokers, memory, w1_peers):
+            with self.subTest(workload.NAME):
+                self.assertEqual(set(results(workload, rows, "best peer", "class R")), {None})
+                self.assertEqual(set(results(workload, with_krabka, "best peer", "class R")), {True})
+
+    def test_a_peer_with_a_busy_client_may_be_the_best(self):
+        self.assertEqual(goals.best([Found(5, 5, 5), Found(9, 0, 9, True)]), Found(5, 0, 5))
+
+    def test_flushed_latency_may_exceed_the_best_peer_by_one_flush(self):
+        others = [("kafka", "R", 30), ("krabka", "R", 8), ("null", "D", 11), ("null", "R", 7)]
+        for ours, reached in ((12, True), (12.1, False)):
+            rows = [measured(name, klass, publish_p999_ms=value, e2e_p999_ms=value) for name, klass, value in [*others, ("ailurus", "D", ours)]]
+            self.assertEqual(results(w1_peers, rows), [reached, reached])
+
+    def test_latency_with_many_partitions(self):
+        for many, reached in ((6, True), (6.1, False)):
+            rows = [measured("ailurus", "D", "10 partitions", publish_p99_ms=4), measured("ailurus", "D", "10,000 partitions", publish_p99_ms=many)]
+            self.assertEqual(results(w9_latency, rows), [reached])
+
+    def test_memory_returns_to_the_idle_figure(self):
+        for rested, reached in ((25, True), (26, False)):
+            rows = [measured("ailurus", "R", memory.RESTED, idle_resident_mib=20, rested_resident_mib=rested)]
+            self.assertEqual(results(memory, rows, "idle"), [reached])
+
+    def test_a_page_without_data_lists_the_goals_as_not_measured(self):
+        workloads = [w8_cost, small, three_brokers, memory, shared, w1_peers, w9_latency, single_client]
+        with tempfile.TemporaryDirectory() as folder:
+            found = report.write(pathlib.Path(folder), workloads)
+        self.assertGreater(len(found), len(workloads))
+        self.assertEqual({(goal.measured, goal.reached) for goal in found}, {("not measured", None)})
+
+
+class Counting(unittest.TestCase):
+    def test_kernel_threads_may_begin_and_end_within_a_window(self):
+        self.assertEqual(probe.seconds_between({3: 10, 4: 50}, {3: 11, 5: 2}), 3)
+
+    def test_records_that_were_not_delivered_fail_a_measurement(self):
+        summary = "% 10 messages produced (10240 bytes), {} delivered (offset 9, {} failed) in 1500ms: 6 msgs/s"
+        self.assertEqual(clients.performance_counts([summary.format(10, 0)]), {"records": 10, "bytes": 10240, "seconds": 1.5})
+        self.assertRaises(tools.Failed, clients.performance_counts, [summary.format(0, 10)])
 
 
 class Keeping(unittest.TestCase):

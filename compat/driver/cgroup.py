@@ -47,6 +47,13 @@ class Group:
         except FileNotFoundError:
             return 0  # older kernels with cgroups version 2 have no memory.peak
 
+    def cache_bytes(self) -> int:
+        """Returns the current size of the group's page cache."""
+        return int(self._stat()["cache" if self.version == 1 else "file"])
+
+    def _stat(self) -> dict[str, str]:
+        return dict(line.split() for line in (self.path / "memory.stat").read_text().splitlines())
+
     def killed(self) -> int:
         """Returns how many processes of the group the kernel has killed because the group was out of memory."""
         name = "memory.oom_control" if self.version == 1 else "memory.events"
@@ -56,7 +63,7 @@ class Group:
     def figures(self) -> str:
         """Returns one line with the group's memory in MiB, by kind."""
         kinds = ("rss", "cache", "mapped_file") if self.version == 1 else ("anon", "file", "kernel", "sock")
-        stat = dict(line.split() for line in (self.path / "memory.stat").read_text().splitlines())
+        stat = self._stat()
         limit = int((self.path / ("memory.limit_in_bytes" if self.version == 1 else "memory.max")).read_text())
         now = ", ".join(f"{kind} {int(stat.get(kind, 0)) >> 20}" for kind in kinds)
         return f"limit {limit >> 20} MiB, peak {self.peak_bytes() >> 20}; now {now}; killed for memory: {self.killed()}"

@@ -61,13 +61,13 @@ def _settings(suite: typing.Any, id: int) -> dict[str, str]:
     return suite.settings | ({"broker.rack": f"RACK{id}"} if getattr(suite, "has_racks", False) else {})
 
 
-def of_ailurus(program: pathlib.Path, suite: typing.Any, hosts: list[str], shards: int, out: typing.TextIO) -> Cluster:
+def of_ailurus(program: pathlib.Path, suite: typing.Any, hosts: list[str], shards: int, out: typing.TextIO, kind: type[brokers.Ailurus] = brokers.Ailurus) -> Cluster:
     """Returns one Ailurus broker for each of `hosts`, all with the same seeds."""
     seeds = [f"{host}:{brokers.free_port()}" for host in hosts]
     members = []
     for id, (host, seed) in enumerate(zip(hosts, seeds), 1):
         own = {"node.id": str(id), "cluster.listener": seed, "cluster.seeds": ",".join(seeds)}
-        member = brokers.Ailurus(program, Wish(f"{suite.name}-{id}", _settings(suite, id) | own), shards, out)
+        member = kind(program, Wish(f"{suite.name}-{id}", _settings(suite, id) | own), shards, out)
         member.address = f"{host}:{member.port}"
         members.append(member)
     return Cluster(members)
@@ -81,12 +81,12 @@ def add_ailurus(cluster: Cluster, name: str, out: typing.TextIO) -> int:
     return id
 
 
-def of_kafka(suite: typing.Any, count: int, out: typing.TextIO) -> Cluster:
+def of_kafka(suite: typing.Any, count: int, out: typing.TextIO, kind: type[brokers.Kafka] = brokers.Kafka) -> Cluster:
     """Returns brokers of Apache Kafka, each of which is a controller, too."""
     controllers = {id: f"127.0.0.1:{brokers.free_port()}" for id in range(1, count + 1)}
     factors = dict.fromkeys(["default.replication.factor", "offsets.topic.replication.factor"], str(min(count, 3)))
     wishes = {id: Wish(f"{suite.name}-{id}", factors | _settings(suite, id)) for id in controllers}
-    return Cluster([brokers.Kafka(wish, out, id, controllers) for id, wish in wishes.items()])
+    return Cluster([kind(wish, out, id, controllers) for id, wish in wishes.items()])
 
 
 @contextlib.contextmanager

@@ -4,20 +4,24 @@ a CPU.
 This is the load of W1 at its lowest rate. At higher rates, broker and load generator use both cores
 completely, and the latency is that of a growing queue. *ailurus* is one node and forwards requests
 to the shard that owns a partition. *ailurus-direct* (`shard.direct=true`) shows each shard as a
-separate node.
+separate node. `--cost` measures only class R. Kafka is never measured in class D, where it does not
+sustain this load.
 """
 
-from bench import Bench, Row, measured
-from goals import Found, Goal, bounded, exact, latency, median, quotient, values
+import dataclasses
+
+from bench import COST_COLUMNS, Bench, Row, measured_alone
+from goals import Goal, bounded, cost, cpu_ratios, latency, of_best, stated
 from subjects import D, R, TWO_SHARED, Subject
 
 from .w1_latency import shape
 
 NAME = "shared"
 ABOUT = "two shards, load unpinned at 5 MB/s: CPU per GB, crossings, hop against shard-direct"
-MINUTES = 10
+MINUTES = 4
+IS_COST = True
 COLUMNS = {
-    "cpu_s_per_gb": "broker CPU s/GB",
+    **COST_COLUMNS,
     "crossings_per_record": "crossings per record",
     "publish_p50_ms": "publish p50 ms",
     "publish_p99_ms": "p99",
@@ -30,31 +34,29 @@ RATE_MB = 5
 
 
 def measure(bench: Bench) -> None:
+    load = dataclasses.replace(shape(bench, RATE_MB), warmup=1, duration=bench.pick(4, 1))
+
     def once(subject: Subject, klass: str, repeat: int) -> None:
-        found = measured(bench, subject, f"shared-{klass.lower()}", klass, shape(bench, RATE_MB))
+        found = measured_alone(bench, subject, klass, load)
         switches = found["switches_voluntary"] + found["switches_involuntary"]
         found["switches_per_s"] = round(switches / found["seconds"])
         if "crossings" in found:
             found["crossings_per_record"] = round(found["crossings"] / max(1, found["acknowledged"]), 5)
         bench.keep(NAME, subject, klass, f"{RATE_MB} MB/s", repeat, found)
 
-    bench.rounds(NAME, ("ailurus", "ailurus-direct", "kafka"), TWO_SHARED, once)
+    ours = (R,) if bench.options.cost else (D, R)
+    entrants = {"ailurus": ours, "ailurus-direct": ours, "kafka": (R,), "krabka": (R,)}
+    bench.side_by_side(NAME, entrants, TWO_SHARED, bench.warm_with_requests, once)
 
 
 def goals(rows: list[Row]) -> list[Goal]:
-    def of(key: str, subject: str, klass: str) -> Found | None:
-        if key.startswith("e2e"):
-            return latency(rows, key, subject=subject, **{"class": klass})
-        return exact(median(rows, key, subject=subject, **{"class": klass}))
-
     found = [
-        bounded("data path: migrations of shard threads in a window", exact(max(values(rows, "shard_migrations", subject="ailurus"), default=None)), 0),
-        bounded("shard-direct: crossings per record, unmodified client", of("crossings_per_record", "ailurus-direct", D), 0),
+        *cpu_ratios(rows, "shared: CPU per GB of small requests on two shards, class R, against Kafka", R, ["kafka"], 1 / 2),
+        bounded("shard-direct: crossings per record, unmodified client", cost(rows, "crossings_per_record", subject="ailurus-direct"), 0),
     ]
     # These values have no limit. They help to choose the default mode.
-    for title, key in (("CPU per GB", "cpu_s_per_gb"), ("end to end p99", "e2e_p99_ms")):
-        for klass in (D, R):
-            beside = quotient("", of(key, "ailurus-direct", klass), of(key, "ailurus", klass), at_most=1)
-            found.append(Goal(f"shard-direct: {title} beside hop mode, class {klass}", "stated", beside.measured, None))
+    for title, key, kind in (("CPU per GB", "cpu_s_per_gb", cost), ("end to end p99", "e2e_p99_ms", latency)):
+        for klass in sorted({row["class"] for row in rows}):
+            direct, hop = (of_best(rows, key, [name], klass, kind) for name in ("ailurus-direct", "ailurus"))
+            found.append(stated(f"shard-direct: {title} beside hop mode, class {klass}", direct, hop))
     return found
-

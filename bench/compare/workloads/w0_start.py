@@ -56,13 +56,13 @@ def _broker(bench: Bench, name: str) -> typing.Iterator[tuple[Subject, float]]:
     """Starts a broker without waiting for it. Yields the broker and the time of its start."""
     settings = {**SETTINGS[name], "auto.create.topics.enable": "true"}
     bench.clients.prefix = []
-    with subjects.made(name, D, TWO_SHARED, bench.programs, settings, bench.log) as process:
+    with subjects.made(name, D, TWO_SHARED, bench.programs, settings, bench.log) as [process]:
         subjects.flush_disk()
         began: list[float] = []
         start = process.start
         process.start = lambda: (began.append(time.monotonic()), start())
         process.wait_ready = lambda: None
-        with subjects.running(name, process, TWO_SHARED) as subject:
+        with subjects.running(name, [process], TWO_SHARED) as subject:
             yield subject, began[0]
 
 

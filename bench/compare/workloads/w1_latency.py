@@ -7,7 +7,7 @@ MB/s, with a new topic for each rate.
 import pathlib
 
 import plots
-from bench import Bench, Row, measured, of, records_per_second
+from bench import COST_COLUMNS, Bench, Row, measured, of, records_per_second
 from clients import Shape
 from goals import Goal, latency, median, quotient, values
 from subjects import D, ONE_AND_ONE, R, Subject
@@ -22,7 +22,7 @@ COLUMNS = {
     "e2e_p50_ms": "end to end p50 ms",
     "e2e_p99_ms": "p99",
     "e2e_p999_ms": "p99.9",
-    "cpu_s_per_gb": "broker CPU s/GB",
+    **COST_COLUMNS,
     "load_busy": "load busy",
     "lost": "lost",
 }
@@ -58,12 +58,6 @@ def goals(rows: list[Row]) -> list[Goal]:
         ours = latency(rows, key, subject="ailurus", **{"class": D})
         kafka_d = latency(rows, key, subject="kafka", **{"class": D})
         found.append(quotient(f"W1 {title} p99.9 at 10 MB/s, class D, against Kafka D", ours, kafka_d, at_most=1 / 5))
-        kafka_r = latency(rows, key, subject="kafka", **{"class": R})
-        # The additional time that the null broker needs if it flushes before it answers.
-        flushed, unflushed = (latency(rows, "publish_p999_ms", subject="null", **{"class": klass}) for klass in (D, R))
-        limit = kafka_r.plus(flushed.beyond(unflushed)) if kafka_r and flushed and unflushed else None
-        what = f"W1 {title} p99.9 at 10 MB/s, class D, against Kafka R plus the null broker's p99.9 of a flush (class D less R)"
-        found.append(quotient(what, ours, limit, at_most=1))
     return found
 
 

@@ -9,7 +9,7 @@ Each repeat also measures both brokers at that rate.
 import pathlib
 
 import plots
-from bench import SERIES, Bench, Row, measured, of
+from bench import COST_COLUMNS, SERIES, Bench, Row, measured, of
 from clients import Shape
 from goals import CLIENT_BOUND_WORD, Goal, bounded, client_bound, latency, median, quotient
 from subjects import D, ONE_AND_ONE, Subject
@@ -25,7 +25,7 @@ COLUMNS = {
     "e2e_p999_ms": "p99.9",
     "mb_per_s_in": "MB/s in",
     "lost": "lost",
-    "cpu_s_per_gb": "broker CPU s/GB",
+    **COST_COLUMNS,
     "flushes_per_s": "flushes/s",
     "load_busy": "load busy",
 }

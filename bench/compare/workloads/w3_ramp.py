@@ -14,7 +14,7 @@ the limit, so the result is client-bound.
 import pathlib
 
 import plots
-from bench import Bench, Row, measured, of, records_per_second
+from bench import COST_COLUMNS, Bench, Row, measured, of, records_per_second
 from clients import Shape
 from goals import CLIENT_BOUND, Goal, ratio, throughput, values
 from subjects import D, ONE_AND_ONE, R, Subject
@@ -25,7 +25,7 @@ MINUTES = 40
 COLUMNS = {
     "highest_mb_per_s": "highest MB/s",
     "publish_p99_ms": "publish p99 ms there",
-    "cpu_s_per_gb": "broker CPU s/GB",
+    **COST_COLUMNS,
     "load_busy": "load busy",
     "failed_mb_per_s": "ended at MB/s",
     "failed_load_busy": "load busy there",

@@ -16,7 +16,7 @@ import typing
 
 import clients
 import probe
-from bench import MB, Bench, Row, loaded, measured, records_per_second
+from bench import MB, MEMORY_COLUMNS, Bench, Row, costs, loaded, measured, records_per_second
 from clients import Shape
 from goals import Goal, latency, quotient, ratio, throughput, values
 from subjects import D, ONE_AND_ONE, Subject
@@ -31,9 +31,11 @@ COLUMNS = {
     "drain_mb_per_s": "drain MB/s",
     "drain_s": "drain s",
     "cpu_s_per_gb_moved": "broker CPU s/GB in and out",
+    "without_load_s_per_gb_moved": "machine without load",
+    "machine_s_per_gb_moved": "machine",
     "covered": "share of the window with a reader",
     "load_busy": "load busy",
-    "peak_resident_mib": "peak RSS MiB",
+    **MEMORY_COLUMNS,
 }
 PARTITIONS = 12
 RATE_MB = 10
@@ -89,7 +91,7 @@ def _drained(bench: Bench, subject: Subject, records: int) -> Row:
         "drain_mb_per_s": round(drain.mb_per_s, 1),
         "drain_s": round(drain.end - drain.begin, 1),
         "covered": round(within / (end - begin), 3),
-        "cpu_s_per_gb_moved": round(numbers["cpu_seconds"] / (moved_mb / 1000), 3),
+        **{f"{key}_moved": value for key, value in costs(numbers, moved_mb * MB).items()},
         "said_drain_MB/s": round(drain.mb_per_s),
         "said_covered": f"{within / (end - begin):.0%}",
     }

@@ -1,7 +1,7 @@
 """W5: 20 MB/s over 1, 10 and 50 connections, class D. More connections result in smaller batches.
 """
 
-from bench import Bench, Row, measured, records_per_second
+from bench import COST_COLUMNS, Bench, Row, measured, records_per_second
 from clients import Shape
 from goals import Goal
 from subjects import D, ONE_AND_ONE, Subject
@@ -15,7 +15,7 @@ COLUMNS = {
     "publish_p999_ms": "p99.9",
     "mb_per_s_in": "MB/s in",
     "lost": "lost",
-    "cpu_s_per_gb": "broker CPU s/GB",
+    **COST_COLUMNS,
     "load_busy": "load busy",
 }
 

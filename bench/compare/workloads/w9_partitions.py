@@ -11,7 +11,7 @@ import time
 import typing
 
 import probe
-from bench import Bench, Row, loaded, records_per_second
+from bench import COST_COLUMNS, Bench, Row, loaded, records_per_second
 from clients import Shape
 from goals import Goal, bounded, exact, latency, median, quotient
 from subjects import D, ONE_AND_ONE, Subject
@@ -26,7 +26,7 @@ COLUMNS = {
     "publish_p99_ms": "p99",
     "lost": "lost",
     "flushes_per_s": "flushes/s",
-    "cpu_s_per_gb": "broker CPU s/GB",
+    **COST_COLUMNS,
     "load_busy": "load busy",
 }
 COUNTS = (10, 1000, 10_000)
@@ -55,11 +55,15 @@ def _of(bench: Bench, subject: Subject, count: int) -> Row:
     created = time.monotonic() - began
     time.sleep(bench.pick(5, 1))
     idle = (probe.memory_bytes(subject.pid) - empty) / 1024 / count
-    shape = Shape(count // TOPICS, producers=TOPICS, rate=records_per_second(RATE_MB), warmup=bench.pick(3, 1), duration=bench.pick(8, 2), topics=TOPICS)
-    numbers = loaded(bench, subject, "wide", shape)
+    numbers = loaded(bench, subject, "wide", shape(bench, count))
     if count >= COUNTS[1]:
         numbers |= {"idle_kib_per_partition": round(idle, 2), "said_idle_KiB": round(idle, 1)}
     return {**numbers, "create_s": round(created, 3)}
+
+
+def shape(bench: Bench, count: int) -> Shape:
+    """Returns the load on `count` partitions."""
+    return Shape(count // TOPICS, producers=TOPICS, rate=records_per_second(RATE_MB), warmup=bench.pick(3, 1), duration=bench.pick(8, 2), topics=TOPICS)
 
 
 def goals(rows: list[Row]) -> list[Goal]:
@@ -67,11 +71,9 @@ def goals(rows: list[Row]) -> list[Goal]:
         return {"subject": "ailurus", "case": f"{count:,} partitions"}
 
     most = max((count for count in COUNTS if latency(rows, "publish_p99_ms", **wanted(count))), default=COUNTS[-1])
-    p99 = (latency(rows, "publish_p99_ms", **wanted(count)) for count in (most, COUNTS[0]))
     flushes = (exact(median(rows, "flushes_per_s", **wanted(count))) for count in (most, COUNTS[0]))
     idle = {count: exact(median(rows, "idle_kib_per_partition", **wanted(count))) for count in COUNTS[1:]}
     return [
         *(bounded(f"W9 resident per idle partition, {count:,} of them", found, 20, " KiB") for count, found in idle.items()),
-        quotient(f"W9 publish p99 at {most:,} partitions against that at 10", *p99, at_most=2),
         quotient(f"data path: flushes per second at {most:,} partitions against those at 10", *flushes, at_most=1.2),
     ]

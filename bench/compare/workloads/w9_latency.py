@@ -1,0 +1,35 @@
+"""The publish latency of W9 with 10 and with 10,000 partitions, for Ailurus alone.
+
+Each window has a fresh broker. A second broker that waited for its turn would still be draining
+10,000 logs, and would delay the one with 10 partitions.
+"""
+
+from bench import Bench, Row, loaded
+from goals import Goal, latency, quotient
+from subjects import D, ONE_AND_ONE
+
+from .w9_partitions import COLUMNS, TOPICS, shape  # noqa: F401
+
+NAME = "W9-p99"
+ABOUT = "publish latency with 10 and 10,000 partitions"
+MINUTES = 2
+IS_COST = True
+FEW, MANY = 10, 10_000
+
+
+def measure(bench: Bench) -> None:
+    for repeat, name in bench.turns(["ailurus"] if bench.classes([D]) else []):
+        for count in (MANY, FEW) if repeat % 2 else (FEW, MANY):
+            with bench.attempt(f"{NAME} {_case(count)}"), bench.broker(name, D, ONE_AND_ONE, warm=False) as subject:
+                bench.create(subject, "wide", count // TOPICS, D, count=TOPICS)
+                bench.settle()
+                bench.keep(NAME, subject, D, _case(count), repeat, loaded(bench, subject, "wide", shape(bench, count)))
+
+
+def _case(count: int) -> str:
+    return f"{count:,} partitions"
+
+
+def goals(rows: list[Row]) -> list[Goal]:
+    many, few = (latency(rows, "publish_p99_ms", case=_case(count)) for count in (MANY, FEW))
+    return [quotient("W9 publish p99 at 10,000 partitions against that at 10", many, few, at_most=1.5)]

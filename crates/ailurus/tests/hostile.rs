@@ -600,17 +600,11 @@ fn clients_that_never_read_do_not_block_others() {
     fill(&mut client, "much");
     let neighbours = Neighbours::start(broker.address(), 2);
     let before = broker.resident();
-    let mut readers: Vec<Client> = (0..40).map(|_| Client::connect(broker.address())).collect();
-    for reader in &mut readers {
-        for number in 0..50 {
-            reader.send(FETCH, &fetch("much", from(number % 12)));
-        }
-    }
+    let mut readers: Vec<Client> = (0..40).map(|_| fetch_much(&broker)).collect();
     neighbours.go_on();
     // Clients that send large requests are served too: unread responses do not use the memory for
     // requests.
     let mut others = [client, Client::connect(broker.address()), Client::connect(broker.address())];
-    let connected = (neighbours.count() + readers.len() + others.len()) as u64;
     for round in 0..9 {
         assert_eq!(others[round % 3].produce("much", batch(&[&[1; 900_000]])), ErrorCode::None);
         neighbours.go_on();
@@ -623,9 +617,38 @@ fn clients_that_never_read_do_not_block_others() {
     assert!(grown < 160 << 20, "{grown} bytes more");
     (45..50).for_each(|number| must_be_answer(&mut readers[0], number));
     // Clients that do not read a response that uses memory are disconnected long before the idle
-    // timeout. On a busy machine this may have happened during the rounds.
-    until("the memory for answers is free again", || broker.connections() < connected);
+    // timeout, but only while this memory is short. The slow reader has returned its part, so
+    // further clients take that. On a busy machine, some were disconnected during the rounds.
+    until("the memory for answers is free again", || {
+        if broker.connections() < (neighbours.count() + readers.len() + others.len()) as u64 {
+            return true;
+        }
+        if free_for_answers(&broker) >= ANSWER_BYTES_MAX {
+            let mut reader = fetch_much(&broker);
+            must_be_answer(&mut reader, 0);
+            readers.push(reader);
+        }
+        false
+    });
     neighbours.end();
+}
+
+/// The memory that one response is granted by a broker of these tests.
+const ANSWER_BYTES_MAX: u64 = 256 << 10;
+
+/// Returns the free memory for responses on the shard that has the least.
+fn free_for_answers(broker: &Broker) -> u64 {
+    let metrics = broker.get("/metrics");
+    let lines =
+        metrics.lines().filter(|line| line.starts_with("ailurus_memory_free_bytes") && line.contains("answers"));
+    lines.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap() as u64).min().unwrap()
+}
+
+/// Connects a client that asks for 50 batches of a megabyte each.
+fn fetch_much(broker: &Broker) -> Client {
+    let mut reader = Client::connect(broker.address());
+    (0..50).for_each(|number| reader.send(FETCH, &fetch("much", from(number % 12))));
+    reader
 }
 
 /// Receives the response to the fetch with this number in

@@ -49,6 +49,15 @@ impl Chunk {
         self.capacity - self.filled
     }
 
+    /// Leaves the next `len` bytes unused.
+    ///
+    /// # Panics
+    /// Panics if less than `len` bytes of capacity remain.
+    pub fn skip(&mut self, len: usize) {
+        assert!(len <= self.space(), "{len} more bytes do not fit into the chunk");
+        self.filled += len;
+    }
+
     /// Lets `fill` write the next `len` bytes, and returns them as shared bytes. `fill` must write
     /// all of them, because their previous content is arbitrary.
     ///

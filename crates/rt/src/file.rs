@@ -10,6 +10,7 @@ pub(crate) mod options;
 use crate::blocking::{run_blocking, run_blocking_as};
 use crate::dma::{DmaBuf, PAGE};
 use crate::driver::Driver;
+use crate::parts::Parts;
 use crate::shard::Shard;
 use crate::stats::counters::{Counter, record};
 use bytes::Bytes;
@@ -110,6 +111,32 @@ impl File {
         let (result, buf) = self.timed(class, Kind::Write, move |file| file.write(class, offset, buf)).await;
         count(class, Kind::Write, if result.is_ok() { len } else { 0 });
         (result, buf)
+    }
+
+    /// Writes all of `parts` at `offset`, one after the other, without copying them. Each part
+    /// consists of whole pages of memory.
+    ///
+    /// # Errors
+    /// See [`File::write_at`].
+    ///
+    /// # Panics
+    /// Panics if a part does not begin and end at a page boundary.
+    pub async fn write_pages_at(&self, class: IoClass, offset: u64, parts: Vec<Bytes>) -> io::Result<()> {
+        let is_whole = |part: &Bytes| part.as_ptr().addr().is_multiple_of(PAGE) && part.len().is_multiple_of(PAGE);
+        assert!(parts.iter().all(is_whole), "direct I/O needs whole pages");
+        let len = parts.iter().map(Bytes::len).sum();
+        self.check_aligned(offset, len)?;
+        let write = async move |file: &Inside| {
+            if let Err(error) = file.grow(offset + len as u64) {
+                return (Err(error), ());
+            }
+            let result = file.write_parts(class, offset, Parts::new(parts)).await;
+            file.correct_size(offset + len as u64, result.is_ok());
+            (result, ())
+        };
+        let (result, ()) = self.timed(class, Kind::Write, write).await;
+        count(class, Kind::Write, if result.is_ok() { len } else { 0 });
+        result
     }
 
     /// Writes all of `bytes` at `offset`, one after the other.
@@ -310,18 +337,67 @@ fn count(class: IoClass, kind: Kind, bytes: usize) {
 impl Inside {
     async fn write(&self, class: IoClass, offset: u64, buf: DmaBuf) -> (io::Result<()>, DmaBuf) {
         let end = offset + buf.len() as u64;
-        if let Inside::Real(file) = self
-            && let Err(error) = file.grow(end)
-        {
+        if let Err(error) = self.grow(end) {
             return (Err(error), buf);
         }
         let (result, buf) = self.write_pieces(class, offset, buf).await;
+        self.correct_size(end, result.is_ok());
+        (result, buf)
+    }
+
+    /// See [`Real::grow`].
+    fn grow(&self, end: u64) -> io::Result<()> {
         match self {
-            Inside::Real(file) => file.correct_size(end, result.is_ok()),
+            Inside::Real(file) => file.grow(end),
+            #[cfg(feature = "sim")]
+            Inside::Sim(_) => Ok(()),
+        }
+    }
+
+    /// See [`Real::correct_size`].
+    fn correct_size(&self, end: u64, went_well: bool) {
+        match self {
+            Inside::Real(file) => file.correct_size(end, went_well),
             #[cfg(feature = "sim")]
             Inside::Sim(_) => {}
         }
-        (result, buf)
+    }
+
+    async fn write_parts(&self, class: IoClass, mut offset: u64, mut rest: Parts) -> io::Result<()> {
+        while !rest.is_done() {
+            let _turn = Shard::with(|shard| shard.disk.turn(class)).await;
+            match self.write_vectored(class, offset, rest.first(class.piece_bytes())).await {
+                Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
+                Ok(written) => {
+                    rest.advance(written);
+                    offset += written as u64;
+                }
+                Err(error) if is_retried(&error) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    async fn write_vectored(&self, class: IoClass, offset: u64, parts: Parts) -> io::Result<usize> {
+        match self {
+            Inside::Real(file) if file.driver.is_uring() => {
+                file.driver.submit(op::WriteVectoredAt::new(file.driver.hold(file.fd.clone()), offset, parts)).await.0
+            }
+            Inside::Real(file) => {
+                let fd = file.fd.clone();
+                let write = move || {
+                    let slices: Vec<_> = parts.slices().map(io::IoSlice::new).collect();
+                    rustix::io::pwritev(&*fd, &slices, offset)
+                };
+                Ok(run_blocking_as(class.urgency(), write).await?)
+            }
+            #[cfg(feature = "sim")]
+            Inside::Sim(file) => {
+                let bytes = parts.slices().collect::<Vec<_>>().concat();
+                file.write(offset, &bytes).await.map(|()| bytes.len())
+            }
+        }
     }
 
     async fn write_pieces(&self, class: IoClass, offset: u64, mut buf: DmaBuf) -> (io::Result<()>, DmaBuf) {

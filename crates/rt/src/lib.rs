@@ -35,9 +35,9 @@
 //! - [`time`], [`random`], [`gate`], [`memory`], [`signal`], `supervisor`: clocks and timers,
 //!   random numbers, orderly shutdown of tasks, memory permits, shutdown signals, and messages to
 //!   the service manager.
-//! - [`dma`], `chunk`, [`file`], [`fs`], `disk_queue`, `space`, `blocking`: I/O buffers, shared
-//!   buffers, files, directories, the queue for disk access, the limit of disk space, and the
-//!   thread pool.
+//! - [`dma`], `chunk`, `parts`, [`file`], [`fs`], `disk_queue`, `space`, `blocking`: I/O buffers,
+//!   shared buffers, lists of buffers, files, directories, the queue for disk access, the limit of
+//!   disk space, and the thread pool.
 //! - [`net`]: listeners and connections, with or without TLS.
 //! - [`stats`], `log_limit`, [`fatal`]: metrics, a limit for repeated log lines, and errors that
 //!   end the process.
@@ -66,6 +66,7 @@ pub mod memory;
 pub mod net;
 pub mod outside;
 pub mod owners;
+mod parts;
 pub mod planted;
 pub mod random;
 pub mod rare;

@@ -26,6 +26,9 @@ pub struct StorageConfig {
     /// Initial and maximum size of a chunk of a log's tail in bytes. Both are powers of two and
     /// whole pages.
     pub tail_chunk_bytes: (usize, usize),
+    /// Batches of at least this size in bytes are aligned in the tail, and written from there
+    /// without a copy. Each of them costs up to one block of padding in the journal.
+    pub aligned_bytes_min: usize,
     /// Undrained bytes of one log at which this log is drained.
     pub drain_bytes: u64,
     /// Undrained bytes of all logs of the shard above which [`crate::Storage::until_space`] makes
@@ -73,6 +76,7 @@ impl StorageConfig {
             commit_bytes_max: 16 << 20,
             write_caching_bytes_max: 16 << 20,
             tail_chunk_bytes: (4 << 10, 1 << 20),
+            aligned_bytes_min: 32 << 10,
             drain_bytes: 4 << 20,
             tail_bytes_max: 96 << 20,
             drain_idle: Duration::from_secs(5),
@@ -100,6 +104,7 @@ impl StorageConfig {
             commit_bytes_max: 12 << 10,
             write_caching_bytes_max: 8 << 10,
             tail_chunk_bytes: (4 << 10, 16 << 10),
+            aligned_bytes_min: 2 << 10,
             drain_bytes: 4 << 10,
             tail_bytes_max: 48 << 10,
             drain_idle: Duration::from_millis(50),

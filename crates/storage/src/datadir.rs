@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! ailurus.lock                                 held while a process uses the directory
-//! ailurus.version                              "4"
+//! ailurus.version                              "5"
 //! journal/layout                               number of shards, salt; written before the first journal file
 //! journal/<shard>/<number>.journal             see docs/formats/journal.md
 //! journal.retired/                             journals of another number of shards; no longer needed
@@ -33,7 +33,7 @@ use crate::set_aside::{self, LOCK_FILE};
 
 /// The version of the directory's formats. It rises with each format that earlier versions of the
 /// broker cannot read.
-pub const VERSION: u32 = 4;
+pub const VERSION: u32 = 5;
 
 /// The lock on the data directory. The first shard holds it as long as the process runs.
 pub struct DataDir {

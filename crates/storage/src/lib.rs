@@ -19,6 +19,7 @@
 //! Modules in reading order:
 //! - [`config`], [`entry`], [`position`], [`frontiers`], [`epochs`], `controls`, [`error`],
 //!   `disk_error`, `aborts`: the basic types.
+//! - `pages`: the bytes of a direct write, in which large batches are shared instead of copied.
 //! - [`journal`]: the journal, into which all entries are written first.
 //! - [`recovery`], `cursor`: how the logs are rebuilt from the journal after a restart, and the
 //!   formats that this needs.
@@ -48,6 +49,7 @@ mod journal;
 mod log;
 mod logs;
 mod offline;
+mod pages;
 mod position;
 mod recovery;
 mod relocation;

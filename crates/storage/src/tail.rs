@@ -6,6 +6,9 @@
 //! still used, its entries move to a smaller one. A batch always lies in a single chunk, so that
 //! readers, the segment writer and the batch cache can share it by reference.
 //!
+//! A large batch is *aligned*: it begins at the same place within a page of its chunk as within a
+//! block of its future segment. It is then written to the disk without a further copy.
+//!
 //! Invariant: the entries have no gaps, neither in indexes nor in offsets.
 
 use std::collections::VecDeque;
@@ -15,7 +18,9 @@ use ailurus_record::{BatchHeader, HEADER_LEN};
 use ailurus_rt::Chunk;
 use bytes::Bytes;
 
+use crate::pages::gap_to_align;
 use crate::position::Position;
+use crate::segment::frame::FRAME_HEADER_LEN;
 use crate::segment::{Body, Frame};
 
 /// Estimated memory of an entry in addition to its payload, in bytes: the frame, the handle, and
@@ -44,7 +49,8 @@ pub(crate) struct TailEntry {
     /// The largest timestamp; -1 for control entries and batches without records.
     pub(crate) max_timestamp: i64,
     pub(crate) sequence: u64,
-    /// Unused bytes after this entry in its chunk, because the next entry did not fit.
+    /// Unused bytes of this entry's chunk: before the entry if it is aligned, and after it if the
+    /// next entry did not fit.
     unused: usize,
     /// Cost of this entry and all entries that were before it in the tail, in bytes. Only
     /// differences between entries have a meaning.
@@ -99,7 +105,8 @@ impl Tail {
         Tail { entries: VecDeque::new(), chunk: None, chunk_sizes, cost: 0, unused: 0 }
     }
 
-    /// Appends a copy of a batch, with `header` written over its first bytes. Returns the copy.
+    /// Appends a copy of a batch, with `header` written over its first bytes. Returns the copy. It
+    /// is aligned with `position` in a file, if one is given.
     pub(crate) fn push_batch(
         &mut self,
         sequence: u64,
@@ -107,13 +114,35 @@ impl Tail {
         index: Index,
         header: &BatchHeader,
         bytes: &[u8],
+        position: Option<u64>,
     ) -> Bytes {
+        let gap = position.map_or(0, |position| self.align(bytes.len(), position as usize));
         let bytes = self.chunk(bytes.len()).push(bytes.len(), |place| {
             place[HEADER_LEN..].copy_from_slice(&bytes[HEADER_LEN..]);
             header.write(&mut place[..HEADER_LEN]);
         });
         self.push(sequence, Frame { term, index, body: Body::Batch(bytes.clone()) }, Some(header));
+        self.entries.back_mut().expect("it was just added").unused = gap;
+        self.unused += gap as u64;
         bytes
+    }
+
+    /// Prepares the open chunk for a batch of `len` bytes that is aligned with `position`. Returns
+    /// the number of skipped bytes.
+    fn align(&mut self, len: usize, position: usize) -> usize {
+        let gap_in = |chunk: &Chunk| gap_to_align(chunk.capacity() - chunk.space(), position);
+        if self.chunk.as_ref().is_none_or(|chunk| chunk.space() < gap_in(chunk) + len) {
+            let (needed, most) = (gap_to_align(0, position) + len, self.chunk_sizes.1);
+            // Chunks above the maximum size are not reused, which costs more than a copy.
+            if len <= most && needed > most {
+                return 0;
+            }
+            self.open_chunk(needed);
+        }
+        let chunk = self.chunk.as_mut().expect("it has space");
+        let gap = gap_in(chunk);
+        chunk.skip(gap);
+        gap
     }
 
     /// Appends a copy of a control entry. Returns the copy of its payload.
@@ -168,17 +197,22 @@ impl Tail {
     /// Returns a chunk with space for `len` bytes. Opens a new one if necessary.
     fn chunk(&mut self, len: usize) -> &mut Chunk {
         if self.chunk.as_ref().is_none_or(|chunk| chunk.space() < len) {
-            // The new chunk is about as large as the tail, so that the unused memory stays in
-            // proportion to it.
-            let (least, most) = self.chunk_sizes;
-            if let (Some(chunk), Some(last)) = (&self.chunk, self.entries.back_mut()) {
-                last.unused += chunk.space();
-                self.unused += chunk.space() as u64;
-            }
-            let held = usize::try_from(self.cost).unwrap_or(most).next_power_of_two();
-            self.chunk = Some(Chunk::new(held.clamp(least, most).max(len)));
+            self.open_chunk(len);
         }
         self.chunk.as_mut().expect("made just now")
+    }
+
+    /// Replaces the open chunk by one of at least `len` bytes.
+    fn open_chunk(&mut self, len: usize) {
+        if let (Some(chunk), Some(last)) = (&self.chunk, self.entries.back_mut()) {
+            last.unused += chunk.space();
+            self.unused += chunk.space() as u64;
+        }
+        // The new chunk is about as large as the tail, so that the unused memory stays in
+        // proportion to it.
+        let (least, most) = self.chunk_sizes;
+        let held = usize::try_from(self.cost).unwrap_or(most).next_power_of_two();
+        self.chunk = Some(Chunk::new(held.clamp(least, most).max(len)));
     }
 
     /// Removes the entries from `to` on.
@@ -265,6 +299,12 @@ impl Tail {
             (Some(place), Some(last)) => last.cost_until_end - self.entries[place].cost_until_end,
             _ => self.cost,
         }
+    }
+
+    /// Returns the bytes that the entries after `index` will take in a segment.
+    pub(crate) fn encoded_len_after(&self, index: Index) -> u64 {
+        let count = self.entries.len() - self.entries.partition_point(|entry| entry.last <= index);
+        self.cost_after(index) - count as u64 * (ENTRY_OVERHEAD - FRAME_HEADER_LEN as u64)
     }
 
     /// Returns the memory of the tail in bytes: the entries and the unused parts of their chunks.

@@ -19,7 +19,7 @@ use ailurus_storage::{DataDir, Entry, HardState, Log, LogConfig, LogId, LogStart
 use bytes::Bytes;
 
 /// The current version.
-const VERSION: u32 = 4;
+const VERSION: u32 = 5;
 
 fn config() -> StorageConfig {
     StorageConfig { drain_idle: std::time::Duration::from_secs(3600), ..StorageConfig::tiny("/data") }
@@ -32,8 +32,10 @@ fn id(replica: u64) -> LogId {
 
 fn append(log: &Rc<Log>, term: i32) {
     let mut builder = BatchBuilder::new().at(log.end_offset(), Term(term));
+    // From version 5 on, the batch of term 2 is large, so that the journal has an aligned batch.
+    let key = b"key".repeat(if term == 2 { 400 } else { 1 });
     for record in 0..2 {
-        builder.push(100 + record, Some(b"key"), Some(format!("{} in term {term}", log.end_offset()).as_bytes()), &[]);
+        builder.push(100 + record, Some(&key), Some(format!("{} in term {term}", log.end_offset()).as_bytes()), &[]);
     }
     let bytes = builder.build();
     let header = BatchHeader::parse(&bytes).expect("it was just built");

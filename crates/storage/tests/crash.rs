@@ -334,7 +334,9 @@ async fn check_recovered(logs: &[Rc<Log>], world: &World) {
 fn batch(dice: &mut Dice, base: Offset, term: Term) -> (BatchHeader, Bytes) {
     let mut builder = BatchBuilder::new().at(base, term);
     for _ in 0..1 + dice.below(3) {
-        let value: Vec<u8> = (0..dice.below(900)).map(|_| dice.below(256) as u8).collect();
+        // Some batches have whole pages, which are written without a copy.
+        let most = if dice.below(16) == 0 { 12_000 } else { 900 };
+        let value: Vec<u8> = (0..dice.below(most)).map(|_| dice.below(256) as u8).collect();
         let key = [dice.below(6) as u8];
         builder.push(dice.below(1000) as i64, Some(&key), Some(&value), &[]);
     }

@@ -1,11 +1,12 @@
 //! Connections: a receiving and a sending half, and a handle to end both from another task.
 
 use crate::net::count::Counted;
-use crate::net::frame::{Ahead, Frame, Parts, READ_AHEAD};
+use crate::net::frame::{Ahead, Frame, READ_AHEAD};
 use crate::net::tls::session::Session;
 use crate::net::tls::stream::Stream;
 use crate::net::tls::{TlsError, TlsInfo};
 use crate::net::wire::{Connected, Wire};
+use crate::parts::Parts;
 use crate::shard::Shard;
 use bytes::Bytes;
 use rustls::{ClientConfig, ServerConfig};

@@ -1,9 +1,8 @@
-//! The buffers of a connection: frames that are received, the read-ahead buffer, and the parts of a
-//! message that is sent.
+//! The buffers of a connection: frames that are received, and the read-ahead buffer.
 
 use crate::dma::{DmaBuf, slab};
 use bytes::Bytes;
-use compio::buf::{IoBuf, IoBufMut, IoVectoredBuf, SetLen};
+use compio::buf::{IoBuf, IoBufMut, SetLen};
 use std::mem::MaybeUninit;
 
 /// Size of a connection's read-ahead buffer in bytes. A small request and its length field arrive
@@ -11,8 +10,6 @@ use std::mem::MaybeUninit;
 pub const READ_AHEAD: usize = 512;
 /// Frames up to this size are allocated on the heap. Larger frames use blocks of the shard's slab.
 pub(super) const SMALL_FRAME: usize = 2048;
-/// Maximum number of buffers per send operation: the kernel's IOV_MAX.
-const PARTS_MAX: usize = 1024;
 
 /// A frame of `len` bytes that is being received.
 pub struct Frame {
@@ -158,67 +155,5 @@ pub(crate) fn as_uninit(bytes: &mut [u8]) -> &mut [MaybeUninit<u8>] {
     #[allow(unsafe_code, reason = "see SAFETY")]
     unsafe {
         &mut *(std::ptr::from_mut(bytes) as *mut [MaybeUninit<u8>])
-    }
-}
-
-/// The buffers that are still to be sent.
-pub(super) struct Parts {
-    parts: std::collections::VecDeque<Bytes>,
-}
-
-impl Parts {
-    pub(super) fn new(parts: Vec<Bytes>) -> Self {
-        Parts { parts: parts.into_iter().filter(|part| !part.is_empty()).collect() }
-    }
-
-    pub(super) fn is_done(&self) -> bool {
-        self.parts.is_empty()
-    }
-
-    /// Returns the buffers of the next send operation.
-    pub(super) fn slices(&self) -> impl Iterator<Item = &[u8]> + Clone {
-        self.parts.iter().take(PARTS_MAX).map(|part| &part[..])
-    }
-
-    /// Returns the number of bytes that are still to be sent, or `most` if there are more.
-    pub(super) fn bytes_up_to(&self, most: usize) -> usize {
-        let sum = self.parts.iter().try_fold(0, |sum, part| Some(sum + part.len()).filter(|sum| *sum < most));
-        sum.unwrap_or(most)
-    }
-
-    /// Returns the first `bytes` as one slice. They are copied to `gathered` if they are in several
-    /// parts.
-    pub(super) fn front<'a>(&'a self, bytes: usize, gathered: &'a mut Vec<u8>) -> &'a [u8] {
-        if let Some(whole) = self.parts.front().and_then(|first| first.get(..bytes)) {
-            return whole;
-        }
-        gathered.clear();
-        gathered.reserve(bytes);
-        for part in &self.parts {
-            gathered.extend_from_slice(&part[..part.len().min(bytes - gathered.len())]);
-            if gathered.len() == bytes {
-                break;
-            }
-        }
-        gathered
-    }
-
-    pub(super) fn advance(&mut self, mut sent: usize) {
-        while sent > 0 {
-            let first = self.parts.front_mut().expect("no more is sent than there was");
-            let whole = first.len().min(sent);
-            sent -= whole;
-            if whole == first.len() {
-                self.parts.pop_front();
-            } else {
-                bytes::Buf::advance(first, whole);
-            }
-        }
-    }
-}
-
-impl IoVectoredBuf for Parts {
-    fn iter_slice(&self) -> impl Iterator<Item = &[u8]> {
-        self.slices()
     }
 }

@@ -3,9 +3,9 @@
 
 use crate::driver::{Driver, Held};
 use crate::net::count::Counted;
-use crate::net::frame::Parts;
 use crate::net::kernel;
 use crate::net::tls::session::Session;
+use crate::parts::Parts;
 use crate::shard::Shard;
 #[cfg(feature = "sim")]
 use crate::sim::SimSocket;

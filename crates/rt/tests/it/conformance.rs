@@ -117,6 +117,27 @@ fn more_operations_than_queue_entries_all_complete() {
     }
 }
 
+#[test]
+fn more_parts_than_one_operation_takes_are_all_written() {
+    for config in machines() {
+        let dir = Dir::new(&format!("parts-{}", rung_name(&config)));
+        let path = dir.file("data");
+        rt::run(config, || async move {
+            let options = OpenOptions { direct: true, create: true, write: true, ..OpenOptions::default() };
+            let file = File::open(&path, options).await.expect("opens");
+            for (class, first) in [(IoClass::Produce, 0), (IoClass::Background, 7)] {
+                let part = |number: usize| DmaBuf::from_slice(&vec![number as u8; (1 + number % 3) * 4096]).freeze();
+                let parts: Vec<_> = (first..first + 1100).map(part).collect();
+                let expected = parts.concat();
+                file.write_pages_at(class, 8192, parts).await.expect("written");
+                let (read, buf) = file.read_at(IoClass::Fetch, 8192, DmaBuf::new(expected.len())).await;
+                assert!(read.expect("read") == expected.len() && buf[..] == expected, "{class:?}");
+            }
+        })
+        .expect("the machine runs");
+    }
+}
+
 /// Starts a listener. Each of its connections waits for the client to send a byte, and then echoes
 /// it.
 async fn silent_listener(stop: &Abort) -> (SocketAddr, rt::Task<()>) {

@@ -4,22 +4,24 @@
 //! ```text
 //! file    | head block | commit | commit | ... | older content of the file
 //! commit  | magic | crc | file_seq | number | flushed | oldest | length | flags | then entries, zeros to the block's end
-//! entry   | len | crc32c | kind | owner epoch | replica id | sequence | term | index | payload
+//! entry   | len | crc32c | kind | flags | gap | owner epoch | replica id | sequence | term | index | zeros | payload
 //! ```
 //! The checksum of a commit covers the journal's salt, the header of the commit and the heads of
-//! its entries. Each entry head has a checksum that covers the payload. So every byte is covered,
-//! and bytes that a client sent cannot be mistaken for a commit, because the client does not know
-//! the salt.
+//! its entries. Each entry head has a checksum that covers the payload, or the checksum of an
+//! aligned batch. So every byte is covered, and bytes that a client sent cannot be mistaken for a
+//! commit, because the client does not know the salt.
 
 use ailurus_base::crc::{crc32c, crc32c_append};
 use ailurus_model::{Index, OwnerEpoch, ReplicaId, Term};
+use ailurus_record::crc_ok;
+use ailurus_record::header::CRC_START;
 
 /// Size of a block in bytes. Commits start at multiples of this size, and their length is a
 /// multiple of it. It satisfies the alignment that direct I/O requires on all supported disks.
 pub(crate) const BLOCK: usize = 4096;
 /// The version of the format that is written. Earlier versions can be read. In version 1, a vote
-/// has no replica id.
-pub(crate) const VERSION: u32 = 2;
+/// has no replica id. Before version 3, no batch is aligned.
+pub(crate) const VERSION: u32 = 3;
 pub(crate) const COMMIT_HEAD_LEN: usize = 64;
 pub(crate) const ENTRY_HEAD_LEN: usize = 48;
 
@@ -27,6 +29,8 @@ const FILE_MAGIC: [u8; 8] = *b"AILURUSJ";
 const FILE_HEAD_LEN: usize = 64;
 const COMMIT_MAGIC: u32 = u32::from_le_bytes(*b"ACMT");
 const FLAG_CLEAN: u32 = 1;
+/// The flag of an entry whose payload is an aligned batch; see [`EntryHead::encode_aligned`].
+const FLAG_ALIGNED: u8 = 1;
 
 // Both headers are read and written with one block, and buffers are aligned for direct I/O.
 const _: () = assert!(FILE_HEAD_LEN <= BLOCK && COMMIT_HEAD_LEN + ENTRY_HEAD_LEN <= BLOCK);
@@ -205,15 +209,29 @@ impl EntryHead {
     /// Encodes the head, with the checksum of the head and of the payload. The payload is the
     /// concatenation of the given parts.
     pub(crate) fn encode(&self, payload: &[&[u8]]) -> [u8; ENTRY_HEAD_LEN] {
+        self.encode_with(0, 0, payload)
+    }
+
+    /// Encodes the head of a batch that follows after `gap` zeros. The checksum covers the batch
+    /// only as far as the batch's own checksum does not, so the batch is not read again.
+    pub(crate) fn encode_aligned(&self, gap: usize, batch: &[u8]) -> [u8; ENTRY_HEAD_LEN] {
+        assert!(self.kind == Kind::Batch && gap < BLOCK, "{gap} zeros precede a {:?}", self.kind);
+        debug_assert!(crc_ok(batch), "recovery would take this batch for damage");
+        self.encode_with(FLAG_ALIGNED, gap as u16, &[&batch[..CRC_START]])
+    }
+
+    fn encode_with(&self, flags: u8, gap: u16, covered: &[&[u8]]) -> [u8; ENTRY_HEAD_LEN] {
         let mut head = [0; ENTRY_HEAD_LEN];
         head[0..4].copy_from_slice(&self.len.to_le_bytes());
         head[8] = self.kind as u8;
+        head[9] = flags;
+        head[10..12].copy_from_slice(&gap.to_le_bytes());
         head[12..16].copy_from_slice(&self.owner_epoch.0.to_le_bytes());
         head[16..24].copy_from_slice(&self.replica.0.to_le_bytes());
         head[24..32].copy_from_slice(&self.sequence.to_le_bytes());
         head[32..36].copy_from_slice(&self.term.0.to_le_bytes());
         head[40..48].copy_from_slice(&self.index.0.to_le_bytes());
-        let crc = payload.iter().fold(head_crc(&head), |crc, part| crc32c_append(crc, part));
+        let crc = covered.iter().fold(head_crc(&head), |crc, part| crc32c_append(crc, part));
         head[4..8].copy_from_slice(&crc.to_le_bytes());
         head
     }
@@ -252,13 +270,20 @@ pub(crate) fn decode_entries(mut rest: &[u8], mut visit_head: impl FnMut(&[u8]))
     while !rest.is_empty() {
         let raw = rest.get(..ENTRY_HEAD_LEN)?;
         let entry = EntryHead::decode(raw)?;
-        let payload = rest.get(ENTRY_HEAD_LEN..ENTRY_HEAD_LEN + entry.len as usize)?;
-        if crc32c_append(head_crc(raw), payload) != u32_at(raw, 4) {
+        let gap = usize::from(u16::from_le_bytes([raw[10], raw[11]]));
+        let (zeros, after) = rest[ENTRY_HEAD_LEN..].split_at_checked(gap)?;
+        let (payload, after) = after.split_at_checked(entry.len as usize)?;
+        let covered = match raw[9] {
+            0 => payload,
+            FLAG_ALIGNED if crc_ok(payload) => &payload[..CRC_START],
+            _ => return None,
+        };
+        if crc32c_append(head_crc(raw), covered) != u32_at(raw, 4) || zeros.iter().any(|byte| *byte != 0) {
             return None;
         }
         visit_head(raw);
         entries.push((entry, payload));
-        rest = &rest[ENTRY_HEAD_LEN + payload.len()..];
+        rest = after;
     }
     Some(entries)
 }
@@ -275,10 +300,16 @@ pub(crate) fn u64_at(bytes: &[u8], at: usize) -> u64 {
 mod tests {
     use super::*;
 
+    fn batch() -> bytes::Bytes {
+        let mut builder = ailurus_record::BatchBuilder::new();
+        builder.push(100, None, Some(b"aligned"), &[]);
+        builder.build()
+    }
+
     fn commit(salt: u64) -> Vec<u8> {
         let mut bytes = vec![0; COMMIT_HEAD_LEN];
         let mut crc = start_crc(salt);
-        for (sequence, payload) in [(1, &b"abc"[..]), (2, b""), (3, &[7; 100])] {
+        for (sequence, payload) in [(1, &b"abc"[..]), (2, b""), (3, &batch()), (4, &[7; 100])] {
             let entry = EntryHead {
                 len: payload.len() as u32,
                 kind: Kind::Batch,
@@ -288,9 +319,11 @@ mod tests {
                 term: Term(2),
                 index: Index(9),
             };
-            let head = entry.encode(&[payload]);
+            let gap = if sequence == 3 { 5 } else { 0 };
+            let head = if gap > 0 { entry.encode_aligned(gap, payload) } else { entry.encode(&[payload]) };
             crc = crc32c_append(crc, &head);
             bytes.extend_from_slice(&head);
+            bytes.resize(bytes.len() + gap, 0);
             bytes.extend_from_slice(payload);
         }
         let length = (bytes.len() - COMMIT_HEAD_LEN) as u32;
@@ -309,8 +342,8 @@ mod tests {
         let head = CommitHead::peek(&bytes).expect("it begins as a commit does");
         assert_eq!((head.file_seq, head.number, head.flushed, head.oldest, head.clean), (4, 17, 16, 2, false));
         let entries = check(&head, &bytes, 3).expect("it is sound");
-        assert_eq!(entries.iter().map(|(head, _)| head.sequence).collect::<Vec<_>>(), [1, 2, 3]);
-        assert_eq!(entries[0].1, b"abc");
+        assert_eq!(entries.iter().map(|(head, _)| head.sequence).collect::<Vec<_>>(), [1, 2, 3, 4]);
+        assert_eq!((entries[0].1, entries[2].1), (&b"abc"[..], &batch()[..]));
     }
 
     #[test]

@@ -1,22 +1,26 @@
-//! A commit that collects entries. They are copied directly into the aligned blocks that will be
-//! written.
+//! A commit that collects entries, as the blocks that will be written.
 
 use std::rc::Rc;
 
 use ailurus_base::crc::crc32c_append;
-use ailurus_rt::{DmaBuf, Instant};
+use ailurus_rt::Instant;
+use bytes::Bytes;
 
 use super::format::{BLOCK, COMMIT_HEAD_LEN, CommitHead, ENTRY_HEAD_LEN, EntryHead, start_crc};
 use super::journaled_log::{JournaledLog, Mark};
+use crate::pages::{Pages, gap_to_align};
 
-/// Maximum size of a commit's buffer in bytes. A larger commit uses several buffers, which are
-/// written in parallel and flushed once.
-const BUFFER_BYTES_MAX: usize = 1 << 20;
-/// Minimum size of a commit's first buffer in bytes.
-const BUFFER_BYTES_MIN: usize = 8 << 10;
-// Every buffer but the last is full and is written as whole blocks.
-const _: () = assert!(BUFFER_BYTES_MIN.is_multiple_of(BLOCK) && BUFFER_BYTES_MAX.is_multiple_of(BLOCK));
-const _: () = assert!(BUFFER_BYTES_MIN <= BUFFER_BYTES_MAX);
+// A block of the journal is written from one page of memory.
+const _: () = assert!(BLOCK == ailurus_rt::dma::PAGE);
+
+/// The payload of an entry.
+#[derive(Clone, Copy)]
+pub(crate) enum Payload<'a> {
+    /// The concatenation of these parts, which are copied.
+    Copied(&'a [&'a [u8]]),
+    /// A large batch in a tail, whose checksum is right. It is written from there.
+    Shared(&'a Bytes),
+}
 
 /// The latest time at which the write of an entry must begin.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -32,7 +36,7 @@ pub(crate) struct Gathering {
     pub(crate) number: u64,
     /// The earliest time at which one of the entries is due.
     pub(crate) due: Due,
-    buffers: Vec<DmaBuf>,
+    pages: Pages,
     heads_crc: u32,
     length: u64,
     members: Vec<(Rc<dyn JournaledLog>, Mark)>,
@@ -41,8 +45,7 @@ pub(crate) struct Gathering {
 /// A complete commit, ready to be written.
 pub(crate) struct Sealed {
     pub(crate) number: u64,
-    /// All buffers except the last are full. The last one ends at a block boundary.
-    pub(crate) buffers: Vec<DmaBuf>,
+    pub(crate) pages: Pages,
     pub(crate) members: Vec<(Rc<dyn JournaledLog>, Mark)>,
     /// Size of the commit in the file, in bytes.
     pub(crate) size: u64,
@@ -51,7 +54,7 @@ pub(crate) struct Sealed {
 impl Gathering {
     /// Creates an empty commit.
     pub(crate) fn new(number: u64, salt: u64, due: Due) -> Self {
-        Gathering { number, due, buffers: Vec::new(), heads_crc: start_crc(salt), length: 0, members: Vec::new() }
+        Gathering { number, due, pages: Pages::default(), heads_crc: start_crc(salt), length: 0, members: Vec::new() }
     }
 
     /// Returns the size of the entries so far, in bytes.
@@ -64,21 +67,43 @@ impl Gathering {
         (COMMIT_HEAD_LEN as u64 + self.length).next_multiple_of(BLOCK as u64)
     }
 
-    /// Adds an entry. Its payload is the concatenation of the given parts, which are copied.
-    pub(crate) fn push(&mut self, head: &EntryHead, payload: &[&[u8]]) {
-        if self.buffers.is_empty() {
-            self.put(&[0; COMMIT_HEAD_LEN], ENTRY_HEAD_LEN + head.len as usize);
+    /// Adds an entry.
+    pub(crate) fn push(&mut self, head: &EntryHead, payload: Payload<'_>) {
+        let before = self.pages.len().max(COMMIT_HEAD_LEN);
+        let gap = match payload {
+            Payload::Copied(parts) => {
+                let mut follows = head.len as usize;
+                self.put_head(&head.encode(parts), follows);
+                for part in parts {
+                    follows -= part.len();
+                    self.pages.copy(part, follows);
+                }
+                0
+            }
+            Payload::Shared(batch) => {
+                let gap = gap_to_align(before + ENTRY_HEAD_LEN, batch.as_ptr().addr());
+                self.put_head(&head.encode_aligned(gap, batch), gap);
+                self.pages.copy(&[0; BLOCK][..gap], 0);
+                self.pages.share(batch);
+                gap
+            }
+        };
+        let added = self.pages.len() - before;
+        assert_eq!(added, ENTRY_HEAD_LEN + gap + head.len as usize, "a payload has the length in its head");
+        self.length += added as u64;
+    }
+
+    /// Adds the head of an entry, after which `follows` bytes are copied.
+    fn put_head(&mut self, raw: &[u8; ENTRY_HEAD_LEN], follows: usize) {
+        self.reserve_commit_head(ENTRY_HEAD_LEN + follows);
+        self.heads_crc = crc32c_append(self.heads_crc, raw);
+        self.pages.copy(raw, follows);
+    }
+
+    fn reserve_commit_head(&mut self, follows: usize) {
+        if self.pages.len() == 0 {
+            self.pages.copy(&[0; COMMIT_HEAD_LEN], follows);
         }
-        let raw = head.encode(payload);
-        self.heads_crc = crc32c_append(self.heads_crc, &raw);
-        self.put(&raw, head.len as usize);
-        let mut follows = head.len as usize;
-        for part in payload {
-            follows -= part.len();
-            self.put(part, follows);
-        }
-        assert_eq!(follows, 0, "the parts of a payload make up its length");
-        self.length += (ENTRY_HEAD_LEN + head.len as usize) as u64;
     }
 
     /// Records the progress of `log` that this commit brings. A log has one mark in a commit,
@@ -93,38 +118,13 @@ impl Gathering {
         }
     }
 
-    /// Completes the commit: writes its header and fills the last block with zeros.
+    /// Completes the commit by writing its header.
     pub(crate) fn seal(mut self, file_seq: u64, flushed: u64, oldest: u64, clean: bool) -> Sealed {
-        if self.buffers.is_empty() {
-            self.put(&[0; COMMIT_HEAD_LEN], 0);
-        }
+        self.reserve_commit_head(0);
         let length = u32::try_from(self.length).expect("a commit is far below 4 GiB");
         let head = CommitHead { file_seq, number: self.number, flushed, oldest, length, clean };
-        head.encode(self.heads_crc, &mut self.buffers[0]);
-        let last = self.buffers.last_mut().expect("there is at least the header");
-        last.set_len(last.len().next_multiple_of(BLOCK));
-        Sealed { number: self.number, size: head.size(), buffers: self.buffers, members: self.members }
-    }
-
-    fn put(&mut self, mut bytes: &[u8], follows: usize) {
-        while !bytes.is_empty() {
-            let space = self.buffers.last().map_or(0, |buffer| buffer.capacity() - buffer.len());
-            if space == 0 {
-                self.add_buffer(bytes.len() + follows);
-                continue;
-            }
-            let (now, rest) = bytes.split_at(space.min(bytes.len()));
-            self.buffers.last_mut().expect("it has space").extend_from_slice(now);
-            bytes = rest;
-        }
-    }
-
-    /// Adds a buffer as large as all existing ones together, so that small commits use little
-    /// memory and large ones have few buffers.
-    fn add_buffer(&mut self, needed: usize) {
-        let held: usize = self.buffers.iter().map(|buffer| buffer.capacity()).sum();
-        let size = needed.max(held).next_power_of_two().clamp(BUFFER_BYTES_MIN, BUFFER_BYTES_MAX);
-        self.buffers.push(DmaBuf::new(size));
+        head.encode(self.heads_crc, self.pages.front_mut());
+        Sealed { number: self.number, size: head.size(), pages: self.pages, members: self.members }
     }
 }
 

@@ -31,13 +31,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, Watch};
-use ailurus_rt::{self as rt, DmaBuf, File, IoClass};
+use ailurus_rt::{self as rt, DmaBuf, IoClass};
 
 use crate::config::StorageConfig;
 use crate::disk_error::{disk_failed, is_full, is_out_of_handles};
 use files::{JournalFile, JournalFiles, create_file};
 use format::{BLOCK, EntryHead, FileHead, VERSION};
-use gather::{Due, Gathering, Sealed};
+use gather::{Due, Gathering, Payload, Sealed};
 use journaled_log::{JournaledLog, Mark};
 
 /// Time between two attempts to create a file when the disk is full.
@@ -139,7 +139,7 @@ impl Journal {
         &self,
         log: &Rc<L>,
         head: &EntryHead,
-        payload: &[&[u8]],
+        payload: Payload<'_>,
         mark: Mark,
         due: Due,
     ) {
@@ -425,9 +425,9 @@ impl Journal {
             return;
         }
         let (sealed, file_seq) = self.seal(commit, clean);
-        let Sealed { number, buffers, members, size } = sealed;
+        let Sealed { number, pages, members, size } = sealed;
         let (file, at) = self.files.borrow_mut().claim(size);
-        write(&file, at, buffers).await.unwrap_or_else(|error| self.fail("write", &error));
+        pages.write(&file, IoClass::Produce, at).await.unwrap_or_else(|error| self.fail("write", &error));
         for (log, mark) in &members {
             log.on_written(mark);
         }
@@ -583,22 +583,4 @@ impl Journal {
         change(&mut stats);
         self.stats.set(stats);
     }
-}
-
-/// Writes the buffers to adjacent positions of the file, beginning at `at`. The writes run in
-/// parallel.
-async fn write(file: &File, mut at: u64, mut buffers: Vec<DmaBuf>) -> io::Result<()> {
-    let last = buffers.pop().expect("a commit has at least one block");
-    let mut others = Vec::new();
-    for buffer in buffers {
-        let (file, place) = (file.clone(), at);
-        at += buffer.len() as u64;
-        let write = async move { file.write_at(IoClass::Produce, place, buffer).await.0 };
-        others.push(rt::spawn(rt::TaskClass::Raft, write));
-    }
-    let written = file.write_at(IoClass::Produce, at, last).await.0;
-    for other in others {
-        other.await?;
-    }
-    written
 }

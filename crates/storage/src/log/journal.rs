@@ -4,11 +4,12 @@
 use std::rc::Rc;
 
 use ailurus_model::{Index, Term};
+use bytes::Bytes;
 
 use super::Log;
 use crate::entry::Ticket;
 use crate::journal::format::{EntryHead, Kind};
-use crate::journal::gather::Due;
+use crate::journal::gather::{Due, Payload};
 use crate::journal::journaled_log::{CommitSlot, JournaledLog, Mark};
 use crate::recovery::payload::with_payload;
 use crate::segment::SegmentCheckpoint;
@@ -35,8 +36,16 @@ impl Log {
             return Ticket::NEVER;
         }
         let head = self.head(self.next_sequence(), kind, term, index, payload);
-        self.journal_as(&head, payload, None, due);
+        self.journal_as(&head, Payload::Copied(payload), None, due);
         Ticket(head.sequence)
+    }
+
+    /// Like [`Log::journal_by`], for a batch that was just added to the tail.
+    pub(super) fn journal_batch(self: &Rc<Self>, due: Due, term: Term, index: Index, batch: &Bytes) {
+        let parts = [&batch[..]];
+        let head = self.head(self.next_sequence(), Kind::Batch, term, index, &parts);
+        let payload = if self.is_aligned(batch) { Payload::Shared(batch) } else { Payload::Copied(&parts) };
+        self.journal_as(&head, payload, None, due);
     }
 
     /// Returns the sequence number for the next entry of this log.
@@ -65,7 +74,7 @@ impl Log {
     pub(super) fn journal_as(
         self: &Rc<Self>,
         head: &EntryHead,
-        payload: &[&[u8]],
+        payload: Payload<'_>,
         carried: Option<(u64, Index)>,
         due: Due,
     ) {
@@ -122,7 +131,7 @@ impl Log {
         let frame = &entry.frame;
         with_payload(frame, |kind, payload| {
             let head = self.head(entry.sequence, kind, frame.term, frame.index, payload);
-            self.journal_as(&head, payload, carried, Due::Now);
+            self.journal_as(&head, Payload::Copied(payload), carried, Due::Now);
         });
     }
 

@@ -17,7 +17,7 @@ use super::state::Life;
 use crate::aborts::{AbortIndex, Decided};
 use crate::epochs::EpochTable;
 use crate::journal::format::Kind;
-use crate::journal::gather::Due;
+use crate::journal::gather::{Due, Payload};
 use crate::position::Position;
 use crate::recovery::checkpoint::{Checkpoint, CheckpointFile, encode_names};
 use crate::recovery::collect::Found;
@@ -362,7 +362,7 @@ impl Log {
     fn say_end(self: &Rc<Self>, kind: Kind) {
         let names = encode_names(self.id.topic);
         let head = self.head(self.next_sequence(), kind, self.last_term(), Index::ZERO, &[&names]);
-        self.journal_as(&head, &[&names], None, Due::Now);
+        self.journal_as(&head, Payload::Copied(&[&names]), None, Due::Now);
     }
 
     /// Returns the position before which all entries were drained and removed from the tail.

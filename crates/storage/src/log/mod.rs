@@ -47,12 +47,12 @@ use crate::aborts::Decided;
 use crate::config::{LogConfig, WriteCaching};
 use crate::entry::{Entry, HardState, LogId, Ticket, encode_vote};
 use crate::frontiers::Frontiers;
-use crate::journal::format::{ENTRY_HEAD_LEN, Kind};
+use crate::journal::format::{BLOCK, ENTRY_HEAD_LEN, Kind};
 use crate::journal::gather::Due;
 use crate::journal::journaled_log::CommitSlot;
 use crate::position::LogStart;
 use crate::recovery::collect::Found;
-use crate::segment::frame::{CONTROL_BYTES_MAX, PAYLOAD_BYTES_MAX};
+use crate::segment::frame::{CONTROL_BYTES_MAX, FRAME_HEADER_LEN, PAYLOAD_BYTES_MAX};
 use crate::segment::{SegmentCheckpoint, SegmentSet};
 use crate::shared::Shared;
 use state::{Life, State};
@@ -160,7 +160,8 @@ impl Log {
         config.write_caching.filter(|_| !config.internal)
     }
 
-    /// Appends one entry to the log: to the tail and to the shard's next commit. Never waits.
+    /// Appends one entry to the log: to the tail and to the shard's next commit. Never waits. The
+    /// caller must have verified the checksum of a batch, because the journal relies on it.
     ///
     /// Returns the last index of the entry. The entry is durable when [`Frontiers::durable`] has
     /// reached this index and `truncations` is unchanged. Consumers may read it when
@@ -199,7 +200,7 @@ impl Log {
         let (kind, index, payload, offset) = self.push(term, entry);
         match (offset, self.write_caching().filter(|_| !is_awaited)) {
             (Some(offset), _) => _ = self.journal(kind, term, index, &[&offset.0.to_le_bytes(), &payload]),
-            (None, None) => _ = self.journal(kind, term, index, &[&payload]),
+            (None, None) => self.journal_batch(Due::Now, term, index, &payload),
             (None, Some(caching)) => self.journal_cached(&caching, term, index, &payload),
         }
         Ok(self.state.borrow().frontiers.appended)
@@ -207,16 +208,17 @@ impl Log {
 
     /// Adds a batch that was just pushed to a commit that is not flushed at once, if the limits of
     /// write caching allow it. Otherwise the batch waits for its flush like any other.
-    fn journal_cached(self: &Rc<Self>, caching: &WriteCaching, term: Term, index: Index, payload: &[u8]) {
+    fn journal_cached(self: &Rc<Self>, caching: &WriteCaching, term: Term, index: Index, payload: &Bytes) {
         let (unflushed, due) = {
             let state = self.state.borrow();
             let unflushed = state.frontiers.appended.0 - state.frontiers.durable.0;
             (unflushed.unsigned_abs(), Due::By(state.last_append + caching.flush_after))
         };
-        let bytes = self.shared.journal.unflushed_bytes() + (ENTRY_HEAD_LEN + payload.len()) as u64;
+        let gap_max = if self.is_aligned(payload) { BLOCK } else { 0 };
+        let bytes = self.shared.journal.unflushed_bytes() + (ENTRY_HEAD_LEN + gap_max + payload.len()) as u64;
         let cached = bytes <= self.shared.config.write_caching_bytes_max && unflushed < caching.flush_records;
         let due = if cached { due } else { Due::Now };
-        self.journal_by(due, Kind::Batch, term, index, &[payload]);
+        self.journal_batch(due, term, index, payload);
         if cached {
             self.state.borrow_mut().frontiers.on_cached();
         }
@@ -234,7 +236,8 @@ impl Log {
                 assert_eq!(Offset(header.base_offset), offset, "a batch carries the log's end offset");
                 assert_eq!(header.size_in_bytes(), bytes.len(), "a batch is as long as its header says");
                 state.epochs.on_appended(index, offset, term, false);
-                let payload = state.tail.push_batch(sequence, term, index, &header, &bytes);
+                let position = self.is_aligned(&bytes).then(|| self.next_batch_position(state));
+                let payload = state.tail.push_batch(sequence, term, index, &header, &bytes, position);
                 state.frontiers.on_appended(index.plus(header.offsets_count() - 1));
                 state.end_offset = header.next_offset();
                 (Kind::Batch, index, payload, None)
@@ -255,6 +258,18 @@ impl Log {
             self.shared.wake_drain();
         }
         pushed
+    }
+
+    /// Returns whether `batch` is large enough to be written without a copy.
+    fn is_aligned(&self, batch: &[u8]) -> bool {
+        batch.len() >= self.shared.config.aligned_bytes_min
+    }
+
+    /// Returns the position in its segment file that the next batch will have. This is wrong if the
+    /// growing segment is closed before; the drain then copies the batch.
+    fn next_batch_position(&self, state: &State) -> u64 {
+        let undrained = state.tail.encoded_len_after(self.segments.end().index.plus(-1));
+        self.segments.next_position() + undrained + FRAME_HEADER_LEN as u64
     }
 
     /// Returns whether the log has as many uncommitted entries as it may have.

@@ -5,7 +5,7 @@ use std::path::Path;
 use ailurus_base::sync::Units;
 use ailurus_model::Offset;
 use ailurus_rt::{File, IoClass, fs};
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 
 use super::SegmentError;
 use super::blocks::BlockWriter;
@@ -114,6 +114,12 @@ impl SegmentSet {
         Ok(count)
     }
 
+    /// Returns the position in its file at which the next frame begins, unless the growing segment
+    /// is closed before.
+    pub(crate) fn next_position(&self) -> u64 {
+        self.state.borrow().growing().map_or(FILE_HEADER_LEN as u64, |growing| growing.summary().bytes)
+    }
+
     /// Closes the growing segment if it is due although nothing is appended, and returns whether it
     /// did. A segment is due if it is larger than configured, as old as [`roll_age_ms`], or, in the
     /// log of a coordinator, large compared to the compacted part.
@@ -199,9 +205,18 @@ impl SegmentSet {
         self.grow(&file, &path, position + bytes).await?;
         // The part of the last block before the end does not change.
         self.growing(Growing::begin_write);
-        let mut writer = BlockWriter::new(position, &tail, bytes, self.shard.limits.write_bytes, IoClass::Raft);
+        let limits = &self.shard.limits;
+        let aligned = |frame| Frame::batch_of_at_least(frame, limits.aligned_bytes_min);
+        let shared: usize = frames.iter().filter_map(aligned).map(Bytes::len).sum();
+        let mut writer = BlockWriter::new(position, &tail, bytes - shared as u64, limits.write_bytes, IoClass::Raft);
         for frame in frames {
-            frame.encode(seal, |piece| writer.put(piece));
+            match aligned(frame) {
+                Some(batch) => {
+                    writer.put(&frame.head(seal));
+                    writer.put_shared(batch);
+                }
+                None => frame.encode(seal, |piece| writer.put(piece)),
+            }
             writer.write_full(&file).await.map_err(SegmentError::io("write", &path))?;
         }
         let tail = writer.finish(&file).await.map_err(SegmentError::io("write", &path))?;

@@ -267,7 +267,16 @@ impl Frame {
         put(self.body.bytes());
     }
 
-    fn head(&self, seal: Seal) -> [u8; FRAME_HEADER_LEN] {
+    /// Returns the batch of this frame, if it has at least `bytes` bytes.
+    pub(super) fn batch_of_at_least(&self, bytes: usize) -> Option<&Bytes> {
+        match &self.body {
+            Body::Batch(batch) if batch.len() >= bytes => Some(batch),
+            _ => None,
+        }
+    }
+
+    /// Returns the encoded header of the frame.
+    pub(super) fn head(&self, seal: Seal) -> [u8; FRAME_HEADER_LEN] {
         let kind = match &self.body {
             Body::Batch(_) => FrameKind::Batch,
             Body::Control { .. } => FrameKind::Control,

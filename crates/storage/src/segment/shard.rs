@@ -30,8 +30,10 @@ pub struct SegmentLimits {
     pub grow_bytes: (u64, u64),
     /// Minimum and maximum size of a read in bytes.
     pub read_bytes: (usize, usize),
-    /// Maximum size of a single write in bytes.
+    /// Number of collected bytes at which they are written.
     pub write_bytes: usize,
+    /// See [`StorageConfig::aligned_bytes_min`].
+    pub aligned_bytes_min: usize,
     /// Maximum size of the key maps of compaction in bytes.
     pub compaction_map_bytes: u64,
     /// Maximum size of the indexes of closed segments in memory, in bytes.
@@ -51,6 +53,7 @@ impl SegmentLimits {
             grow_bytes: (64 << 10, 32 << 20),
             read_bytes: (64 << 10, 1 << 20),
             write_bytes: 1 << 20,
+            aligned_bytes_min: config.aligned_bytes_min,
             compaction_map_bytes: config.compaction_map_bytes,
             index_bytes: 4 << 20,
             cache_bytes: config.cache_bytes,
@@ -65,6 +68,7 @@ impl SegmentLimits {
             grow_bytes: (4 << 10, 16 << 10),
             read_bytes: (4 << 10, 16 << 10),
             write_bytes: 8 << 10,
+            aligned_bytes_min: 4 << 10,
             compaction_map_bytes: 512,
             index_bytes: 1 << 10,
             cache_bytes: 16 << 10,

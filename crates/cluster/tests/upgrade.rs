@@ -24,7 +24,7 @@ use ailurus_settings::BrokerSettings;
 use ailurus_storage::StorageConfig;
 
 /// The version of the data directory that this program writes.
-const VERSION: u32 = 4;
+const VERSION: u32 = 5;
 
 const PARTITIONS: i32 = 4;
 const RECORDS: i64 = 40;
@@ -208,7 +208,7 @@ fn directories_of_every_version_are_upgraded_with_all_data() {
         write_corpus();
     }
     // No published program wrote version 2.
-    for version in [1, 3, VERSION] {
+    for version in [1, 3, 4, VERSION] {
         for shards in 1..=3 {
             let mut sim = machine_with(version, shards);
             for life in 0..2 {

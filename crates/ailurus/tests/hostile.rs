@@ -617,9 +617,9 @@ fn clients_that_never_read_do_not_block_others() {
     assert!(grown < 160 << 20, "{grown} bytes more");
     (45..50).for_each(|number| must_be_answer(&mut readers[0], number));
     // Clients that do not read a response that uses memory are disconnected long before the idle
-    // timeout, but only while this memory is short. The slow reader has returned its part, so
-    // further clients take that. On a busy machine, some were disconnected during the rounds.
-    until("the memory for answers is free again", || {
+    // timeout, but only while this memory is short. The slow reader has released its memory, so
+    // new clients are added until memory is short again.
+    until("a client that does not read is disconnected", || {
         if broker.connections() < (neighbours.count() + readers.len() + others.len()) as u64 {
             return true;
         }
@@ -633,7 +633,7 @@ fn clients_that_never_read_do_not_block_others() {
     neighbours.end();
 }
 
-/// The memory that one response is granted by a broker of these tests.
+/// The value of `Admission::answer_bytes_max` for the 32 MiB that each shard has in these tests.
 const ANSWER_BYTES_MAX: u64 = 256 << 10;
 
 /// Returns the free memory for responses on the shard that has the least.

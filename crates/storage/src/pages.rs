@@ -27,10 +27,9 @@ enum Part {
     Shared(Bytes),
 }
 
-/// Returns the distance from `from` to the next position that has the same place within its page as
-/// `like`.
-pub(crate) fn gap_to_align(from: usize, like: usize) -> usize {
-    like.wrapping_sub(from) % PAGE
+/// Returns the padding after which `from` has the same place within a page as `target`.
+pub(crate) fn gap_to_align(from: usize, target: usize) -> usize {
+    target.wrapping_sub(from) % PAGE
 }
 
 impl Pages {

@@ -6,8 +6,8 @@
 //! still used, its entries move to a smaller one. A batch always lies in a single chunk, so that
 //! readers, the segment writer and the batch cache can share it by reference.
 //!
-//! A large batch is *aligned*: it begins at the same place within a page of its chunk as within a
-//! block of its future segment. It is then written to the disk without a further copy.
+//! A large batch is usually *aligned*: it begins at the same place within a page of its chunk as
+//! within a block of its future segment. It is then written to the disk without a further copy.
 //!
 //! Invariant: the entries have no gaps, neither in indexes nor in offsets.
 
@@ -94,7 +94,7 @@ pub(crate) struct Tail {
     chunk: Option<Chunk>,
     chunk_sizes: (usize, usize),
     cost: u64,
-    /// Unused bytes in closed chunks.
+    /// Bytes of the gaps before aligned batches, and of the unused ends of closed chunks.
     unused: u64,
 }
 
@@ -128,7 +128,7 @@ impl Tail {
     }
 
     /// Prepares the open chunk for a batch of `len` bytes that is aligned with `position`. Returns
-    /// the number of skipped bytes.
+    /// the number of skipped bytes. Does nothing if the gap would exceed the maximum chunk size.
     fn align(&mut self, len: usize, position: usize) -> usize {
         let gap_in = |chunk: &Chunk| gap_to_align(chunk.capacity() - chunk.space(), position);
         if self.chunk.as_ref().is_none_or(|chunk| chunk.space() < gap_in(chunk) + len) {

@@ -7,9 +7,10 @@
 //! entry   | len | crc32c | kind | flags | gap | owner epoch | replica id | sequence | term | index | zeros | payload
 //! ```
 //! The checksum of a commit covers the journal's salt, the header of the commit and the heads of
-//! its entries. Each entry head has a checksum that covers the payload, or the checksum of an
-//! aligned batch. So every byte is covered, and bytes that a client sent cannot be mistaken for a
-//! commit, because the client does not know the salt.
+//! its entries. Each entry head has a checksum that covers the payload. Of an aligned batch it
+//! covers only the first bytes, which include the batch's own checksum. So every byte is covered,
+//! and bytes that a client sent cannot be mistaken for a commit, because the client does not know
+//! the salt.
 
 use ailurus_base::crc::{crc32c, crc32c_append};
 use ailurus_model::{Index, OwnerEpoch, ReplicaId, Term};

@@ -44,7 +44,7 @@ impl Log {
     pub(super) fn journal_batch(self: &Rc<Self>, due: Due, term: Term, index: Index, batch: &Bytes) {
         let parts = [&batch[..]];
         let head = self.head(self.next_sequence(), Kind::Batch, term, index, &parts);
-        let payload = if self.is_aligned(batch) { Payload::Shared(batch) } else { Payload::Copied(&parts) };
+        let payload = if self.is_large_batch(batch) { Payload::Shared(batch) } else { Payload::Copied(&parts) };
         self.journal_as(&head, payload, None, due);
     }
 

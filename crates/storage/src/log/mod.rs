@@ -214,7 +214,7 @@ impl Log {
             let unflushed = state.frontiers.appended.0 - state.frontiers.durable.0;
             (unflushed.unsigned_abs(), Due::By(state.last_append + caching.flush_after))
         };
-        let gap_max = if self.is_aligned(payload) { BLOCK } else { 0 };
+        let gap_max = if self.is_large_batch(payload) { BLOCK } else { 0 };
         let bytes = self.shared.journal.unflushed_bytes() + (ENTRY_HEAD_LEN + gap_max + payload.len()) as u64;
         let cached = bytes <= self.shared.config.write_caching_bytes_max && unflushed < caching.flush_records;
         let due = if cached { due } else { Due::Now };
@@ -236,7 +236,7 @@ impl Log {
                 assert_eq!(Offset(header.base_offset), offset, "a batch carries the log's end offset");
                 assert_eq!(header.size_in_bytes(), bytes.len(), "a batch is as long as its header says");
                 state.epochs.on_appended(index, offset, term, false);
-                let position = self.is_aligned(&bytes).then(|| self.next_batch_position(state));
+                let position = self.is_large_batch(&bytes).then(|| self.next_batch_position(state));
                 let payload = state.tail.push_batch(sequence, term, index, &header, &bytes, position);
                 state.frontiers.on_appended(index.plus(header.offsets_count() - 1));
                 state.end_offset = header.next_offset();
@@ -261,12 +261,12 @@ impl Log {
     }
 
     /// Returns whether `batch` is large enough to be written without a copy.
-    fn is_aligned(&self, batch: &[u8]) -> bool {
+    fn is_large_batch(&self, batch: &[u8]) -> bool {
         batch.len() >= self.shared.config.aligned_bytes_min
     }
 
     /// Returns the position in its segment file that the next batch will have. This is wrong if the
-    /// growing segment is closed before; the drain then copies the batch.
+    /// growing segment is closed first; the drain then copies the batch.
     fn next_batch_position(&self, state: &State) -> u64 {
         let undrained = state.tail.encoded_len_after(self.segments.end().index.plus(-1));
         self.segments.next_position() + undrained + FRAME_HEADER_LEN as u64

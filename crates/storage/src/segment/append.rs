@@ -5,7 +5,7 @@ use std::path::Path;
 use ailurus_base::sync::Units;
 use ailurus_model::Offset;
 use ailurus_rt::{File, IoClass, fs};
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 
 use super::SegmentError;
 use super::blocks::BlockWriter;
@@ -115,7 +115,7 @@ impl SegmentSet {
     }
 
     /// Returns the position in its file at which the next frame begins, unless the growing segment
-    /// is closed before.
+    /// is closed first.
     pub(crate) fn next_position(&self) -> u64 {
         self.state.borrow().growing().map_or(FILE_HEADER_LEN as u64, |growing| growing.summary().bytes)
     }
@@ -206,11 +206,12 @@ impl SegmentSet {
         // The part of the last block before the end does not change.
         self.growing(Growing::begin_write);
         let limits = &self.shard.limits;
-        let aligned = |frame| Frame::batch_of_at_least(frame, limits.aligned_bytes_min);
-        let shared: usize = frames.iter().filter_map(aligned).map(Bytes::len).sum();
-        let mut writer = BlockWriter::new(position, &tail, bytes - shared as u64, limits.write_bytes, IoClass::Raft);
+        let large = |frame| Frame::batch_of_at_least(frame, limits.aligned_bytes_min);
+        // A large batch ends the buffer for copied bytes, so the later frames need no space in it.
+        let copied = frames.iter().take_while(|frame| large(frame).is_none()).map(Frame::encoded_len).sum();
+        let mut writer = BlockWriter::new(position, &tail, copied, limits.write_bytes, IoClass::Raft);
         for frame in frames {
-            match aligned(frame) {
+            match large(frame) {
                 Some(batch) => {
                     writer.put(&frame.head(seal));
                     writer.put_shared(batch);

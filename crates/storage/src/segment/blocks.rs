@@ -28,7 +28,8 @@ pub(crate) struct BlockWriter {
 impl BlockWriter {
     /// Creates a writer that continues at `position`. `tail` has the bytes of the file from the
     /// start of the block that contains `position`. `expected` is the number of bytes that will be
-    /// copied; it determines the size of the buffers. A write begins at `write_bytes`.
+    /// copied next; it determines the size of the buffers. Bytes are written once `write_bytes`
+    /// are collected.
     pub(crate) fn new(position: u64, tail: &[u8], expected: u64, write_bytes: usize, class: IoClass) -> Self {
         let at = position / BLOCK * BLOCK;
         assert_eq!(at + tail.len() as u64, position, "the tail is what the last block holds");
@@ -44,8 +45,7 @@ impl BlockWriter {
         self.pages.copy(bytes, follows);
     }
 
-    /// Appends `bytes`, without copying them if they are aligned; see [`Pages::share`]. They are
-    /// not a part of the expected bytes.
+    /// Appends `bytes`, without copying them if they are aligned; see [`Pages::share`].
     pub(crate) fn put_shared(&mut self, bytes: &Bytes) {
         self.pages.share(bytes);
     }

@@ -178,7 +178,8 @@ impl Admission {
         self.answers.free() < self.answer_bytes_max()
     }
 
-    /// Returns the memory for responses.
+    /// Returns the memory for responses. Requests must not wait for this memory, because its
+    /// permits return without waking the shard.
     pub(crate) fn for_answers(&self) -> &Rc<Memory> {
         &self.answers
     }

@@ -81,6 +81,8 @@ pub(crate) enum Return {
     Call(Parcel),
     /// A value that may be dropped only on its home shard.
     Value(Box<dyn Send>),
+    /// Like `Value`, but nothing waits for its drop, so its home shard is not woken for it.
+    Unawaited(Box<dyn Send>),
     /// A buffer that belongs to the slab of its home shard.
     Buffer(crate::dma::slab::Block),
 }
@@ -315,13 +317,15 @@ impl Crossing {
     pub(crate) fn send_home(&self, shard: &Shard, to: ShardId, value: Return) {
         let peer = self.peer(to);
         let mut backlog = peer.backlog.borrow_mut();
+        let is_awaited = !matches!(value, Return::Unawaited(_));
         let refused = if backlog.is_empty() { peer.returns_out.push(value).err() } else { Some(value) };
         match refused {
             None => shard.published(to, Direction::Return),
             Some(value) => backlog.push_back(value),
         }
-        drop(backlog);
-        self.mark(peer);
+        if is_awaited || !backlog.is_empty() {
+            self.mark(peer);
+        }
     }
 
     fn mark(&self, peer: &Peer) {
@@ -524,7 +528,7 @@ impl Return {
                     (parcel.verbs.arrived)(parcel.cell);
                 }
             }
-            Return::Value(value) => drop(value),
+            Return::Value(value) | Return::Unawaited(value) => drop(value),
             Return::Buffer(block) => Shard::with(|shard| shard.slab.put(block)),
         }
     }
@@ -534,7 +538,7 @@ impl Return {
     pub(crate) fn home_is_gone(self) {
         match self {
             Return::Buffer(block) => drop(block),
-            Return::Value(value) => std::mem::forget(value),
+            Return::Value(value) | Return::Unawaited(value) => std::mem::forget(value),
             Return::Call(_) => {}
         }
     }

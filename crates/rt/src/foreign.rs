@@ -12,6 +12,8 @@ use std::sync::Arc;
 pub struct Foreign<T: 'static> {
     value: ManuallyDrop<Box<T>>,
     home: Arc<Inbox>,
+    /// Whether a sleeping home shard is woken to drop the value.
+    wakes_home: bool,
 }
 
 // SAFETY: a `Foreign<T>` gives no access to its `T`. Its drop sends the box to the home shard,
@@ -28,7 +30,19 @@ impl<T> Foreign<T> {
     /// # Panics
     /// Panics outside a shard.
     pub fn new(value: T) -> Self {
-        Foreign { value: ManuallyDrop::new(Box::new(value)), home: Shard::with(|shard| shard.inbox.clone()) }
+        let home = Shard::with(|shard| shard.inbox.clone());
+        Foreign { value: ManuallyDrop::new(Box::new(value)), home, wakes_home: true }
+    }
+
+    /// Like [`Foreign::new`], for a value whose drop no task waits for. A home shard that sleeps
+    /// drops the value only when something else wakes it, which saves a wake-up.
+    ///
+    /// # Panics
+    /// Panics outside a shard.
+    pub fn unawaited(value: T) -> Self {
+        let mut foreign = Foreign::new(value);
+        foreign.wakes_home = false;
+        foreign
     }
 }
 
@@ -38,7 +52,8 @@ impl<T> Drop for Foreign<T> {
         // afterwards.
         #[allow(unsafe_code, reason = "see SAFETY")]
         let value = unsafe { ManuallyDrop::take(&mut self.value) };
-        go_home(&self.home, Return::Value(Box::new(Shipped(value))));
+        let shipped = Box::new(Shipped(value));
+        go_home(&self.home, if self.wakes_home { Return::Value(shipped) } else { Return::Unawaited(shipped) });
     }
 }
 
@@ -49,3 +64,29 @@ struct Shipped<T>(#[allow(dead_code, reason = "it is only ever dropped")] Box<T>
 // home shard, and `Return::home_is_gone` leaks it.
 #[allow(unsafe_code, reason = "see SAFETY above")]
 unsafe impl<T> Send for Shipped<T> {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Config, Lane, Sharded};
+    use ailurus_model::ShardId;
+    use std::rc::Rc;
+
+    #[test]
+    fn an_unawaited_value_returns_without_a_notification() {
+        let case = || async {
+            let service = Sharded::start(|_| Rc::new(())).await;
+            let count = || service.on(ShardId(1), Lane::Kafka, |part| Rc::strong_count(&**part));
+            let notifies = || Shard::with(|shard| shard.crossing.is_dirty());
+            drop(service.on(ShardId(1), Lane::Kafka, |part| Foreign::unawaited(Rc::clone(&**part))).await);
+            assert!(!notifies());
+            let begun = crate::now();
+            while count().await > 1 {
+                assert!(begun.elapsed().as_secs() < 20, "the value is not dropped");
+            }
+            drop(service.on(ShardId(1), Lane::Kafka, |part| Foreign::new(Rc::clone(&**part))).await);
+            assert!(notifies());
+        };
+        crate::run(Config::small(), case).unwrap();
+    }
+}

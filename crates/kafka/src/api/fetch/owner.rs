@@ -212,7 +212,7 @@ async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: Standing) ->
         drop(permit.split(permit.bytes().saturating_sub(total as u64)));
     }
     shard.stats().bytes_fetched.set(shard.stats().bytes_fetched.get() + total as u64);
-    let held = permit.filter(|_| total > 0).map(Foreign::new);
+    let held = permit.filter(|_| total > 0).map(Foreign::unawaited);
     OwnerRead { partitions, urgent: standing.urgent, held }
 }
 

@@ -77,7 +77,8 @@ pub(super) async fn acquire_here(shard: &KafkaShard, fetch: OwnerFetch, waiting:
         take_back(&opened, &partitions, holder);
     }
     shard.stats().bytes_fetched.update(|fetched| fetched + bytes as u64);
-    let held = permit.as_mut().filter(|_| bytes > 0).map(|all| Foreign::new(all.split(all.bytes().min(bytes as u64))));
+    let held =
+        permit.as_mut().filter(|_| bytes > 0).map(|all| Foreign::unawaited(all.split(all.bytes().min(bytes as u64))));
     OwnerDelivery { partitions, demand, bytes, held }
 }
 

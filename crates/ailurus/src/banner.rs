@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
+use ailurus_rt::PinState;
 use ailurus_security::Protocol;
 use serde_json::json;
 
@@ -90,6 +91,7 @@ pub(crate) struct Banner {
     pub(crate) cluster_requires_tls: bool,
     pub(crate) node: i32,
     pub(crate) shards: u16,
+    pub(crate) pin_state: PinState,
     pub(crate) backend: String,
     pub(crate) files: Files,
     pub(crate) memory: MemoryPlan,
@@ -114,7 +116,7 @@ impl Banner {
             "kafka": self.listeners[0].address, "advertised": self.listeners[0].advertised, "listeners": listeners,
             "nodes": nodes, "admin": self.admin, "cluster": self.cluster,
             "node": self.node, "shards": self.shards, "io": self.backend, "files": self.files.words(), "memory": self.memory.limit(),
-            "memory_parts": parts, "cluster_addr": self.cluster_addr,
+            "memory_parts": parts, "cluster_addr": self.cluster_addr, "pinned": self.pin_state.is_pinned(),
             "data": self.data_dir, "started_in_ms": self.started_in.as_millis() as u64,
         })
     }
@@ -148,7 +150,7 @@ impl Banner {
             Some(address) => line("peers", &format!("{address} for other brokers, {protection}")),
             None => line("peers", "off; set cluster.listener to add brokers"),
         }
-        line("shards", &self.shards.to_string());
+        line("shards", &format!("{}, {}", self.shards, self.pin_state));
         line("I/O", &self.backend);
         line("files", self.files.words());
         line("memory", &format!("at most {}:", show_bytes(self.memory.limit())));
@@ -209,6 +211,7 @@ mod tests {
             cluster_requires_tls: false,
             node: 1,
             shards: 2,
+            pin_state: PinState::OwnCpus,
             backend: "io_uring".into(),
             files: Files::Direct,
             memory: MemoryPlan::new(224 << 20, 2, &Default::default()).unwrap(),
@@ -227,7 +230,7 @@ Ailurus {} is running in dev mode, started in 34 ms
   admin     http://127.0.0.1:9644/metrics and /healthz
   cluster   abc, node 1
   peers     127.0.0.1:7092 for other brokers, not authenticated, loopback only
-  shards    2
+  shards    2, pinned to CPUs unless other processes use them
   I/O       io_uring
   files     direct
   memory    at most 224.0 MiB:

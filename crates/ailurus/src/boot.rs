@@ -201,6 +201,7 @@ impl Broker {
             cluster: cluster.cluster_id().to_owned(),
             node: cluster.node().0,
             shards: rt::active_shards(),
+            pin_state: rt::pin_state(),
             backend: rt::backend().to_string(),
             files: self.files,
             memory: plan.memory.clone(),

@@ -276,6 +276,7 @@ fn shard_families(shards: Vec<Shard>) -> Vec<Family> {
     let mut families = topic_families(&shards);
     families.extend(transaction_families(&shards));
     families.extend(reactor_families(&shards));
+    families.extend(waiting_families(&shards));
     families.extend(disk_families(&shards));
     families.extend(storage_families(&shards));
     families.extend(scrub_families(&shards));
@@ -378,6 +379,34 @@ fn gauges(shards: &[Shard], name: &'static str, help: &'static str, of: fn(&Shar
     numbered.fold(Family::gauge(name, help), |family, (shard, stats)| family.level(&[("shard", &shard)], of(stats)))
 }
 
+/// Returns the families about the CPU of each shard, and about its waits for work.
+fn waiting_families(shards: &[Shard]) -> Vec<Family> {
+    vec![
+        gauges(shards, "ailurus_shard_pinned", "1 while the shard is pinned to a CPU, otherwise 0.", |s| {
+            s.reactor.is_pinned_now.into()
+        }),
+        counters(shards, "ailurus_parks_total", "How often the shard slept.", |s| s.reactor.parks),
+        amounts(
+            shards,
+            "ailurus_parked_seconds_total",
+            "Seconds that the shard slept because it had nothing to do.",
+            |s| s.reactor.park_ns as f64 / 1e9,
+        ),
+        counters(
+            shards,
+            "ailurus_spin_hits_total",
+            "Times that a shard polled for I/O before sleeping and found completed I/O.",
+            |s| s.reactor.spin_hits,
+        ),
+        counters(
+            shards,
+            "ailurus_spin_misses_total",
+            "Times that a shard polled for I/O before sleeping and found none.",
+            |s| s.reactor.spin_misses,
+        ),
+    ]
+}
+
 fn reactor_families(shards: &[Shard]) -> Vec<Family> {
     let mut run = Family::counter("ailurus_group_run_seconds_total", "Seconds that tasks of a task class have run.");
     let mut crossings = Family::counter("ailurus_crossings_total", "Calls to other shards, by lane.");
@@ -398,25 +427,6 @@ fn reactor_families(shards: &[Shard]) -> Vec<Family> {
             "ailurus_credit_waits_total",
             "Calls to other shards that waited because too many were in progress.",
             |s| s.reactor.credit_waits,
-        ),
-        counters(shards, "ailurus_parks_total", "How often the shard slept.", |s| s.reactor.parks),
-        amounts(
-            shards,
-            "ailurus_parked_seconds_total",
-            "Seconds that the shard slept because it had nothing to do.",
-            |s| s.reactor.park_ns as f64 / 1e9,
-        ),
-        counters(
-            shards,
-            "ailurus_spin_hits_total",
-            "Times that a shard polled for I/O before sleeping and found completed I/O.",
-            |s| s.reactor.spin_hits,
-        ),
-        counters(
-            shards,
-            "ailurus_spin_misses_total",
-            "Times that a shard polled for I/O before sleeping and found none.",
-            |s| s.reactor.spin_misses,
         ),
         counters(shards, "ailurus_stalls_total", "Tasks that used the shard's CPU for too long.", |s| s.reactor.stalls),
         gauges(shards, "ailurus_stall_worst_seconds", "The longest CPU time that a task used without yielding.", |s| {

@@ -55,7 +55,7 @@ pub(crate) fn on_one_shard<F>(main: F) -> Result<(), Fault>
 where
     F: AsyncFnOnce() -> Result<(), Fault> + Send + 'static,
 {
-    let config = rt::Config { shards: 1, memory: MEMORY_BYTES, pin: false, ..rt::Config::small() };
+    let config = rt::Config { shards: 1, memory: MEMORY_BYTES, ..rt::Config::small() };
     match rt::run(config, move || async move { main().await }) {
         Ok(outcome) => outcome,
         Err(error) => Err(Fault::local(format!("cannot start: {error}"))

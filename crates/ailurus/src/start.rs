@@ -175,7 +175,7 @@ impl Start {
             Some(_) if self.mode != ModeArg::Dev => Err(Broken::settings("--brokers needs --mode dev")
                 .hint("in production, start one broker on each machine with --cluster-addr and --seeds")),
             Some(count) => {
-                let reactor = rt::Config { shards: 1, pin: false, ..rt::Config::small() };
+                let reactor = rt::Config { shards: 1, ..rt::Config::small() };
                 on_reactor(reactor, async move || dev_cluster::run(plan, count, output).await)?;
                 Ok(ExitCode::SUCCESS)
             }
@@ -307,7 +307,11 @@ fn reactor(config: &BrokerConfig, memory: &MemoryPlan) -> rt::Config {
         },
         memory: memory.requests_in_progress(),
         decompression_memory: memory.size(Part::Compression),
-        pin: config.shard_pin,
+        pin: match config.shard_pin {
+            None => rt::Pinning::Auto,
+            Some(true) => rt::Pinning::Always,
+            Some(false) => rt::Pinning::Never,
+        },
         direct_io: config.io_direct,
         disk_space_max: config.storage_max_bytes.map(|bytes| bytes as u64),
         disk_space_root: config.storage_max_bytes.and_then(|_| config.log_dirs.first().map(PathBuf::from)),

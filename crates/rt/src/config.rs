@@ -19,10 +19,8 @@ pub struct Config {
     /// together. Each shard grants permits for an equal share ([`crate::decompression_memory`]).
     /// With less than 16 MiB per shard, some batches of ordinary clients are refused.
     pub decompression_memory: u64,
-    /// Binds each shard to one CPU. This takes effect only if there are exactly as many shards as
-    /// CPUs that this process may use, and no lower cgroup quota. Otherwise other processes use the
-    /// same CPUs, and the kernel places the threads better.
-    pub pin: bool,
+    /// When each shard is pinned to one CPU.
+    pub pin: Pinning,
     /// How a shard waits for messages from other shards before it sleeps.
     pub spin: Spin,
     /// Entries in each shard's io_uring submission queue. The number is halved until the kernel
@@ -57,7 +55,7 @@ impl Default for Config {
             backend: Backend::Auto,
             memory: 1 << 30,
             decompression_memory: 512 << 20,
-            pin: true,
+            pin: Pinning::Auto,
             spin: Spin::Auto,
             ring_entries: 1024,
             lane_credits: 256,
@@ -79,7 +77,7 @@ impl Config {
             shards: 2,
             memory: 64 << 20,
             decompression_memory: 32 << 20,
-            pin: false,
+            pin: Pinning::Never,
             ring_entries: 64,
             lane_credits: 8,
             blocking_threads: 2,
@@ -102,6 +100,18 @@ pub enum Backend {
     Exactly(Rung),
 }
 
+/// When each shard is pinned to one CPU. Shards are pinned only if there are exactly as many as
+/// CPUs that this process may use, and no lower cgroup quota.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pinning {
+    /// While other processes leave the CPUs alone.
+    Auto,
+    /// Whatever other processes do.
+    Always,
+    /// The kernel places the shards.
+    Never,
+}
+
 /// How a shard waits for messages from other shards before it sleeps. An idle shard always sleeps
 /// in the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,8 +119,8 @@ pub enum Spin {
     /// [`Spin::Adaptive`] with 10 us. Disabled if there is only one shard, or if spinning would
     /// take CPU time from other shards or from a cgroup quota.
     Auto,
-    /// Polls the queues for up to `max` before the shard sleeps, as long as polling was successful
-    /// recently.
+    /// Polls the queues for up to `max` before the shard sleeps, as long as most recent polls were
+    /// successful.
     Adaptive {
         /// The longest time to poll.
         max: Duration,

@@ -20,17 +20,18 @@ use crate::config::{Config, Error, Spin};
 use crate::crossing::{Crossing, connect};
 use crate::driver::Driver;
 use crate::hub::{BARRIERS, Hub, Inbound};
+use crate::pinning::{self, Cpus, PinState, Pinner};
 use crate::random::generator::{mix, seed_from_kernel};
 use crate::shard::{Machine, Shard};
 use crate::sharded::Lane;
 use crate::space::Space;
+use crate::spin::SpinHistory;
 use crate::task::spawn;
 use crate::task_class::{QUOTA_NS, TaskClass};
 use crate::thread::start_thread_on;
 use crate::watchdog::Watchdog;
 use ailurus_model::ShardId;
 use async_task::Runnable;
-use rustix::thread::CpuSet;
 use std::any::Any;
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -55,8 +56,6 @@ const OUTSIDE_PER_TURN: usize = 16;
 /// five times as long used more CPU time under a load of small requests and answered no client
 /// sooner (docs/adr, 0009).
 const SPIN_MAX: Duration = Duration::from_micros(10);
-/// A sleep shorter than this indicates that polling would have been better.
-const SHORT_SLEEP_NS: u64 = 50_000;
 /// While a shard polls the queues, it reads the clock once per this many polls.
 const LOOKS_PER_CLOCK: u32 = 32;
 /// Separates the seeds of the hashers from those of the random generators if both derive from one
@@ -81,7 +80,8 @@ where
     T: Send + 'static,
     F: Future<Output = T> + 'static,
 {
-    let (shards, cpus) = shards_and_cpus(&config)?;
+    let cpus = Cpus::of_process();
+    let shards = shard_count(&config, &cpus)?;
     let spin_max_ns = spin_max_ns(&config, shards, &cpus);
     let seed = config.seed.unwrap_or_else(seed_from_kernel);
     // This seed is drawn separately. Random numbers are visible in ids that clients receive, and
@@ -89,9 +89,10 @@ where
     // keys that all fall into one bucket.
     let hash_seed = config.seed.map_or_else(seed_from_kernel, |seed| mix(seed ^ HASH_SEED));
     let space = space(&config)?;
-    let pin = config.pin && cpus.are_filled_by(shards);
+    let pin_state = cpus.first_state(config.pin, shards);
     let hub = Hub::new(config, shards, spin_max_ns, space, cpus.set)
         .map_err(|error| Error::NoDriver(format!("no eventfd for blocking work: {error}")))?;
+    hub.pin_state.set(pin_state);
     let (result, results) = mpsc::channel();
     let mut main = Some(move || {
         spawn(TaskClass::Cluster, async move {
@@ -113,7 +114,7 @@ where
             crossing,
             seed: mix(seed ^ mix(id as u64)),
             hash_seed: mix(hash_seed ^ mix(id as u64)),
-            cpu: pin.then(|| cpus.ids[id]),
+            cpu: pin_state.is_pinned().then(|| cpus.ids[id]),
             ready: ready.clone(),
             going,
         };
@@ -131,8 +132,8 @@ where
         #[allow(clippy::disallowed_methods, reason = "this thread is no shard")]
         readies.recv().unwrap_or(Err(Error::Lost))?;
     }
-    let pool = hub.pool.clone();
-    let _watchdog = Watchdog::start(hub).map_err(|source| Error::Thread { shard: shards, source })?;
+    let (pool, pinner) = (hub.pool.clone(), Pinner::new(&hub, cpus));
+    let _watchdog = Watchdog::start(hub, pinner).map_err(|source| Error::Thread { shard: shards, source })?;
     let result = finish(threads, || results.try_recv().ok());
     // Blocking work that is still running may write to files. It must end before the next runtime
     // in this process uses them.
@@ -163,38 +164,10 @@ fn finish<T>(threads: Vec<(JoinHandle<()>, mpsc::Sender<()>)>, result: impl FnOn
     }
 }
 
-struct Cpus {
-    /// Ids of the CPUs that this process may use.
-    ids: Vec<usize>,
-    /// The CPUs in `ids` as a set, if the operating system reports them.
-    set: Option<CpuSet>,
-    /// Number of CPUs that the process may use at the same time, given a cgroup quota.
-    usable: usize,
-}
-
-impl Cpus {
-    /// Returns true if `shards` shards have these CPUs for themselves, as far as the operating
-    /// system reports.
-    ///
-    /// Fewer shards than CPUs indicate that other processes use the machine. If several brokers
-    /// were each bound to the first CPUs, they would share those while the other CPUs stay idle. In
-    /// this case the kernel places the threads better.
-    fn are_filled_by(&self, shards: u16) -> bool {
-        self.usable == self.ids.len() && usize::from(shards) == self.ids.len()
-    }
-}
-
-fn shards_and_cpus(config: &Config) -> Result<(u16, Cpus), Error> {
-    // This respects the CPU affinity and the quotas of cgroup v1 and v2.
-    let usable = std::thread::available_parallelism().map_or(1, usize::from);
-    let set = rustix::thread::sched_getaffinity(None).ok();
-    let ids = match &set {
-        Some(set) => (0..CpuSet::MAX_CPU).filter(|cpu| set.is_set(*cpu)).collect(),
-        None => (0..usable).collect(),
-    };
-    let shards = if config.shards == 0 { usable } else { config.shards };
+fn shard_count(config: &Config, cpus: &Cpus) -> Result<u16, Error> {
+    let shards = if config.shards == 0 { cpus.usable } else { config.shards };
     match u16::try_from(shards) {
-        Ok(shards) if shards <= 1024 => Ok((shards, Cpus { ids, set, usable })),
+        Ok(shards) if shards <= 1024 => Ok(shards),
         _ => Err(Error::Config(format!("{shards} shards: at most 1024"))),
     }
 }
@@ -211,11 +184,10 @@ fn space(config: &Config) -> Result<Space, Error> {
 }
 
 fn spin_max_ns(config: &Config, shards: u16, cpus: &Cpus) -> u64 {
-    let quota = cpus.usable < cpus.ids.len();
     let max = match config.spin {
         Spin::Off => Duration::ZERO,
         Spin::Adaptive { max } => max,
-        Spin::Auto if shards == 1 || usize::from(shards) > cpus.usable || quota => Duration::ZERO,
+        Spin::Auto if shards == 1 || usize::from(shards) > cpus.usable || cpus.has_quota() => Duration::ZERO,
         Spin::Auto => SPIN_MAX,
     };
     max.as_nanos() as u64
@@ -235,12 +207,11 @@ struct Birth {
 
 impl Birth {
     fn live(self, first: Option<impl FnOnce()>) {
-        if let Some(cpu) = self.cpu {
-            let mut set = CpuSet::new();
-            set.set(cpu);
-            if let Err(error) = rustix::thread::sched_setaffinity(None, &set) {
-                tracing::warn!(shard = self.id.0, cpu, %error, "cannot bind the shard to a CPU");
-            }
+        if let Some(cpu) = self.cpu
+            && let Err(error) = rustix::thread::sched_setaffinity(None, &pinning::only(cpu))
+        {
+            tracing::warn!(shard = self.id.0, cpu, %error, "cannot bind the shard to a CPU");
+            self.hub.pin_state.set(PinState::Refused);
         }
         ailurus_base::hash::set_seed(self.hash_seed);
         let driver = match climb(&self.hub.config) {
@@ -287,14 +258,13 @@ impl Birth {
 struct Loop<'a> {
     shard: &'a Rc<Shard>,
     driver: &'a Rc<Driver>,
-    /// How long to poll the queues before sleeping, adapted to recent success.
-    spin_ns: u64,
+    spins: SpinHistory,
     trimmed_ns: u64,
 }
 
 impl<'a> Loop<'a> {
     fn new(shard: &'a Rc<Shard>, driver: &'a Rc<Driver>) -> Self {
-        Loop { shard, driver, spin_ns: shard.hub.spin_max_ns, trimmed_ns: shard.now_ns() }
+        Loop { shard, driver, spins: SpinHistory::default(), trimmed_ns: shard.now_ns() }
     }
 
     fn run(&mut self) {
@@ -352,17 +322,8 @@ impl<'a> Loop<'a> {
     /// Called when no work is ready. Polls the queues for a while if that was successful recently,
     /// then sleeps.
     fn idle(&mut self) {
-        let begun = self.shard.now_ns();
-        if self.spin_ns > 0 {
-            if self.spin(begun) {
-                self.shard.stats.spin_hits.add(1);
-                self.spin_ns = self.shard.hub.spin_max_ns;
-                return;
-            }
-            self.shard.stats.spin_misses.add(1);
-            // An idle shard halves its polling time with each failure, and soon does not poll at
-            // all.
-            self.spin_ns = if self.spin_ns < 1_000 { 0 } else { self.spin_ns / 2 };
+        if self.shard.hub.spin_max_ns > 0 && self.spins.should_spin() && self.poll_before_sleep() {
+            return;
         }
         let parked = self.shard.now_ns();
         if !self.park() {
@@ -370,18 +331,33 @@ impl<'a> Loop<'a> {
         }
         let awake = self.shard.now_ns();
         self.shard.stats.park_ns.add(awake - parked);
-        if awake - begun < SHORT_SLEEP_NS {
-            // Most of this time is the cost of sleeping and waking up. The event may have arrived
-            // immediately.
-            self.spin_ns = self.shard.hub.spin_max_ns;
-        }
         self.trim(awake);
     }
 
+    /// Polls for events and records the result. Returns true if the shard has work.
+    fn poll_before_sleep(&mut self) -> bool {
+        // An operation that completes when it is submitted, as most sends do, would have ended a
+        // sleep at once. It says nothing about the use of polling.
+        self.driver.poll_if_due(self.shard.now_ns());
+        if self.shard.queues.borrow().ready() > 0 {
+            return true;
+        }
+        let is_hit = self.spin();
+        if is_hit {
+            self.shard.stats.spin_hits.add(1);
+            self.spins.on_hit();
+        } else {
+            self.shard.stats.spin_misses.add(1);
+            self.spins.on_miss();
+        }
+        is_hit
+    }
+
     /// Returns true if an event arrived.
-    fn spin(&self, begun: u64) -> bool {
+    fn spin(&self) -> bool {
+        let begun = self.shard.now_ns();
         let due = self.shard.timers.borrow().next_ns().unwrap_or(u64::MAX);
-        let upto = due.min(begun + self.spin_ns);
+        let upto = due.min(begun + self.shard.hub.spin_max_ns);
         let mut now = begun;
         while now < upto {
             self.driver.poll_if_due(now);

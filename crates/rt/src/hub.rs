@@ -8,6 +8,7 @@ use crate::blocking::pool::Pool;
 use crate::config::Config;
 use crate::crossing::Return;
 use crate::lane::LANES;
+use crate::pinning::state::AtomicPinState;
 use crate::ring::Padded;
 use crate::shard::Shard;
 use crate::space::Space;
@@ -48,6 +49,8 @@ pub(crate) struct Hub {
     /// The CPUs of the process. Threads that are started on a shard run on these, instead of
     /// sharing the shard's one CPU.
     pub(crate) cpus: Option<CpuSet>,
+    /// See [`crate::pin_state`].
+    pub(crate) pin_state: AtomicPinState,
     /// The longest time for adaptive spinning, in nanoseconds. 0 disables spinning.
     pub(crate) spin_max_ns: u64,
 }
@@ -116,6 +119,7 @@ impl Hub {
             pool: Pool::new(config.blocking_threads, cpus)?,
             space,
             cpus,
+            pin_state: AtomicPinState::default(),
             spin_max_ns,
             config,
         }))

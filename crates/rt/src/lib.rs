@@ -29,6 +29,7 @@
 //! - `shard`, `task_class`, `task`, `executor`, `stall`, `watchdog`: the state of one shard, its
 //!   scheduler, its tasks, its main loop, the report of tasks that ran for too long, and the
 //!   detection of tasks that are still running for too long.
+//! - `spin`, `pinning`: when a shard polls before it sleeps, and when it is pinned to a CPU.
 //! - [`sharded`]: services with one instance per shard; [`owners`]: one call to each shard that
 //!   owns some items of a request; [`foreign`]: values that are dropped on the shard that created
 //!   them; [`outside`], `thread`: threads that are not shards.
@@ -67,6 +68,7 @@ pub mod net;
 pub mod outside;
 pub mod owners;
 mod parts;
+mod pinning;
 pub mod planted;
 pub mod random;
 pub mod rare;
@@ -77,6 +79,7 @@ pub mod signal;
 #[cfg(feature = "sim")]
 pub mod sim;
 mod space;
+mod spin;
 mod stall;
 pub mod stats;
 mod stuck;
@@ -90,7 +93,7 @@ mod watchdog;
 pub use backend::{BackendReport, Rung, backend};
 pub use blocking::run_blocking;
 pub use chunk::Chunk;
-pub use config::{Backend, Config, Error, Spin};
+pub use config::{Backend, Config, Error, Pinning, Spin};
 pub use cpus::{active_shards, cpu_time, set_active_shards, usable_cpus};
 pub use dma::DmaBuf;
 pub use executor::run;
@@ -103,6 +106,7 @@ pub use memory::{DecompressionMemory, Memory, Permit, decompression_memory, memo
 pub use net::{Closer, Conn, ConnRx, ConnTx, Listener, TlsError, TlsInfo, connection_count, resolve};
 pub use outside::{LocalBoxFuture, Outside, OutsideCall, Refused, start_thread};
 pub use owners::{Share, by_owner};
+pub use pinning::{PinState, pin_state};
 pub use random::{random_below, random_u64, random_u128, secret_bytes};
 pub use shard::{shard_count, this_shard};
 pub use sharded::{Call, Lane, Overloaded, Sharded};

@@ -44,6 +44,8 @@ pub struct ShardStats {
     pub crossings: [u64; LANES],
     /// Number of calls that had to wait for a credit.
     pub credit_waits: u64,
+    /// Whether the shard is pinned to a CPU.
+    pub is_pinned_now: bool,
     /// Number of unfinished tasks.
     pub tasks_now: u64,
     /// Number of open connections.
@@ -122,6 +124,7 @@ pub fn stats() -> ShardStats {
             pause_worst_ns: counters.pause_worst_ns.get(),
             crossings: std::array::from_fn(|lane| counters.crossings[lane].get()),
             credit_waits: counters.credit_waits.get(),
+            is_pinned_now: shard.hub.pin_state.get().is_pinned(),
             tasks_now: shard.tasks.live() as u64,
             connections_now: u64::from(shard.inbox.connections.load(Ordering::Relaxed)),
             accepted: counters.accepted.get(),

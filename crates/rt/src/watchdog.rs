@@ -2,9 +2,10 @@
 //!
 //! A task that never yields cannot be reported by its own shard. The shard itself counts tasks that
 //! ended too late ([`crate::ShardStats::stalls`]). Once per second, this thread checks for tasks
-//! that have not ended at all.
+//! that have not ended at all. It also takes the samples for `pinning`.
 
 use crate::hub::{Hub, Inbox};
+use crate::pinning::Pinner;
 use crate::thread::start_thread_on;
 use crate::time::kernel::monotonic_ns;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ pub(crate) struct Watchdog {
 }
 
 impl Watchdog {
-    pub(crate) fn start(hub: Arc<Hub>) -> std::io::Result<Watchdog> {
+    pub(crate) fn start(hub: Arc<Hub>, mut pinner: Option<Pinner>) -> std::io::Result<Watchdog> {
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = stop.clone();
         let thread = start_thread_on(None, "watchdog", move || {
@@ -32,6 +33,9 @@ impl Watchdog {
                 std::thread::park_timeout(PERIOD);
                 for (inbox, seen) in hub.inboxes.iter().zip(&mut seen) {
                     look(inbox, seen);
+                }
+                if let Some(pinner) = &mut pinner {
+                    pinner.sample(&hub);
                 }
             }
         })?;

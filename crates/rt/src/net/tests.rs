@@ -17,7 +17,7 @@ use std::time::Duration;
 #[test]
 fn a_listener_survives_unknown_errors() {
     for backend in [Backend::Auto, Backend::Epoll] {
-        let config = Config { shards: 1, pin: false, backend, ..Config::default() };
+        let config = Config { shards: 1, pin: crate::Pinning::Never, backend, ..Config::default() };
         run(config, || async {
             let driver = driver();
             let any = SocketAddr::from(([127, 0, 0, 1], 0));

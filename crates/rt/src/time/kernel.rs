@@ -12,6 +12,12 @@ pub(crate) fn thread_cpu_ns() -> u64 {
     time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }
 
+/// Returns the CPU time that all threads of this process have used, in nanoseconds.
+pub(crate) fn process_cpu_ns() -> u64 {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
+    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
+}
+
 /// Returns the wall clock in milliseconds since 1970, or 0 if it shows an earlier time.
 ///
 /// The clock is read through the C library, so that tests can shift it with libfaketime.

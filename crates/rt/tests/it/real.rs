@@ -596,7 +596,7 @@ fn other_threads_may_use_all_cpus() {
     let all = cpus();
     let usable = std::thread::available_parallelism().expect("the system returns the CPUs").get();
     let filled = usable == all.count() as usize;
-    rt::run(Config { shards: 0, pin: true, ..Config::small() }, move || async move {
+    rt::run(Config { shards: 0, pin: rt::Pinning::Always, ..Config::small() }, move || async move {
         assert_eq!(
             cpus().count() as usize,
             if filled { 1 } else { all.count() as usize },
@@ -608,16 +608,51 @@ fn other_threads_may_use_all_cpus() {
     })
     .expect("the machine runs");
     // If the number of shards differs from the number of CPUs, the kernel must place the shards.
-    rt::run(Config { shards: usable + 1, pin: true, ..Config::small() }, move || async move {
+    rt::run(Config { shards: usable + 1, pin: rt::Pinning::Always, ..Config::small() }, move || async move {
         assert_eq!(cpus(), all);
     })
     .expect("the machine runs");
     if usable > 1 {
-        rt::run(Config { shards: usable - 1, pin: true, ..Config::small() }, move || async move {
+        rt::run(Config { shards: usable - 1, pin: rt::Pinning::Always, ..Config::small() }, move || async move {
             assert_eq!(cpus(), all);
         })
         .expect("the machine runs");
     }
+}
+
+/// A process that keeps one CPU busy until this value is dropped.
+struct Neighbour(std::process::Child);
+
+impl Neighbour {
+    fn start() -> Neighbour {
+        Neighbour(std::process::Command::new("sh").args(["-c", "while :; do :; done"]).spawn().expect("a shell"))
+    }
+}
+
+impl Drop for Neighbour {
+    fn drop(&mut self) {
+        _ = self.0.kill();
+        _ = self.0.wait();
+    }
+}
+
+#[test]
+fn shards_are_not_pinned_beside_other_processes() {
+    let cpus = || rustix::thread::sched_getaffinity(None).expect("the system returns the CPUs");
+    let all = cpus();
+    let _neighbours: Vec<_> = (0..all.count().div_ceil(4)).map(|_| Neighbour::start()).collect();
+    rt::run(Config { shards: 0, pin: rt::Pinning::Auto, ..Config::small() }, move || async move {
+        let begun = rt::now();
+        // With a single CPU there is nothing to decide.
+        while all.count() > 1 && rt::pin_state().is_pinned() {
+            assert!(begun.elapsed() < Duration::from_secs(60), "the shards stay pinned");
+            rt::sleep(Duration::from_millis(50)).await;
+        }
+        for of_shard in Sharded::start(|_| ()).await.map(Lane::Admin, move |_| cpus()).await {
+            assert_eq!(of_shard, all);
+        }
+    })
+    .expect("the machine runs");
 }
 
 #[test]

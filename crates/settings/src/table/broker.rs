@@ -166,8 +166,8 @@ settings! {
     shards_max: Option<i32> = "shards.max" { valid: Between(1, 1024), example: "8" }
     "Number of shards that have partitions and connections, at most `shards.max`. `ailurus cluster shards` sets it. 0 follows `shards`."
     shards_active: i32 = "shards.active" { scope: LIVE, default: Some("0"), valid: Between(0, 1024), example: "4" }
-    "Whether each shard is bound to a CPU. This applies only if there are as many shards as CPUs and no CPU quota, because other processes use the CPUs otherwise."
-    shard_pin: bool = "shard.pin" { default: Some("true"), example: "false" }
+    "Whether each shard is pinned to a CPU. If unset, the shards are pinned unless other processes use the CPUs. They are never pinned under a CPU quota, or if the numbers of shards and CPUs differ. The start banner shows what applies."
+    shard_pin: Option<bool> = "shard.pin" { example: "false" }
     "Whether each shard has its own port and appears to clients as a separate broker, so that clients connect directly to the shard that owns a partition. Shard S listens on the port of `listeners` + S, is advertised with the port of `advertised.listeners` + S, and has the id `node.id` * 1000 + S. For settings and replicas, each of these ids stands for the whole broker."
     shard_direct: bool = "shard.direct" { default: Some("false"), example: "true" }
     "Memory that the whole process may use. If unset, the memory of the machine or container without an eighth, which is for the kernel. It is divided into parts, one for each kind of data that grows with the activity of clients. The start banner shows the parts. A configured part keeps its size, and the others share the rest."

@@ -57,6 +57,8 @@ class Steps:
         self.shards, self.partitions = dict.fromkeys(cluster.members, SHARDS), PARTITIONS
         #: The places after the latest step.
         self.places: list[Place] = []
+        #: The address of the killed broker, from the step that kills it.
+        self.killed: str | None = None
 
     def start(self) -> None:
         self.timeline.begin("2 brokers, 8 partitions")
@@ -83,7 +85,7 @@ class Steps:
 
     def kill(self, id: int) -> None:
         self.timeline.begin(f"broker {id} is killed and restarted")
-        before = self.places
+        before, self.killed = self.places, self.cluster.members[id].address
         self.cluster.members[id].kill()
         self.timeline.note(Placement({other: count for other, count in self.shards.items() if other != id}, before))
         time.sleep(2)  # the fault itself, longer than an election timeout
@@ -113,7 +115,7 @@ class Steps:
         self.places = until_balanced()
         for client in self.load.clients:
             # franz-go reports it if its coordinator is killed while it joins, and then joins again.
-            errors = client.errors + [error for error in client.read_errors if not is_join_of_killed_broker(error)]
+            errors = client.errors + [error for error in client.read_errors if not is_join_of_killed_broker(error, self.killed)]
             require(not errors, f"{client.name} reports no error: {errors[:3]}")
 
     def _balanced_places(self) -> list[Place] | None:
@@ -152,8 +154,8 @@ def _leader_place(partition: dict[str, typing.Any]) -> Place | None:
     return None if shard is None else Place(partition["leader"], shard)
 
 
-def is_join_of_killed_broker(error: str) -> bool:
-    return error.startswith("unable to join group session: unable to dial") and error.endswith("connection refused")
+def is_join_of_killed_broker(error: str, killed: str | None) -> bool:
+    return killed is not None and error == f"unable to join group session: unable to dial: dial tcp {killed}: connect: connection refused"
 
 
 def require(holds: bool, what: str) -> None:

@@ -106,7 +106,7 @@ pub enum Backend {
 pub enum Pinning {
     /// While other processes leave the CPUs alone.
     Auto,
-    /// Whatever other processes do.
+    /// Even if other processes use the CPUs.
     Always,
     /// The kernel places the shards.
     Never,

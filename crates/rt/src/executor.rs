@@ -210,7 +210,7 @@ impl Birth {
         if let Some(cpu) = self.cpu
             && let Err(error) = rustix::thread::sched_setaffinity(None, &pinning::only(cpu))
         {
-            tracing::warn!(shard = self.id.0, cpu, %error, "cannot bind the shard to a CPU");
+            tracing::warn!(shard = self.id.0, cpu, %error, "cannot pin the shard to a CPU");
             self.hub.pin_state.set(PinState::Refused);
         }
         ailurus_base::hash::set_seed(self.hash_seed);
@@ -331,13 +331,14 @@ impl<'a> Loop<'a> {
         }
         let awake = self.shard.now_ns();
         self.shard.stats.park_ns.add(awake - parked);
+        self.spins.on_sleep(awake - parked);
         self.trim(awake);
     }
 
     /// Polls for events and records the result. Returns true if the shard has work.
     fn poll_before_sleep(&mut self) -> bool {
         // An operation that completes when it is submitted, as most sends do, would have ended a
-        // sleep at once. It says nothing about the use of polling.
+        // sleep at once. Such a completion does not count as a hit.
         self.driver.poll_if_due(self.shard.now_ns());
         if self.shard.queues.borrow().ready() > 0 {
             return true;

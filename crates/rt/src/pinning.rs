@@ -9,7 +9,7 @@ mod sharing;
 pub(crate) mod state;
 
 use crate::config::Pinning;
-use crate::hub::Hub;
+use crate::hub::{Hub, Inbox};
 use crate::shard::Shard;
 use crate::time::kernel::{monotonic_ns, process_cpu_ns};
 use rustix::thread::{CpuSet, Pid};
@@ -90,6 +90,9 @@ pub(crate) struct Pinner {
 impl Pinner {
     /// Returns `None` if the state of the shards never changes.
     pub(crate) fn new(hub: &Hub, Cpus { ids, set, .. }: Cpus) -> Option<Pinner> {
+        if let (PinState::Refused, Some(all)) = (hub.pin_state.get(), set) {
+            release(hub, &all);
+        }
         let all = set.filter(|_| hub.pin_state.get() == PinState::OwnCpus && ids.len() > 1)?;
         let Some(usage) = usage(&ids) else {
             tracing::warn!("/proc/stat does not show the load of the CPUs, so the shards stay pinned");
@@ -100,6 +103,16 @@ impl Pinner {
 
     /// Takes a sample and acts on it. Called once per second, on a thread that is not pinned.
     pub(crate) fn sample(&mut self, hub: &Hub) {
+        // The ids of threads that have ended may belong to other threads.
+        if hub.phase.is_stopping() || !matches!(hub.pin_state.get(), PinState::OwnCpus | PinState::SharedCpus) {
+            return;
+        }
+        // An operator or a container runtime may have changed the CPUs of the process.
+        if let Some(changed) = rustix::thread::sched_getaffinity(None).ok().filter(|now| *now != self.all) {
+            release(hub, &changed);
+            hub.pin_state.set(PinState::NotOnePerCpu);
+            return tracing::info!("the CPUs of the process have changed, so the shards are no longer pinned");
+        }
         let Some(usage) = usage(&self.ids) else { return };
         let external = usage.external_since(std::mem::replace(&mut self.usage, usage));
         self.follow(hub, external);
@@ -109,8 +122,7 @@ impl Pinner {
     fn follow(&mut self, hub: &Hub, external: u64) {
         let was_shared = self.sharing.is_shared();
         self.sharing = self.sharing.after(external);
-        // The ids of threads that have ended may belong to other threads.
-        if self.sharing.is_shared() != was_shared && !hub.phase.is_stopping() {
+        if self.sharing.is_shared() != was_shared {
             let state = self.apply(hub);
             hub.pin_state.set(state);
             tracing::info!(external_load_percent = external / 10, "the shards are now {state}");
@@ -119,23 +131,24 @@ impl Pinner {
 
     /// Sets the CPUs of all shards, and returns the new state.
     fn apply(&self, hub: &Hub) -> PinState {
-        // An operator or a container runtime may have changed the CPUs of the process.
-        let all = rustix::thread::sched_getaffinity(None).unwrap_or(self.all);
-        let state = match self.sharing.is_shared() {
-            true => PinState::SharedCpus,
-            false if all == self.all => PinState::OwnCpus,
-            false => PinState::NotOnePerCpu,
-        };
-        for (inbox, cpu) in hub.inboxes.iter().zip(&self.ids) {
-            let thread = Pid::from_raw(inbox.thread.load(Ordering::Relaxed));
-            let cpus = if state.is_pinned() { only(*cpu) } else { all };
-            if let Err(error) = rustix::thread::sched_setaffinity(thread, &cpus) {
-                tracing::warn!(shard = inbox.id.0, %error, "cannot change the CPUs of the shard");
-                return PinState::Refused;
-            }
+        let is_shared = self.sharing.is_shared();
+        if !is_shared && hub.inboxes.iter().zip(&self.ids).all(|(inbox, cpu)| set_cpus(inbox, &only(*cpu))) {
+            return PinState::OwnCpus;
         }
-        state
+        release(hub, &self.all);
+        if is_shared { PinState::SharedCpus } else { PinState::Refused }
     }
+}
+
+/// Lets every shard run on `all` CPUs.
+fn release(hub: &Hub, all: &CpuSet) {
+    hub.inboxes.iter().for_each(|inbox| _ = set_cpus(inbox, all));
+}
+
+/// Sets the CPUs of one shard. Logs a refusal, and returns false then.
+fn set_cpus(inbox: &Inbox, cpus: &CpuSet) -> bool {
+    let set = rustix::thread::sched_setaffinity(Pid::from_raw(inbox.thread.load(Ordering::Relaxed)), cpus);
+    set.inspect_err(|error| tracing::warn!(shard = inbox.id.0, %error, "cannot change the CPUs of the shard")).is_ok()
 }
 
 /// Returns the use of `cpus` so far, or `None` if the kernel does not report it.

@@ -625,7 +625,9 @@ struct Neighbour(std::process::Child);
 
 impl Neighbour {
     fn start() -> Neighbour {
-        Neighbour(std::process::Command::new("sh").args(["-c", "while :; do :; done"]).spawn().expect("a shell"))
+        Neighbour(
+            std::process::Command::new("sh").args(["-c", "while kill -0 $PPID; do :; done"]).spawn().expect("a shell"),
+        )
     }
 }
 

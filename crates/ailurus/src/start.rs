@@ -313,6 +313,7 @@ fn reactor(config: &BrokerConfig, memory: &MemoryPlan) -> rt::Config {
             Some(false) => rt::Pinning::Never,
         },
         direct_io: config.io_direct,
+        trim_allocator: rt::allocator::trim_mimalloc,
         disk_space_max: config.storage_max_bytes.map(|bytes| bytes as u64),
         disk_space_root: config.storage_max_bytes.and_then(|_| config.log_dirs.first().map(PathBuf::from)),
         ..rt::Config::default()

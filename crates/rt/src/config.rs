@@ -46,6 +46,9 @@ pub struct Config {
     /// operations. One additional thread runs only the operations that producers and replication
     /// wait for.
     pub blocking_threads: usize,
+    /// Returns the free pages of the global allocator to the operating system. Each shard calls it
+    /// whenever it frees its unused buffers.
+    pub trim_allocator: fn(),
 }
 
 impl Default for Config {
@@ -65,6 +68,7 @@ impl Default for Config {
             seed: None,
             stall: Duration::from_millis(25),
             blocking_threads: 4,
+            trim_allocator: || {},
         }
     }
 }

@@ -406,6 +406,7 @@ impl<'a> Loop<'a> {
         if now - self.trimmed_ns >= TRIM_PERIOD_NS {
             self.trimmed_ns = now;
             self.shard.slab.trim();
+            (self.shard.hub.config.trim_allocator)();
         }
     }
 }

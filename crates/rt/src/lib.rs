@@ -39,12 +39,14 @@
 //! - [`dma`], `chunk`, `parts`, [`file`], [`fs`], `disk_queue`, `space`, `blocking`: I/O buffers,
 //!   shared buffers, lists of buffers, files, directories, the queue for disk access, the limit of
 //!   disk space, and the thread pool.
+//! - [`allocator`]: the return of free heap memory to the operating system.
 //! - [`net`]: listeners and connections, with or without TLS.
 //! - [`stats`], `log_limit`, [`fatal`]: metrics, a limit for repeated log lines, and errors that
 //!   end the process.
 //! - `sim`: simulated machines; [`rare`]: marks for paths that simulated runs must reach;
 //!   [`planted`]: bugs that simulated runs must find; [`stuck_call`]: calls that arrive late.
 
+pub mod allocator;
 pub mod backend;
 mod blocking;
 mod chunk;

@@ -23,6 +23,9 @@ pub(super) const MAPPED_MIN: usize = 64 << 10;
 pub(super) const ARENA: usize = 2 << 20;
 // An arena is divided into blocks of one size class, without a remainder.
 const _: () = assert!(MAPPED_MIN <= KEPT_MAX && ARENA.is_multiple_of(KEPT_MAX));
+/// A slab that keeps more bytes than this frees some before it creates a block of another size.
+/// Otherwise each size class would hold its own peak, although the peaks are at different times.
+const KEPT_WHILE_GROWING_MAX: u64 = 16 << 20;
 
 /// Memory that is mapped from the operating system, and unmapped when dropped.
 struct Mapping {
@@ -170,11 +173,17 @@ impl Drop for Block {
         };
         if mapping.len > self.capacity && Arc::strong_count(mapping) > 1 {
             // Other blocks still use the arena. This returns only the pages of this block to the
-            // operating system.
-            // SAFETY: the range consists of whole pages that belong only to this block, and they
-            // are never read again.
+            // operating system. The arena must stop asking for a huge page, or the kernel would
+            // fill the gap again in the background.
+            // SAFETY: the first advice changes no content. The range of the second one consists of
+            // whole pages that belong only to this block, and they are never read again.
             #[allow(unsafe_code, reason = "see SAFETY")]
             unsafe {
+                _ = rustix::mm::madvise(
+                    mapping.start.as_ptr().cast(),
+                    mapping.len,
+                    rustix::mm::Advice::LinuxNoHugepage,
+                );
                 _ = rustix::mm::madvise(self.start.as_ptr().cast(), self.capacity, rustix::mm::Advice::LinuxDontNeed);
             }
         }
@@ -195,6 +204,24 @@ struct Class {
     spare: usize,
     /// Number of requests since the last trim for which no block was kept.
     missed: usize,
+    /// Whether a kept block was taken since the last trim.
+    is_used: bool,
+}
+
+impl Class {
+    /// Frees `count` kept blocks, and returns their size in bytes.
+    fn free(&mut self, count: usize) -> u64 {
+        // Blocks of one arena are freed together, because the remaining part of an arena loses its
+        // huge page. Blocks are always freed from the lowest address on, so that the arenas at
+        // higher addresses are the ones in use.
+        self.kept.sort_unstable_by_key(|block| block.start);
+        self.spare = self.spare.saturating_sub(count);
+        self.kept.drain(..count).map(|block| block.capacity as u64).sum()
+    }
+
+    fn kept_bytes(&self) -> usize {
+        self.kept.first().map_or(0, |block| block.capacity * self.kept.len())
+    }
 }
 
 impl Slab {
@@ -206,7 +233,7 @@ impl Slab {
         let mut classes = self.classes.borrow_mut();
         let class = &mut classes[class(capacity)?];
         let block = class.kept.pop()?;
-        class.spare = class.spare.min(class.kept.len());
+        (class.spare, class.is_used) = (class.spare.min(class.kept.len()), true);
         self.kept_bytes.set(self.kept_bytes.get() - block.capacity as u64);
         Some(block)
     }
@@ -217,6 +244,9 @@ impl Slab {
         if let Some(kept) = self.take(capacity) {
             return kept;
         }
+        if self.kept_bytes.get() > KEPT_WHILE_GROWING_MAX && capacity <= KEPT_MAX {
+            self.free_from_fullest();
+        }
         if !self.wants_arena(capacity) {
             return Block::new(capacity);
         }
@@ -224,6 +254,14 @@ impl Slab {
         let first = blocks.next().expect("an arena has space for two of the largest kept blocks");
         blocks.for_each(|block| self.put(block));
         first
+    }
+
+    /// Frees the size of an arena from the class that keeps the most bytes.
+    fn free_from_fullest(&self) {
+        let mut classes = self.classes.borrow_mut();
+        let class = classes.iter_mut().max_by_key(|class| class.kept_bytes()).expect("there are classes");
+        let count = class.kept.first().map_or(0, |block| class.kept.len().min(ARENA / block.capacity));
+        self.kept_bytes.set(self.kept_bytes.get() - class.free(count));
     }
 
     /// Returns true if an arena should be created. The budget must allow keeping all of the arena.
@@ -248,17 +286,13 @@ impl Slab {
     }
 
     /// Frees half of the blocks that were not needed since the last trim. Load arrives in bursts,
-    /// and freed memory would cause page faults in the next burst.
+    /// and freed memory would cause page faults in the next burst. Frees all of them if their class
+    /// was not used at all.
     pub(crate) fn trim(&self) {
         for class in self.classes.borrow_mut().iter_mut() {
-            // Blocks of one arena are freed together, because the remaining part of an arena loses
-            // its huge page. Blocks are always freed from the lowest address on, so that the arenas
-            // at higher addresses are the ones in use.
-            class.kept.sort_unstable_by_key(|block| block.start);
-            for block in class.kept.drain(..class.spare.div_ceil(2)) {
-                self.kept_bytes.set(self.kept_bytes.get() - block.capacity as u64);
-            }
-            (class.spare, class.missed) = (class.kept.len(), 0);
+            let count = if class.is_used { class.spare.div_ceil(2) } else { class.spare };
+            self.kept_bytes.set(self.kept_bytes.get() - class.free(count));
+            (class.spare, class.missed, class.is_used) = (class.kept.len(), 0, false);
         }
     }
 
@@ -322,9 +356,17 @@ mod tests {
         assert_eq!(slab.kept_bytes(), 5 * PAGE as u64, "there was a moment when none was spare");
         let used = slab.take(PAGE).expect("kept");
         slab.put(used);
-        for left in [3, 1, 0] {
+        for left in [3, 0] {
             slab.trim();
-            assert_eq!(slab.kept_bytes(), left * PAGE as u64, "half of those that were not needed, and in the end all");
+            assert_eq!(slab.kept_bytes(), left * PAGE as u64, "half of the unneeded ones, and without use all");
         }
+    }
+
+    #[test]
+    fn blocks_of_one_size_give_way_to_those_of_another() {
+        let slab = Slab::new(1 << 30);
+        (0..24).for_each(|_| slab.put(Block::new(KEPT_MAX)));
+        let small: Vec<Block> = (0..10).map(|_| slab.take_or_make(PAGE)).collect();
+        assert_eq!((small.len(), slab.kept_bytes()), (10, KEPT_WHILE_GROWING_MAX));
     }
 }

@@ -21,6 +21,13 @@ use crate::shard::KafkaShard;
 /// possible connection to hold as many.
 pub(crate) const MEAGRE_BYTES: usize = 64 << 10;
 
+/// A large response with less space than this ends at the first batch that does not fit. The size
+/// of a batch is known only after it is read, so each further partition could cost a read from the
+/// disk in vain. This is about the largest batch that producers send by default.
+const NEARLY_FULL_BYTES: usize = 1 << 20;
+/// A response is large from this size on. The space that stays unused is a small part of it.
+const LARGE_BYTES: usize = 4 * NEARLY_FULL_BYTES;
+
 /// The part of a fetch that concerns one owner.
 pub(crate) struct OwnerFetch {
     pub(crate) partitions: Vec<(TopicIdPartition, Wish)>,
@@ -206,6 +213,9 @@ async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: Standing) ->
         let bytes: usize = read.batches.iter().map(Bytes::len).sum();
         total += bytes;
         space = space.saturating_sub(bytes);
+        if bytes == 0 && space < NEARLY_FULL_BYTES && total >= LARGE_BYTES && wish.offset < read.high_watermark {
+            space = 0;
+        }
         partitions.push(read);
     }
     if let Some(permit) = &mut permit {

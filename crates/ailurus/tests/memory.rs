@@ -1,11 +1,16 @@
-//! Tests of `memory.bytes`: its parts are shown, the number of partitions is limited, and a start
-//! needs no more memory than the previous run.
+//! Tests of `memory.bytes`: its parts are shown, the number of partitions is limited, a start needs
+//! no more memory than the previous run, and memory follows the load.
 #![allow(clippy::unwrap_used, reason = "tests")]
 #![allow(clippy::disallowed_methods, reason = "tests look at the broker from outside")]
 
 mod support;
 
-use support::{Broker, failed_start, fresh};
+use std::time::{Duration, Instant};
+
+use ailurus_wire::ErrorCode;
+use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse};
+use support::client::{Client, FETCH, PRODUCE, batch, fetch, fetched, from, produce, produce_error};
+use support::{Broker, failed_start, fresh, until};
 
 #[test]
 fn a_limit_that_is_too_small_is_refused_with_its_parts() {
@@ -64,4 +69,76 @@ fn a_start_needs_no_more_memory_than_the_run_before_it() {
     broker.feed(&["produce", &topic(5)], "x\n");
     let after = broker.resident_peak() - idle;
     assert!(after <= before * 5 / 4 + OPENING, "6,000 partitions took {before} bytes, and {after} after a restart");
+}
+
+/// Bytes that may stay resident after a load: code that has run for the first time, and the state
+/// of segments.
+const AFTER_LOAD: u64 = 12 << 20;
+
+#[test]
+fn memory_returns_to_the_idle_figure_after_a_load() {
+    const PARTITIONS: i32 = 200;
+    let broker = Broker::with_memory("512MiB", &fresh("memory-idle-again"), &[]);
+    let mut client = Client::connect(broker.address());
+    client.create("t", PARTITIONS);
+    let mut write = |partition, bytes| {
+        let request = produce("t", partition, -1, batch(&[&vec![7; bytes]]));
+        assert_eq!(produce_error(&client.call(PRODUCE, &request)), ErrorCode::None);
+    };
+    write(0, 1);
+    let idle = broker.resident();
+    // No tail becomes large. Their chunks have several sizes, from the heap and from arenas.
+    for bytes in [30 << 10, 30 << 10, 60 << 10, 120 << 10] {
+        (0..PARTITIONS).for_each(|partition| write(partition, bytes));
+    }
+    assert!(broker.resident() > idle + 3 * AFTER_LOAD, "the load took too little memory");
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while broker.resident() > idle + AFTER_LOAD {
+        assert!(Instant::now() < deadline, "{} bytes are resident, and {idle} were before", broker.resident());
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+#[test]
+fn a_connection_reads_only_a_few_megabytes_ahead_of_its_responses() {
+    const REQUESTS: usize = 12;
+    let broker = Broker::start(&fresh("memory-ahead"), &[]);
+    let (mut sender, mut other) = (Client::connect(broker.address()), Client::connect(broker.address()));
+    other.create("empty", 1);
+    other.create("t", 1);
+    let sending = std::thread::spawn(move || {
+        sender.send(FETCH, &FetchRequest { min_bytes: 1, max_wait_ms: 60_000, ..fetch("empty", from(0)) });
+        let request = produce("t", 0, -1, batch(&[&vec![7; 1_000_000]]));
+        (0..REQUESTS).for_each(|_| sender.send(PRODUCE, &request));
+        sender.receive::<FetchResponse>(FETCH);
+        (0..REQUESTS).all(|_| produce_error(&sender.receive(PRODUCE)) == ErrorCode::None)
+    });
+    let mut appended = || fetched(&other.call(FETCH, &fetch("t", from(0)))).high_watermark;
+    until("8 MiB are appended", || appended() >= 9);
+    std::thread::sleep(Duration::from_millis(200));
+    assert_eq!(appended(), 9, "the response to the fetch is outstanding");
+    assert_eq!(other.produce("empty", batch(&[b"x"])), ErrorCode::None);
+    assert!(sending.join().unwrap());
+}
+
+#[test]
+fn a_nearly_full_response_reads_no_further_partitions_in_vain() {
+    let broker = Broker::with_memory("1GiB", &fresh("memory-nearly-full"), &["--set", "shards=1"]);
+    let mut client = Client::connect(broker.address());
+    client.create("t", 7);
+    for partition in 0..7 {
+        let bytes = if partition < 6 { 900_000 } else { 1 };
+        let request = produce("t", partition, -1, batch(&[&vec![7; bytes]]));
+        assert_eq!(produce_error(&client.call(PRODUCE, &request)), ErrorCode::None);
+    }
+    let mut with_records = |max_bytes| {
+        let mut request = FetchRequest { max_bytes, ..fetch("t", from(0)) };
+        request.topics[0].partitions = (0..7).map(|partition| FetchPartition { partition, ..from(0) }).collect();
+        let response = client.call(FETCH, &request);
+        let partitions = response.responses[0].partitions.iter();
+        let read = partitions.filter(|read| read.records.as_ref().is_some_and(|records| !records.is_empty()));
+        read.map(|read| read.partition_index).collect::<Vec<_>>()
+    };
+    assert_eq!(with_records(5_000_000), [0, 1, 2, 3, 4]);
+    assert_eq!(with_records(1_000_000), [0, 6], "a small response is filled as far as possible");
 }

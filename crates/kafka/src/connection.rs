@@ -9,7 +9,8 @@
 //! Invariants:
 //! - A frame is read into memory that was granted for it (see `intake`).
 //! - A connection has at most [`REPLIES_MAX`] outstanding responses. The responses that are ready
-//!   to be sent hold at most [`UNSENT_MAX`] bytes, plus one response.
+//!   to be sent hold at most [`UNSENT_MAX`] bytes, plus one response. The unanswered produce
+//!   requests have at most [`UNANSWERED_MAX`] bytes, plus one request.
 //! - A connection stays open while its client keeps reading and sending, however slowly. The
 //!   shard's sweeper closes all others (see `liveness`).
 //! - When a connection ends, its requests are dropped. The connection is counted until its requests
@@ -32,6 +33,7 @@ use ailurus_base::sync::{Notify, oneshot};
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Closer, Conn, ConnRx, ConnTx, Foreign, Lane, LocalBoxFuture, Task};
 use ailurus_security::Protocol;
+use ailurus_wire::ApiKey;
 
 use crate::addresses::{self, AddressPlace};
 use crate::api::share::session::close_all_of;
@@ -48,6 +50,11 @@ use crate::throttling::arrivals;
 
 /// Largest number of outstanding responses with which a connection still reads its next request.
 pub(crate) const REPLIES_MAX: usize = 64;
+
+/// When the unanswered produce requests have this many bytes, the connection does not read its next
+/// request. This is more than the five full requests that a Java producer sends ahead by default.
+/// Further requests would only wait for the disk in the broker's memory.
+const UNANSWERED_MAX: usize = 8 << 20;
 
 /// When this many bytes of responses are ready but not sent, the connection does not read its next
 /// request.
@@ -68,6 +75,8 @@ const MOVE_RETRY: Duration = Duration::from_secs(30);
 #[derive(Default)]
 struct Replies {
     queue: RefCell<VecDeque<Reply>>,
+    /// Bytes of the produce requests whose responses are in the queue.
+    unanswered: Cell<usize>,
     /// Bytes of the responses that are ready but not sent.
     unsent: Cell<usize>,
     changed: Notify,
@@ -78,13 +87,17 @@ struct Replies {
 /// An outstanding response.
 struct Reply {
     task: Task<Answer>,
+    /// Size of the request in bytes if it is a produce request, otherwise 0.
+    produced: usize,
     /// Dropped when all responses before this one have been sent.
     earlier: Option<oneshot::Sender<()>>,
 }
 
 impl Replies {
     fn has_space(&self) -> bool {
-        self.queue.borrow().len() < REPLIES_MAX && self.unsent.get() < UNSENT_MAX
+        self.queue.borrow().len() < REPLIES_MAX
+            && self.unsent.get() < UNSENT_MAX
+            && self.unanswered.get() < UNANSWERED_MAX
     }
 
     fn end(&self) {
@@ -103,7 +116,8 @@ impl Replies {
             return None;
         }
         let answer = poll_fn(|context| self.poll_first(context)).await;
-        self.queue.borrow_mut().pop_front();
+        let answered = self.queue.borrow_mut().pop_front().map_or(0, |reply| reply.produced);
+        self.unanswered.set(self.unanswered.get() - answered);
         self.changed.notify_all();
         Some(answer)
     }
@@ -273,12 +287,15 @@ async fn read(
 ) -> Result<Option<ConnRx>, End> {
     let (mut active_shards, mut retry_at) = (rt::active_shards(), rt::Instant::ZERO);
     while let Some((frame, permit)) = intake::next_frame(shard, &mut rx, liveness, origin).await? {
+        let frame_bytes = frame.len();
         let request = Request::new(shard.clone(), frame, permit, origin.clone());
         let (request, Order { turn_end, earlier }) =
             request.map_err(|_| End::Refused("the request header is malformed"))?;
+        let produced = if request.header().api() == Some(ApiKey::Produce) { frame_bytes } else { 0 };
         let answer = answer(replies.clone(), request);
         let task = rt::spawn(rt::TaskClass::Kafka, answer);
-        replies.queue.borrow_mut().push_back(Reply { task, earlier: Some(earlier) });
+        replies.queue.borrow_mut().push_back(Reply { task, produced, earlier: Some(earlier) });
+        replies.unanswered.set(replies.unanswered.get() + produced);
         replies.changed.notify_all();
         let _dropped_is_the_message = turn_end.await;
         if origin.has_sasl() && origin.session().has_failed() {

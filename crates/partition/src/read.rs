@@ -159,10 +159,13 @@ impl Partition {
         }
         let mut read = Read { batches: Vec::new(), bytes: 0, high_watermark, log_start };
         if from >= below || (max_bytes == 0 && !at_least_one) {
+            self.replica().log().note_consumer(from, from);
             return Ok(read);
         }
         let found = self.replica().log().read(from, below, max_bytes, at_least_one).await;
-        read.batches = found.map_err(|error| self.read_error(&error))?.batches;
+        let found = found.map_err(|error| self.read_error(&error))?;
+        self.replica().log().note_consumer(from, found.next);
+        read.batches = found.batches;
         read.bytes = read.batches.iter().map(Bytes::len).sum();
         self.count_read(read.bytes);
         Ok(read)

@@ -29,7 +29,8 @@ pub struct StorageConfig {
     /// Batches of at least this size in bytes are aligned in the tail, and written from there
     /// without a copy. Each of them costs up to one block of padding in the journal.
     pub aligned_bytes_min: usize,
-    /// Undrained bytes of one log at which this log is drained.
+    /// Undrained bytes of one log at which this log is drained. Logs with an eighth of this are
+    /// drained when they have this much together.
     pub drain_bytes: u64,
     /// Undrained bytes of all logs of the shard above which [`crate::Storage::until_space`] makes
     /// producers wait.

@@ -23,6 +23,14 @@ const FLUSH_EACH_MAX: usize = 3;
 const SOON: Duration = Duration::from_millis(50);
 /// Time that the drain task waits for free disk space or for a file handle before it tries again.
 const FULL_RETRY: Duration = Duration::from_millis(200);
+/// While more logs than this have entries to drain, small tails may be idle for longer. Thousands
+/// of logs that each get a record every few seconds would otherwise write a file for most records,
+/// and the commits of the journal would wait behind these writes. Small tails without records are
+/// then not drained for idleness at all: each election leaves one, and it takes hardly any memory.
+const CROWD: usize = 1024;
+/// Factor by which small tails may then be idle for longer. Their memory is still free within a
+/// minute.
+const SMALL_IDLE_FACTOR: u32 = 6;
 
 /// Runs the drain task until it is dropped. There is one such task per shard.
 pub(crate) async fn run(logs: Rc<Logs>) {
@@ -35,12 +43,10 @@ pub(crate) async fn run(logs: Rc<Logs>) {
             rt::yield_if_needed().await;
             continue;
         }
-        // Logs can become due without a notification: an idle tail after some time, the tail of a
-        // log with write caching after its flush, and any tail after its commit while the tails are
-        // too large.
-        let cached = || logs.all().iter().any(|log| log.caches() && log.tail_cost() > 0 && !log.is_held_back());
+        // Logs can become due without a notification: an idle tail after some time, and any tail
+        // after its commit while the tails are too large.
         if shared.tail_bytes() > 0 {
-            let soon = shared.is_pressed() || cached();
+            let soon = shared.is_pressed() || shared.has_full_round();
             let _ = rt::timeout(if soon { SOON } else { shared.config.drain_idle / 2 }, turned).await;
         } else {
             turned.await;
@@ -48,16 +54,25 @@ pub(crate) async fn run(logs: Rc<Logs>) {
     }
 }
 
-/// Returns the logs to drain: those whose tail is large or has been idle for long enough, and the
-/// largest ones while all tails together are too large.
+/// Returns the logs to drain: those whose tail is full or has been idle for long enough, the large
+/// ones if they fill a round, and the largest ones while all tails together are too large.
 fn due(shared: &Shared, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     let mut logs: Vec<(u64, &Rc<Log>)> =
         logs.iter().filter(|log| log.is_drainable()).map(|log| (log.tail_cost(), log)).collect();
-    logs.sort_by_key(|(cost, log)| (std::cmp::Reverse(*cost), log.id().replica));
+    let (now, is_crowded) = (rt::now(), logs.len() > CROWD);
+    let idle = |cost: u64, log: &Log| match is_crowded && cost <= shared.config.carry_bytes_max {
+        true if log.drained().offset == log.end_offset() => Duration::MAX,
+        true => SMALL_IDLE_FACTOR * shared.config.drain_idle,
+        false => shared.config.drain_idle,
+    };
     let mut excess = shared.excess_bytes();
+    if excess == 0 {
+        logs.retain(|(cost, log)| log.due_drain(now, idle(*cost, log)).is_some());
+    }
+    logs.sort_by_key(|(cost, log)| (std::cmp::Reverse(*cost), log.id().replica));
     let mut due = Vec::new();
     for (cost, log) in logs {
-        let hold = if excess > 0 { Some(Hold::Ignore) } else { log.due_drain() };
+        let hold = if excess > 0 { Some(Hold::Ignore) } else { log.due_drain(now, idle(cost, log)) };
         if let Some(hold) = hold {
             excess = excess.saturating_sub(cost);
             due.push((log.clone(), hold));
@@ -75,10 +90,17 @@ pub(crate) async fn drain_together(shared: &Rc<Shared>, logs: &[Rc<Log>]) -> boo
 
 async fn drain_round(shared: &Rc<Shared>, logs: &[(Rc<Log>, Hold)]) -> bool {
     let _turn = shared.drains.acquire(1).await;
+    if logs.is_empty() {
+        return false;
+    }
+    let round = shared.begin_round();
     let (mut drained, mut rolls_left) = (Vec::new(), ROLLS_MAX);
     for (log, hold) in logs {
         match log.drain(*hold, &mut rolls_left).await {
-            Ok(Some(one)) => drained.push((one.log.segments.begin_flush(), one)),
+            Ok(Some(one)) => {
+                round.on_written(one.bytes);
+                drained.push((one.log.segments.begin_flush(), one));
+            }
             Ok(None) => {}
             Err(error) if error.is_passing() => {
                 if error.is_full() {

@@ -14,6 +14,10 @@ use crate::shared::Shared;
 /// ended, no other log of the shard is drained, although producers may wait for that.
 const OVERDUE_MAX: usize = 256;
 
+/// Batches leave the cache if they are not used for this many
+/// [housekeeping intervals](crate::StorageConfig::housekeeping_interval), or twice as many at most.
+const CACHE_IDLE_INTERVALS: u32 = 2;
+
 /// Refuses appends of clients while free disk space is below `storage.min.free.bytes`, and accepts
 /// them again when there is enough.
 ///
@@ -21,8 +25,16 @@ const OVERDUE_MAX: usize = 256;
 /// All shards see the same free space, so each shard plans with its share only. The check is
 /// repeated whenever the journal changes files, because a fast disk can fill up within one
 /// interval.
+///
+/// This task also removes unused batches from the cache, so that an idle shard does not wake up for
+/// that.
 pub(crate) async fn check_space(shared: Rc<Shared>) {
+    let mut expired = rt::now();
     loop {
+        if expired.elapsed() >= CACHE_IDLE_INTERVALS * shared.config.housekeeping_interval {
+            shared.segments.cache.borrow_mut().expire();
+            expired = rt::now();
+        }
         let turned = shared.journal.turned().notified();
         let short = match rt::fs::free_space(&shared.config.dir).await {
             Ok(free) => is_short(&shared, free),

@@ -16,6 +16,7 @@ use ailurus_rt as rt;
 use crate::config::StorageConfig;
 use crate::journal::Journal;
 use crate::offline::OfflineReports;
+use crate::pace::Pace;
 use crate::segment::SegmentShard;
 
 /// Stalled logs together may fill one part in this many of the tails' memory. A log is stalled if
@@ -38,6 +39,10 @@ pub(crate) struct Shared {
     tail_bytes: Cell<u64>,
     /// Uncommitted bytes of all stalled logs.
     stalled_bytes: Cell<u64>,
+    /// Bytes that can be drained from large tails; see [`Shared::has_full_round`].
+    ready_bytes: Cell<u64>,
+    /// The pace of producers, while logs are drained.
+    pace: Cell<Option<Pace>>,
     /// Notified when a log should be compacted before the next round.
     pub(crate) compact: Notify,
     /// Held while logs are drained together. Each log stays locked until the shared flush has
@@ -70,6 +75,24 @@ pub struct DrainCounts {
     pub checkpoints: u64,
 }
 
+/// A round of the drain that is in progress.
+pub(crate) struct Round<'a>(&'a Shared);
+
+impl Round<'_> {
+    /// Records that `bytes` were written to segments, which lets producers continue.
+    pub(crate) fn on_written(&self, bytes: u64) {
+        self.0.pace.set(self.0.pace.get().map(|pace| pace.after_writing(bytes)));
+        self.0.journal.space_freed().notify_all();
+    }
+}
+
+impl Drop for Round<'_> {
+    fn drop(&mut self) {
+        self.0.pace.set(None);
+        self.0.journal.space_freed().notify_all();
+    }
+}
+
 impl Shared {
     /// Creates the shared state. The tails are still empty.
     pub(crate) fn new(
@@ -89,6 +112,8 @@ impl Shared {
             segments,
             tail_bytes: Cell::new(0),
             stalled_bytes: Cell::new(0),
+            ready_bytes: Cell::new(0),
+            pace: Cell::new(None),
             compact: Notify::new(),
             drains: Semaphore::new(1),
             full: Cell::new(false),
@@ -151,6 +176,28 @@ impl Shared {
     /// on.
     pub(crate) fn stalled_bytes_max(&self) -> u64 {
         (self.config.tail_bytes_max / STALLED_SHARE).saturating_sub(self.stalled_bytes.get())
+    }
+
+    /// Updates the bytes that can be drained from large tails, after those of one tail changed from
+    /// `before` to `after`.
+    pub(crate) fn ready_changed(&self, before: u64, after: u64) {
+        let (held, was_full) = (self.ready_bytes.get(), self.has_full_round());
+        assert!(before <= held, "a large tail gives back {before} bytes, but all of them have {held}");
+        self.ready_bytes.set(held + after - before);
+        if !was_full && self.has_full_round() {
+            self.wake_drain();
+        }
+    }
+
+    /// Returns whether the large tails together are worth the flush of a drain.
+    pub(crate) fn has_full_round(&self) -> bool {
+        self.ready_bytes.get() >= self.config.drain_bytes
+    }
+
+    /// Paces producers until the returned value is dropped. The caller holds [`Shared::drains`].
+    pub(crate) fn begin_round(&self) -> Round<'_> {
+        self.pace.set(Some(Pace::new(rt::now(), self.tail_bytes.get() + self.config.drain_bytes)));
+        Round(self)
     }
 
     /// Returns whether the tails are so large that the largest ones are drained even while they are
@@ -216,6 +263,9 @@ impl Shared {
     /// Waits until there is memory for more appends. Also returns when the disk is full: appends
     /// are then refused, because nothing can be drained.
     pub(crate) async fn until_space(&self) {
+        while let Some(delay) = self.pace.get().and_then(|pace| pace.delay(rt::now(), self.tail_bytes.get())) {
+            let _freed_or_due = Box::pin(rt::timeout(delay, self.journal.space_freed().notified())).await;
+        }
         let space_or_full = || {
             let ready = self.has_space() || self.full.get();
             if !ready {

@@ -4,15 +4,22 @@
 //! A hold only delays drains that nothing waits for. It guarantees nothing: the leader must expect
 //! that held entries leave the tail.
 
+use std::time::Duration;
+
 use ailurus_model::Index;
 use ailurus_rt as rt;
 
 use super::Log;
-use super::state::State;
+use super::state::{Life, State};
 
 /// A hold is ignored once the tail costs this many times [`crate::StorageConfig::drain_bytes`].
 const HOLD_FACTOR: u64 = 4;
 const _: () = assert!(HOLD_FACTOR >= 2, "a tail has space for held entries and for a whole drain before them");
+
+/// A tail is large if [`crate::StorageConfig::drain_bytes`] divided by this number can be drained
+/// from it. Large tails are drained together, so that the memory does not grow with the number of
+/// busy logs. Smaller writes would cost noticeably more CPU time per byte.
+const LARGE_SHARE: u64 = 8;
 
 /// How a drain treats the hold of a log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,29 +62,41 @@ impl Log {
     }
 
     /// Returns for how long the journal's current commit has been waiting for the disk.
-    pub fn disk_wait(&self) -> std::time::Duration {
+    pub fn disk_wait(&self) -> Duration {
         self.shared.journal.disk_wait()
     }
 
     /// Returns how the log is drained now because of its tail's size or idleness, or `None` if no
-    /// such drain is due.
-    pub(crate) fn due_drain(&self) -> Option<Hold> {
+    /// such drain is due. The log is idle after the time `idle` without appends.
+    pub(crate) fn due_drain(&self, now: rt::Instant, idle: Duration) -> Option<Hold> {
         let state = self.state.borrow();
-        self.allowed_drain(&state).filter(|_| self.is_large_or_idle(&state))
+        let allowed = self.allowed_drain(&state).filter(|_| self.is_full_or_idle(&state, now, idle));
+        allowed.or((state.ready > 0 && self.shared.has_full_round()).then_some(Hold::Respect))
     }
 
-    /// Returns whether the hold blocks drains. The drain task is woken when that ends.
-    pub(crate) fn is_held_back(&self) -> bool {
-        self.state.borrow().held_back
-    }
-
-    /// Wakes the drain task if the hold no longer blocks a drain that is due. Must be called after
-    /// the hold, the tail or the committed index has changed.
+    /// Wakes the drain task if the hold no longer blocks a drain that is due, or if the large tails
+    /// now fill a round. Must be called after the hold, the tail or the committed index has
+    /// changed.
     pub(super) fn review_hold(&self, state: &mut State) {
         let held_back = self.allowed_drain(state).is_none();
-        if std::mem::replace(&mut state.held_back, held_back) && !held_back && self.is_large_or_idle(state) {
+        let is_let_go = std::mem::replace(&mut state.held_back, held_back) && !held_back;
+        if is_let_go && self.is_full_or_idle(state, rt::now(), self.shared.config.drain_idle) {
             self.shared.wake_drain();
         }
+        let ready = self.ready_bytes(state);
+        if ready != state.ready {
+            self.shared.ready_changed(std::mem::replace(&mut state.ready, ready), ready);
+        }
+    }
+
+    /// Returns the cost of the committed entries that are not held, or 0 unless the tail is large.
+    fn ready_bytes(&self, state: &State) -> u64 {
+        let (cost, large) = (state.tail.cost(), self.shared.config.drain_bytes / LARGE_SHARE);
+        if cost < large || state.life != Life::Open {
+            return 0;
+        }
+        let upto = state.hold.map_or(state.committed(), |after| after.min(state.committed()));
+        Some(cost - state.tail.cost_after(upto)).filter(|ready| *ready >= large).unwrap_or(0)
     }
 
     /// Returns the drain that the hold allows. While committed entries are held, the entries before
@@ -91,7 +110,7 @@ impl Log {
         (cost / HOLD_FACTOR >= self.shared.config.drain_bytes).then_some(Hold::Ignore)
     }
 
-    fn is_large_or_idle(&self, state: &State) -> bool {
-        state.tail.cost() >= self.drain_bytes() || rt::now() - state.last_append >= self.shared.config.drain_idle
+    fn is_full_or_idle(&self, state: &State, now: rt::Instant, idle: Duration) -> bool {
+        state.tail.cost() >= self.drain_bytes() || now - state.last_append >= idle
     }
 }

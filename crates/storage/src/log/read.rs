@@ -74,6 +74,12 @@ impl Log {
         Ok(read)
     }
 
+    /// Records that a consumer has read the offsets `from..to`, or waits at `from` if they are
+    /// equal. Drained batches stay in memory for the consumers that have not read them yet.
+    pub fn note_consumer(&self, from: Offset, to: Offset) {
+        self.segments.note_consumer(from, to);
+    }
+
     /// Returns the approximate size in bytes of the batches that a read of `from..below` would
     /// find. The number may be a little too high for the growing segment, and closed segments count
     /// completely. This is cheap and precise enough to decide whether a fetch waits.

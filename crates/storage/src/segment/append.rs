@@ -47,8 +47,8 @@ pub(crate) struct TailFacts {
 }
 
 impl SegmentSet {
-    /// Appends drained entries to the segments without flushing them, and puts their batches into
-    /// the cache.
+    /// Appends drained entries to the segments without flushing them, and puts the batches that
+    /// consumers are about to read into the cache.
     ///
     /// # Errors
     /// [`SegmentError::Full`] if the disk is full. [`SegmentSet::end`] then returns how far the
@@ -283,7 +283,11 @@ impl SegmentSet {
     }
 
     fn cache_drained(&self, start: Offset, frames: &[Frame], headers: &[FrameHeader]) {
-        let mut batches: Vec<CachedBatch> = (frames.iter().zip(headers))
+        let drained = headers.iter().map(FrameHeader::frame_len).sum();
+        let Some(wanted) = self.worth_caching_from(start, drained) else { return };
+        let read = headers.partition_point(|header| header.end().offset <= wanted);
+        let start = headers[..read].last().map_or(start, |header| header.end().offset);
+        let mut batches: Vec<CachedBatch> = (frames.iter().zip(headers).skip(read))
             .filter_map(|(frame, header)| match &frame.body {
                 Body::Batch(bytes) => {
                     Some(CachedBatch { base: header.offset, end: header.end().offset, bytes: bytes.clone() })

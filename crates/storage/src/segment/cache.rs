@@ -8,7 +8,8 @@
 //! - Runs of the same log do not overlap.
 //! - The total cost of all runs is within the budget. The least recently used run is evicted first.
 //!
-//! Batches that were returned stay valid after their run is evicted.
+//! The budget is a limit, not a goal: runs also leave when all consumers have read them, and when
+//! they are not used for a while. Batches that were returned stay valid after their run has left.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -21,6 +22,10 @@ use bytes::Bytes;
 const RUN_OVERHEAD: u64 = 256;
 /// Cost of each batch of a run in bytes: its handle and the reference count of its memory.
 const BATCH_OVERHEAD: u64 = 112;
+
+/// Batches that no known consumer wants are kept while the cache is below its budget divided by
+/// this number. So a small topic that many clients read from its start is served from memory.
+const UNWANTED_SHARE: u64 = 16;
 
 /// A batch in the cache.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -53,6 +58,8 @@ pub struct BatchCache {
     /// Runs by time of last use, oldest first.
     recency: BTreeMap<u64, (ReplicaId, Offset)>,
     clock: u64,
+    /// The value of `clock` at the last call of [`BatchCache::expire`].
+    expired_at: u64,
     stats: CacheStats,
 }
 
@@ -66,7 +73,14 @@ struct Run {
 impl BatchCache {
     /// Creates a cache that holds at most `budget` bytes. With 0 it stays empty.
     pub fn new(budget: u64) -> Self {
-        BatchCache { budget, runs: BTreeMap::new(), recency: BTreeMap::new(), clock: 0, stats: CacheStats::default() }
+        BatchCache {
+            budget,
+            runs: BTreeMap::new(),
+            recency: BTreeMap::new(),
+            clock: 0,
+            expired_at: 0,
+            stats: CacheStats::default(),
+        }
     }
 
     /// Returns the statistics since the creation of the cache.
@@ -122,6 +136,35 @@ impl BatchCache {
         let first = self.run_at(replica, from).map_or(from, |(_, start)| start);
         for key in self.keys(replica, first, to) {
             self.remove(key);
+        }
+    }
+
+    /// Returns whether `bytes` more may be kept although no known consumer wants them.
+    pub fn has_space_for_unwanted(&self, bytes: u64) -> bool {
+        self.stats.bytes + bytes <= self.budget / UNWANTED_SHARE
+    }
+
+    /// Returns whether a run of the log covers `offset`.
+    pub fn covers(&self, replica: ReplicaId, offset: Offset) -> bool {
+        self.run_at(replica, offset).is_some()
+    }
+
+    /// Removes the runs of the log that end after `from` and not after `to`, because all known
+    /// consumers have read them. They stay if the cache is nearly empty.
+    pub fn release(&mut self, replica: ReplicaId, from: Offset, to: Offset) {
+        let first = self.run_at(replica, from).map_or(from, |(_, start)| start);
+        for key in self.keys(replica, first, to) {
+            if self.runs[&key].end <= to && !self.has_space_for_unwanted(0) {
+                self.remove(key);
+            }
+        }
+    }
+
+    /// Removes the runs that were not used since the previous call.
+    pub fn expire(&mut self) {
+        let unused_until = std::mem::replace(&mut self.expired_at, self.clock);
+        while let Some((_, key)) = self.recency.first_key_value().filter(|(used, _)| **used <= unused_until) {
+            self.remove(*key);
         }
     }
 
@@ -270,6 +313,28 @@ mod tests {
         cache.insert(REPLICA, Offset(3), batches(8, 1), 100);
         assert_eq!(get(&mut cache, 3, 1000, 1000), [8]);
         assert_eq!(get(&mut cache, 2, 1000, 1000), [] as [i64; 0]);
+    }
+
+    #[test]
+    fn only_runs_that_were_just_passed_are_released() {
+        let mut cache = BatchCache::new(UNWANTED_SHARE * cost(2));
+        [0, 20, 40].into_iter().for_each(|from| put(&mut cache, from, 2));
+        cache.release(REPLICA, Offset(30), Offset(50));
+        assert_eq!([0, 20, 40].map(|at| cache.covers(REPLICA, Offset(at))), [true, false, true]);
+        cache.release(REPLICA, Offset(0), Offset(60));
+        assert_eq!(cache.stats().bytes, cost(2), "a nearly empty cache keeps its runs");
+    }
+
+    #[test]
+    fn runs_expire_unless_they_are_used() {
+        let mut cache = BatchCache::new(10_000);
+        [0, 100].into_iter().for_each(|from| put(&mut cache, from, 2));
+        cache.expire();
+        get(&mut cache, 0, 1000, 1000);
+        cache.expire();
+        assert_eq!([0, 100].map(|at| cache.covers(REPLICA, Offset(at))), [true, false]);
+        cache.expire();
+        assert_eq!(cache.stats().bytes, 0);
     }
 
     #[test]

@@ -23,8 +23,8 @@
 //! - [`cache`], [`lru`], `shard`: state that all logs of a shard share.
 //! - `state`: the list of a log's segments, and their positions; `set`: their files, and flushing;
 //!   `open`: opening them after a restart.
-//! - `blocks`, `append`: writing; `walker`, `readers`, `read`, `time`: reading; `truncate`:
-//!   removing the oldest segments.
+//! - `blocks`, `append`: writing; `walker`, `consumers`, `readers`, `read`, `time`: reading;
+//!   `truncate`: removing the oldest segments.
 //! - [`retention`], [`compaction`]: deciding which records may be deleted; `skip`: removing damaged
 //!   records.
 //! - `markers`: how far the log is compacted; `piece`, `copy`, `install`: reading segments for
@@ -36,6 +36,7 @@ mod blocks;
 pub mod cache;
 pub mod checkpoint;
 pub mod compaction;
+mod consumers;
 mod copy;
 pub mod damage;
 pub mod error;

@@ -107,6 +107,25 @@ impl SegmentSet {
         }
     }
 
+    /// Records that a consumer has read `from..to`, and removes the batches from the cache that it
+    /// was the last one to read.
+    pub(crate) fn note_consumer(&self, from: Offset, to: Offset) {
+        let mut consumers = self.readers.consumers.borrow_mut();
+        consumers.on_read(from, to);
+        if from < to && from < self.end().offset {
+            let passed = consumers.wanted_from().map_or(to, |wanted| wanted.min(to));
+            self.shard.cache.borrow_mut().release(self.replica, from, passed);
+        }
+    }
+
+    /// Returns the first offset from `start` on that is worth caching when `bytes` are drained from
+    /// there on. Returns `None` if no consumer is near.
+    pub(super) fn worth_caching_from(&self, start: Offset, bytes: u64) -> Option<Offset> {
+        let (cache, mut consumers) = (self.shard.cache.borrow(), self.readers.consumers.borrow_mut());
+        consumers.keep_near(|position| position >= start || cache.covers(self.replica, position));
+        if cache.has_space_for_unwanted(bytes) { Some(start) } else { Some(consumers.wanted_from()?.max(start)) }
+    }
+
     pub(crate) fn revision(&self) -> u64 {
         self.state.borrow().revision()
     }

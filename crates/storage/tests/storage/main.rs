@@ -23,6 +23,7 @@ mod cleaning;
 mod files;
 mod holding;
 mod killed_start;
+mod memory;
 mod placement;
 mod scrubbing;
 mod set_aside;

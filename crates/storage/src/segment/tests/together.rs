@@ -119,6 +119,7 @@ fn small_reads_are_copied_into_the_cache() {
         for (count, copied) in [(1, true), (3, true), (1000, false)] {
             let (from, before) = (set.end(), shard.cache_stats());
             let frames = batches(from, count);
+            set.note_consumer(from.offset, from.offset);
             set.append(&frames).await.expect("appends");
             let read = set.read(from.offset, Offset(i64::MAX), 1 << 20, true).await.expect("readable");
             assert_eq!(shard.cache_stats().misses, before.misses);

@@ -1,0 +1,57 @@
+//! The positions of the consumers of a log, which decide whether batches are worth caching.
+//!
+//! Fetches do not identify their consumer. A read that begins where an earlier one ended is taken
+//! for the same consumer. A wrong guess costs memory of the cache or a read from the disk.
+
+use ailurus_model::Offset;
+
+/// Maximum number of positions per log. If a log has as many, further consumers may be unknown, so
+/// all of its batches count as wanted.
+const POSITIONS_MAX: usize = 8;
+
+/// The offsets at which the consumers of a log continue. Several may be equal.
+#[derive(Default)]
+pub(crate) struct Consumers(Vec<Offset>);
+
+impl Consumers {
+    /// Records that a consumer has read the offsets `from..to`, which may be none.
+    pub(crate) fn on_read(&mut self, from: Offset, to: Offset) {
+        if let Some(position) = self.0.iter_mut().find(|position| **position == from) {
+            *position = to;
+        } else if self.0.len() < POSITIONS_MAX {
+            self.0.push(to);
+        }
+    }
+
+    /// Returns the first offset that a consumer may still read, or `None` if there is no consumer.
+    pub(crate) fn wanted_from(&self) -> Option<Offset> {
+        if self.0.len() == POSITIONS_MAX { Some(Offset(0)) } else { self.0.iter().copied().min() }
+    }
+
+    /// Forgets the consumers whose position is not near the end. They have left, or they read from
+    /// the disk and become known again with their next read.
+    pub(crate) fn keep_near(&mut self, is_near: impl Fn(Offset) -> bool) {
+        self.0.retain(|position| is_near(*position));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn wanted_after(reads: &[(i64, i64)]) -> Option<i64> {
+        let mut consumers = Consumers::default();
+        reads.iter().for_each(|(from, to)| consumers.on_read(Offset(*from), Offset(*to)));
+        consumers.wanted_from().map(|offset| offset.0)
+    }
+
+    #[test]
+    fn the_slowest_consumer_decides() {
+        assert_eq!(wanted_after(&[]), None);
+        assert_eq!(wanted_after(&[(5, 5); 20]), Some(5), "one consumer waits");
+        assert_eq!(wanted_after(&[(5, 5), (5, 7), (7, 9)]), Some(9));
+        assert_eq!(wanted_after(&[(5, 7), (5, 7), (7, 9)]), Some(7), "the second one has not gone on");
+        assert_eq!(wanted_after(&[(5, 7), (5, 7), (7, 9), (7, 9)]), Some(9));
+        assert_eq!(wanted_after(&[(5, 7); POSITIONS_MAX]), Some(0), "there may be more");
+    }
+}

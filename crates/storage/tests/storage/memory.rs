@@ -1,0 +1,138 @@
+//! Tests of the memory of tails and cache: it follows the need, not the limits.
+
+use super::*;
+
+/// Size of the value of a batch in bytes. A few of them make a large tail.
+const LARGE: usize = 64 << 10;
+
+/// Returns the configuration for production with an eighth of its sizes.
+fn eighth() -> StorageConfig {
+    StorageConfig {
+        drain_bytes: 512 << 10,
+        tail_bytes_max: 12 << 20,
+        cache_bytes: 4 << 20,
+        journal_file_bytes: 4 << 20,
+        ..StorageConfig::new("/data")
+    }
+}
+
+fn with_logs(count: u64, disk: DiskFaults, test: impl AsyncFnOnce(&Storage, &[Rc<Log>]) + 'static) {
+    sim(1, disk)
+        .run(move || async move {
+            let (_dir, storage, _) = open_with(eighth()).await.expect("it opens");
+            let mut logs = Vec::new();
+            for replica in 1..=count {
+                logs.push(storage.create_log(id(replica), LogConfig::keeping()).await.expect("it is created"));
+            }
+            test(&storage, &logs).await;
+        })
+        .finished();
+}
+
+/// Appends 1 MiB to the log and waits until it is drained.
+async fn write_and_drain(storage: &Storage, log: &Rc<Log>) {
+    let last = (0..16).map(|_| append(log, LARGE)).last().expect("there are some");
+    commit(log, last).await;
+    until(|| storage.stats().tail_bytes == 0).await;
+}
+
+/// Reads from `from` to the end of the log like a consumer.
+async fn consume(log: &Rc<Log>, from: Offset) {
+    let read = log.read(from, log.end_offset(), usize::MAX, true).await.expect("it reads");
+    assert_eq!(read.next, log.end_offset());
+    log.note_consumer(from, read.next);
+}
+
+#[test]
+fn large_tails_are_drained_when_they_fill_a_round_together() {
+    with_logs(9, DiskFaults::default(), async |storage, logs| {
+        commit(&logs[0], append(&logs[0], 100)).await;
+        for log in &logs[1..] {
+            rt::sleep(Duration::from_millis(10)).await;
+            assert_eq!(storage.stats().drain.logs, 0);
+            commit(log, append(log, LARGE)).await;
+        }
+        rt::sleep(Duration::from_millis(10)).await;
+        let counts = storage.stats().drain;
+        assert_eq!((counts.logs, counts.fs_flushes), (8, 1), "the small tail is not worth a write");
+    });
+}
+
+#[test]
+fn producers_that_are_faster_than_the_drain_do_not_fill_the_tails() {
+    for is_paced in [true, false] {
+        let disk = DiskFaults { latency: Duration::from_micros(100), ..DiskFaults::default() };
+        with_logs(8, disk, async move |storage, logs| {
+            let mut peak = 0;
+            // A commit of the journal serves all logs, but a drain writes them one after the other.
+            for _ in 0..40 {
+                if is_paced {
+                    storage.until_space().await;
+                }
+                let ends: Vec<Index> = logs.iter().map(|log| append(log, LARGE)).collect();
+                for (log, end) in logs.iter().zip(ends) {
+                    commit(log, end).await;
+                }
+                peak = peak.max(storage.stats().tail_bytes);
+            }
+            assert_eq!(peak < eighth().tail_bytes_max / 2, is_paced, "the tails had {peak} bytes");
+        });
+    }
+}
+
+#[test]
+fn drained_batches_stay_in_memory_until_the_last_consumer_has_read_them() {
+    with_logs(1, DiskFaults::default(), async |storage, logs| {
+        let log = &logs[0];
+        write_and_drain(storage, log).await;
+        assert_eq!(storage.stats().cache.bytes, 0, "there is no consumer");
+        let first = log.end_offset();
+        append(log, 100);
+        consume(log, first).await;
+        consume(log, first).await;
+        let from = log.end_offset();
+        write_and_drain(storage, log).await;
+        consume(log, from).await;
+        assert!(storage.stats().cache.bytes > 1 << 20, "the second consumer needs the batches");
+        consume(log, from).await;
+        let cache = storage.stats().cache;
+        assert_eq!((cache.bytes, cache.misses), (0, 0));
+    });
+}
+
+#[test]
+fn batches_for_a_consumer_that_has_left_are_dropped_and_no_more_are_kept() {
+    with_logs(1, DiskFaults::default(), async |storage, logs| {
+        let log = &logs[0];
+        log.note_consumer(log.end_offset(), log.end_offset());
+        write_and_drain(storage, log).await;
+        rt::sleep(Duration::from_secs(9)).await;
+        assert!(storage.stats().cache.bytes > 1 << 20, "the consumer may only be slow");
+        rt::sleep(Duration::from_secs(21)).await;
+        assert_eq!(storage.stats().cache.bytes, 0);
+        write_and_drain(storage, log).await;
+        assert_eq!(storage.stats().cache.bytes, 0);
+    });
+}
+
+#[test]
+fn thousands_of_slow_logs_write_no_file_for_each_record() {
+    with_logs(1100, DiskFaults::default(), async |storage, logs| {
+        let (written, elected) = logs.split_at(10);
+        let control = || Entry::Control { payload: Bytes::from_static(b"leader") };
+        let ends: Vec<Index> = logs.iter().map(|log| log.append(TERM, control()).expect("it is taken")).collect();
+        for (log, end) in logs.iter().zip(ends) {
+            commit(log, end).await;
+        }
+        for _ in 0..3 {
+            for log in written {
+                commit(log, append(log, 100)).await;
+            }
+            rt::sleep(Duration::from_secs(10)).await;
+        }
+        assert_eq!(storage.stats().drain.logs, 0);
+        rt::sleep(Duration::from_secs(50)).await;
+        assert_eq!(storage.stats().drain.logs, written.len() as u64);
+        assert!(storage.stats().tail_bytes < 200 * elected.len() as u64, "only control entries are left");
+    });
+}

@@ -104,7 +104,8 @@ class Krabka(brokers.Process):
     def command(self, shards: object = None) -> list[str]:
         internal_topics = ("offsets-topic", "transaction-state", "share-state")
         return [
-            *("env", f"KRABKA_HOST={self.host}", str(self.programs / self.BROKER)),
+            # By default, Krabka logs each request, which no other subject does.
+            *("env", "RUST_LOG=warn", f"KRABKA_HOST={self.host}", str(self.programs / self.BROKER)),
             *("--config-file", str(self.config), "--broker-id", str(self.id), *self.identity),
             *("--metrics-listen-addr", "none"),
             *(f"--{topic}-replication-factor={len(self.hosts)}" for topic in internal_topics),

@@ -372,7 +372,7 @@ def flat(report: Row) -> Row:
     """Returns the values in a report of ailurus-load that rows contain. `SERIES`, the values of
     each second, is used only by plots.
     """
-    numbers = {key: report[key] for key in ("produced", "acknowledged", "consumed", "errors", "lost")}
+    numbers = {key: report[key] for key in ("produced", "acknowledged", "consumed", "errors", "lost", "rejected_responses")}
     numbers["window_unix_ms"] = report["window_unix_ms"]
     numbers["mb_per_s_in"] = round(report["bytes_per_second_in"] / MB, 3)
     numbers["mb_per_s_out"] = round(report["bytes_per_second_out"] / MB, 3)
@@ -397,10 +397,11 @@ def spoken(numbers: Row) -> str:
         "without_load_s_per_gb": "{:.2f} with kernel threads",
         "peak_resident_mib": "{} MiB",
         "load_busy": "load {:.0%} busy",
+        "rejected_responses": "{} responses rejected",
         "lost": "{} lost",
         "errors": "{} errors",
     }
-    hidden = {key for key in ("lost", "errors", "mb_per_s_out", "load_busy") if not numbers.get(key)}
+    hidden = {key for key in ("lost", "errors", "rejected_responses", "mb_per_s_out", "load_busy") if not numbers.get(key)}
     shown = [text.format(numbers[key]) for key, text in wanted.items() if key in numbers and key not in hidden]
     rest = {key: value for key, value in numbers.items() if key.startswith(SAID) and key != SERIES}
     return ", ".join([*shown, *(f"{key.removeprefix(SAID).replace('_', ' ')} {value}" for key, value in rest.items())])

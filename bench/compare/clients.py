@@ -222,7 +222,8 @@ class Clients:
                     end()
             if child.process.wait() != 0:
                 raise tools.Failed(f"ailurus-load ended with {child.process.returncode}: {' / '.join(child.lines[-3:])}")
-        return json.loads(report.read_text())
+        rejected = sum("Protocol parse failure" in line for line in child.lines)
+        return {**json.loads(report.read_text()), "rejected_responses": rejected}
 
     def load_on(self, address: str, topic: str, shape: "Shape") -> Child:
         """Starts ailurus-load without reading its report. It ends with the `with` block."""

@@ -119,7 +119,7 @@ class GoalsOfCost(unittest.TestCase):
             (w8_cost, "class D, against the null", "D", both, ["null"], 1.25),
             (w8_cost, "class R, against the null", "R", both, ["null"], 1.25),
             (shared, "against Kafka", "R", "", ["kafka"], 1 / 2),
-            (small, "CPU", "R", "", ["kafka", "krabka"], 1 / 2),
+            (small, "CPU", "R", small.ONE, ["kafka", "krabka"], 1 / 2),
             (three_brokers, "class D", "D", "", ["kafka"], 1 / 2),
             (three_brokers, "class R", "R", "", ["kafka", "krabka"], 1 / 2),
         ]
@@ -142,9 +142,10 @@ class GoalsOfCost(unittest.TestCase):
 
     def test_without_krabka_no_goal_against_the_best_peer_is_reached(self):
         keys = ["cpu_percent", "without_load_percent", *goals.CPU_PER_GB, "e2e_p99_ms", "e2e_p999_ms", "publish_p999_ms", "peak_resident_mib"]
+        cases = (memory.LOADED, small.ONE)
         values = {"ailurus": 1, "kafka": 100, "null": 1}
-        rows = [measured(name, klass, memory.LOADED, **dict.fromkeys(keys, value)) for name, value in values.items() for klass in "DR"]
-        with_krabka = [*rows, measured("krabka", "R", memory.LOADED, **dict.fromkeys(keys, 100))]
+        rows = [measured(name, klass, case, **dict.fromkeys(keys, value)) for name, value in values.items() for klass in "DR" for case in cases]
+        with_krabka = [*rows, *(measured("krabka", "R", case, **dict.fromkeys(keys, 100)) for case in cases)]
         for workload in (small, three_brokers, memory, w1_peers):
             with self.subTest(workload.NAME):
                 self.assertEqual(set(results(workload, rows, "best peer", "class R")), {None})

@@ -31,6 +31,7 @@ COLUMNS = {
     "mb_per_s_in": "MB/s in",
     "mb_per_s_out": "MB/s out",
     "lost": "lost",
+    "rejected_responses": "responses rejected",
     "idle_resident_mib": "RSS MiB before the load",
     "rested_resident_mib": "a minute after it",
 }

@@ -29,6 +29,7 @@ COLUMNS = {
     "shard_migrations": "migrations of shard threads",
     "switches_per_s": "switches/s",
     "flushes_per_s": "flushes/s",
+    "rejected_responses": "responses rejected",
 }
 RATE_MB = 5
 

@@ -1,16 +1,18 @@
 """A small load on cores that the broker shares with its clients, as on a laptop.
 
-One producer writes 1,000 records/s of 100 B to 16 partitions, and one consumer reads them. Class R.
+One producer writes 1,000 records/s of 100 B to one partition or to 16, and one consumer reads them.
+Class R. The goals use one partition: with several, librdkafka rejects many of Krabka's responses and
+fetches again at once, so that Krabka's CPU time is not that of this load.
 """
 
-from bench import MEMORY_COLUMNS, Bench, Row, cpu_per, measured_alone
+from bench import MEMORY_COLUMNS, Bench, Row, cpu_per, measured_alone, of
 from clients import Shape
 from goals import Goal, cpu_ratios, latency, of_best, quotient
 from subjects import PEERS, R, TWO_SHARED, Subject
 
 NAME = "small"
 ABOUT = "1,000 records/s of 100 B, with the clients on the same cores"
-MINUTES = 3
+MINUTES = 4
 IS_COST = True
 #: The CPU times of a window in percent of one core.
 SHARES = {"cpu_percent": "broker CPU % of a core", "without_load_percent": "machine without load", "machine_percent": "machine"}
@@ -21,23 +23,26 @@ COLUMNS = {
     **SHARES,
     "switches_per_s": "switches/s",
     "lost": "lost",
+    "rejected_responses": "responses rejected",
     **MEMORY_COLUMNS,
 }
+ONE, SEVERAL = "1 partition", "16 partitions"
 
 
 def measure(bench: Bench) -> None:
-    shape = Shape(partitions=16, producers=1, consumers=1, rate=1000, size=100, warmup=1, duration=bench.pick(5, 2))
-
     def once(subject: Subject, klass: str, repeat: int) -> None:
-        found = measured_alone(bench, subject, klass, shape)
-        found |= cpu_per(found, found["seconds"] / 100, SHARES)
-        found["switches_per_s"] = round((found["switches_voluntary"] + found["switches_involuntary"]) / found["seconds"])
-        bench.keep(NAME, subject, klass, "1,000 records/s", repeat, {**found, "said_CPU_%": found["cpu_percent"]})
+        for case, partitions in ((ONE, 1), (SEVERAL, 16)):
+            shape = Shape(partitions, producers=1, consumers=1, rate=1000, size=100, warmup=1, duration=bench.pick(4, 1))
+            found = measured_alone(bench, subject, klass, shape)
+            found |= cpu_per(found, found["seconds"] / 100, SHARES)
+            found["switches_per_s"] = round((found["switches_voluntary"] + found["switches_involuntary"]) / found["seconds"])
+            bench.keep(NAME, subject, klass, case, repeat, {**found, "said_CPU_%": found["cpu_percent"]})
 
     bench.side_by_side(NAME, dict.fromkeys(("ailurus", *PEERS[R]), (R,)), TWO_SHARED, bench.warm_with_requests, once)
 
 
 def goals(rows: list[Row]) -> list[Goal]:
+    rows = of(rows, case=ONE)
     ours, theirs = (of_best(rows, "e2e_p99_ms", names, R, latency) for names in (["ailurus"], PEERS[R]))
     return [
         quotient("small: end to end p99, class R, against the best peer", ours, theirs, at_most=1),

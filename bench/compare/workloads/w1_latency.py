@@ -25,6 +25,7 @@ COLUMNS = {
     **COST_COLUMNS,
     "load_busy": "load busy",
     "lost": "lost",
+    "rejected_responses": "responses rejected",
 }
 RATES_MB = (5, 10, 20)
 

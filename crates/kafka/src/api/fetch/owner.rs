@@ -25,8 +25,8 @@ pub(crate) const MEAGRE_BYTES: usize = 64 << 10;
 /// of a batch is known only after it is read, so each further partition could cost a read from the
 /// disk in vain. This is about the largest batch that producers send by default.
 const NEARLY_FULL_BYTES: usize = 1 << 20;
-/// A response is large from this size on. The space that stays unused is a small part of it.
-const LARGE_BYTES: usize = 4 * NEARLY_FULL_BYTES;
+/// A response is large from this size on. By default, one owner reads at most twice as much.
+const LARGE_BYTES: usize = 2 * NEARLY_FULL_BYTES;
 
 /// The part of a fetch that concerns one owner.
 pub(crate) struct OwnerFetch {

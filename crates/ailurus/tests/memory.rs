@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use ailurus_wire::ErrorCode;
 use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse};
+use ailurus_wire::produce::PartitionProduceData;
 use support::client::{Client, FETCH, PRODUCE, batch, fetch, fetched, from, produce, produce_error};
 use support::{Broker, failed_start, fresh, until};
 
@@ -81,15 +82,19 @@ fn memory_returns_to_the_idle_figure_after_a_load() {
     let broker = Broker::with_memory("512MiB", &fresh("memory-idle-again"), &[]);
     let mut client = Client::connect(broker.address());
     client.create("t", PARTITIONS);
-    let mut write = |partition, bytes| {
-        let request = produce("t", partition, -1, batch(&[&vec![7; bytes]]));
-        assert_eq!(produce_error(&client.call(PRODUCE, &request)), ErrorCode::None);
+    // One request writes to all partitions, so that no tail becomes idle on a slow disk.
+    let mut write = |partitions, bytes| {
+        let mut request = produce("t", 0, -1, batch(&[&vec![7; bytes]]));
+        let data = &mut request.topic_data[0].partition_data;
+        *data = (0..partitions).map(|index| PartitionProduceData { index, ..data[0].clone() }).collect();
+        let response = client.call(PRODUCE, &request);
+        assert!(response.responses[0].partition_responses.iter().all(|it| it.error_code == ErrorCode::None));
     };
-    write(0, 1);
+    write(1, 1);
     let idle = broker.resident();
     // No tail becomes large. Their chunks have several sizes, from the heap and from arenas.
     for bytes in [30 << 10, 30 << 10, 60 << 10, 120 << 10] {
-        (0..PARTITIONS).for_each(|partition| write(partition, bytes));
+        write(PARTITIONS, bytes);
     }
     assert!(broker.resident() > idle + 3 * AFTER_LOAD, "the load took too little memory");
     let deadline = Instant::now() + Duration::from_secs(60);
@@ -115,8 +120,8 @@ fn a_connection_reads_only_a_few_megabytes_ahead_of_its_responses() {
     });
     let mut appended = || fetched(&other.call(FETCH, &fetch("t", from(0)))).high_watermark;
     until("8 MiB are appended", || appended() >= 9);
-    std::thread::sleep(Duration::from_millis(200));
-    assert_eq!(appended(), 9, "the response to the fetch is outstanding");
+    // Each of these requests gives the broker a chance to read further.
+    (0..20).for_each(|_| assert_eq!(appended(), 9, "the response to the fetch is outstanding"));
     assert_eq!(other.produce("empty", batch(&[b"x"])), ErrorCode::None);
     assert!(sending.join().unwrap());
 }

@@ -60,25 +60,30 @@ fn due(shared: &Shared, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     let mut logs: Vec<(u64, &Rc<Log>)> =
         logs.iter().filter(|log| log.is_drainable()).map(|log| (log.tail_cost(), log)).collect();
     let (now, is_crowded) = (rt::now(), logs.len() > CROWD);
-    let idle = |cost: u64, log: &Log| match is_crowded && cost <= shared.config.carry_bytes_max {
-        true if log.drained().offset == log.end_offset() => Duration::MAX,
-        true => SMALL_IDLE_FACTOR * shared.config.drain_idle,
-        false => shared.config.drain_idle,
-    };
+    let due_drain = |cost, log: &Log| log.due_drain(now, idle_max(shared, log, cost, is_crowded));
     let mut excess = shared.excess_bytes();
     if excess == 0 {
-        logs.retain(|(cost, log)| log.due_drain(now, idle(*cost, log)).is_some());
+        logs.retain(|(cost, log)| due_drain(*cost, log).is_some());
     }
     logs.sort_by_key(|(cost, log)| (std::cmp::Reverse(*cost), log.id().replica));
     let mut due = Vec::new();
     for (cost, log) in logs {
-        let hold = if excess > 0 { Some(Hold::Ignore) } else { log.due_drain(now, idle(cost, log)) };
+        let hold = if excess > 0 { Some(Hold::Ignore) } else { due_drain(cost, log) };
         if let Some(hold) = hold {
             excess = excess.saturating_sub(cost);
             due.push((log.clone(), hold));
         }
     }
     due
+}
+
+/// Returns the time without appends after which a tail of `cost` bytes is drained; see [`CROWD`].
+fn idle_max(shared: &Shared, log: &Log, cost: u64, is_crowded: bool) -> Duration {
+    if !is_crowded || cost > shared.config.carry_bytes_max {
+        return shared.config.drain_idle;
+    }
+    let has_records = log.drained().offset < log.end_offset();
+    if has_records { SMALL_IDLE_FACTOR * shared.config.drain_idle } else { Duration::MAX }
 }
 
 /// Drains these logs with as few flushes as possible, whatever their holds. Returns false if
@@ -90,17 +95,10 @@ pub(crate) async fn drain_together(shared: &Rc<Shared>, logs: &[Rc<Log>]) -> boo
 
 async fn drain_round(shared: &Rc<Shared>, logs: &[(Rc<Log>, Hold)]) -> bool {
     let _turn = shared.drains.acquire(1).await;
-    if logs.is_empty() {
-        return false;
-    }
-    let round = shared.begin_round();
     let (mut drained, mut rolls_left) = (Vec::new(), ROLLS_MAX);
     for (log, hold) in logs {
         match log.drain(*hold, &mut rolls_left).await {
-            Ok(Some(one)) => {
-                round.on_written(one.bytes);
-                drained.push((one.log.segments.begin_flush(), one));
-            }
+            Ok(Some(one)) => drained.push((one.log.segments.begin_flush(), one)),
             Ok(None) => {}
             Err(error) if error.is_passing() => {
                 if error.is_full() {

@@ -26,8 +26,7 @@
 //! - [`background`]: memory and pauses for background tasks that read stored records.
 //! - [`tail`], [`log`]: the end of a log in memory, and the log itself.
 //! - [`segment`]: the segment files, where entries are stored permanently.
-//! - `offline`: reports of logs that went offline; `pace`: how fast the tails may grow during a
-//!   drain.
+//! - `offline`: reports of logs that went offline.
 //! - [`shared`], [`logs`], [`drain`], [`housekeeping`], `scrubber`, [`storage`], [`datadir`]: the
 //!   storage of one shard, its background tasks, and the data directory.
 //! - `relocation`: how a log changes its shard while it is in use.
@@ -50,7 +49,6 @@ mod journal;
 mod log;
 mod logs;
 mod offline;
-mod pace;
 mod pages;
 mod position;
 mod recovery;

@@ -16,7 +16,6 @@ use ailurus_rt as rt;
 use crate::config::StorageConfig;
 use crate::journal::Journal;
 use crate::offline::OfflineReports;
-use crate::pace::Pace;
 use crate::segment::SegmentShard;
 
 /// Stalled logs together may fill one part in this many of the tails' memory. A log is stalled if
@@ -41,8 +40,6 @@ pub(crate) struct Shared {
     stalled_bytes: Cell<u64>,
     /// Bytes that can be drained from large tails; see [`Shared::has_full_round`].
     ready_bytes: Cell<u64>,
-    /// The pace of producers, while logs are drained.
-    pace: Cell<Option<Pace>>,
     /// Notified when a log should be compacted before the next round.
     pub(crate) compact: Notify,
     /// Held while logs are drained together. Each log stays locked until the shared flush has
@@ -75,24 +72,6 @@ pub struct DrainCounts {
     pub checkpoints: u64,
 }
 
-/// A round of the drain that is in progress.
-pub(crate) struct Round<'a>(&'a Shared);
-
-impl Round<'_> {
-    /// Records that `bytes` were written to segments, which lets producers continue.
-    pub(crate) fn on_written(&self, bytes: u64) {
-        self.0.pace.set(self.0.pace.get().map(|pace| pace.after_writing(bytes)));
-        self.0.journal.space_freed().notify_all();
-    }
-}
-
-impl Drop for Round<'_> {
-    fn drop(&mut self) {
-        self.0.pace.set(None);
-        self.0.journal.space_freed().notify_all();
-    }
-}
-
 impl Shared {
     /// Creates the shared state. The tails are still empty.
     pub(crate) fn new(
@@ -113,7 +92,6 @@ impl Shared {
             tail_bytes: Cell::new(0),
             stalled_bytes: Cell::new(0),
             ready_bytes: Cell::new(0),
-            pace: Cell::new(None),
             compact: Notify::new(),
             drains: Semaphore::new(1),
             full: Cell::new(false),
@@ -194,12 +172,6 @@ impl Shared {
         self.ready_bytes.get() >= self.config.drain_bytes
     }
 
-    /// Paces producers until the returned value is dropped. The caller holds [`Shared::drains`].
-    pub(crate) fn begin_round(&self) -> Round<'_> {
-        self.pace.set(Some(Pace::new(rt::now(), self.tail_bytes.get() + self.config.drain_bytes)));
-        Round(self)
-    }
-
     /// Returns whether the tails are so large that the largest ones are drained even while they are
     /// written to.
     pub(crate) fn is_pressed(&self) -> bool {
@@ -263,9 +235,6 @@ impl Shared {
     /// Waits until there is memory for more appends. Also returns when the disk is full: appends
     /// are then refused, because nothing can be drained.
     pub(crate) async fn until_space(&self) {
-        while let Some(delay) = self.pace.get().and_then(|pace| pace.delay(rt::now(), self.tail_bytes.get())) {
-            let _freed_or_due = Box::pin(rt::timeout(delay, self.journal.space_freed().notified())).await;
-        }
         let space_or_full = || {
             let ready = self.has_space() || self.full.get();
             if !ready {

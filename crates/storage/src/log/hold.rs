@@ -71,7 +71,7 @@ impl Log {
     pub(crate) fn due_drain(&self, now: rt::Instant, idle: Duration) -> Option<Hold> {
         let state = self.state.borrow();
         let allowed = self.allowed_drain(&state).filter(|_| self.is_full_or_idle(&state, now, idle));
-        allowed.or((state.ready > 0 && self.shared.has_full_round()).then_some(Hold::Respect))
+        allowed.or((state.ready_bytes > 0 && self.shared.has_full_round()).then_some(Hold::Respect))
     }
 
     /// Wakes the drain task if the hold no longer blocks a drain that is due, or if the large tails
@@ -84,8 +84,8 @@ impl Log {
             self.shared.wake_drain();
         }
         let ready = self.ready_bytes(state);
-        if ready != state.ready {
-            self.shared.ready_changed(std::mem::replace(&mut state.ready, ready), ready);
+        if ready != state.ready_bytes {
+            self.shared.ready_changed(std::mem::replace(&mut state.ready_bytes, ready), ready);
         }
     }
 

@@ -64,8 +64,8 @@ pub(super) struct State {
     pub(super) hold: Option<Index>,
     /// Whether `hold` blocks the drains that are due to the tail's size or to idleness.
     pub(super) held_back: bool,
-    /// Bytes that a drain would take from the tail if they are many, otherwise 0.
-    pub(super) ready: u64,
+    /// Bytes that a drain would take from the tail, if they make it a large one. Otherwise 0.
+    pub(super) ready_bytes: u64,
     pub(super) epochs: EpochTable,
     /// The latest control entries before `drained`.
     pub(super) controls: KeptControls,
@@ -137,7 +137,7 @@ impl State {
             cost: 0,
             hold: None,
             held_back: false,
-            ready: 0,
+            ready_bytes: 0,
             epochs,
             controls: checkpoint.controls,
             hard_state: checkpoint.hard_state,

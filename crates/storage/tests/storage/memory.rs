@@ -16,8 +16,8 @@ fn eighth() -> StorageConfig {
     }
 }
 
-fn with_logs(count: u64, disk: DiskFaults, test: impl AsyncFnOnce(&Storage, &[Rc<Log>]) + 'static) {
-    sim(1, disk)
+fn with_logs(count: u64, test: impl AsyncFnOnce(&Storage, &[Rc<Log>]) + 'static) {
+    sim(1, DiskFaults::default())
         .run(move || async move {
             let (_dir, storage, _) = open_with(eighth()).await.expect("it opens");
             let mut logs = Vec::new();
@@ -45,7 +45,7 @@ async fn consume(log: &Rc<Log>, from: Offset) {
 
 #[test]
 fn large_tails_are_drained_when_they_fill_a_round_together() {
-    with_logs(9, DiskFaults::default(), async |storage, logs| {
+    with_logs(9, async |storage, logs| {
         commit(&logs[0], append(&logs[0], 100)).await;
         for log in &logs[1..] {
             rt::sleep(Duration::from_millis(10)).await;
@@ -59,30 +59,8 @@ fn large_tails_are_drained_when_they_fill_a_round_together() {
 }
 
 #[test]
-fn producers_that_are_faster_than_the_drain_do_not_fill_the_tails() {
-    for is_paced in [true, false] {
-        let disk = DiskFaults { latency: Duration::from_micros(100), ..DiskFaults::default() };
-        with_logs(8, disk, async move |storage, logs| {
-            let mut peak = 0;
-            // A commit of the journal serves all logs, but a drain writes them one after the other.
-            for _ in 0..40 {
-                if is_paced {
-                    storage.until_space().await;
-                }
-                let ends: Vec<Index> = logs.iter().map(|log| append(log, LARGE)).collect();
-                for (log, end) in logs.iter().zip(ends) {
-                    commit(log, end).await;
-                }
-                peak = peak.max(storage.stats().tail_bytes);
-            }
-            assert_eq!(peak < eighth().tail_bytes_max / 2, is_paced, "the tails had {peak} bytes");
-        });
-    }
-}
-
-#[test]
 fn drained_batches_stay_in_memory_until_the_last_consumer_has_read_them() {
-    with_logs(1, DiskFaults::default(), async |storage, logs| {
+    with_logs(1, async |storage, logs| {
         let log = &logs[0];
         write_and_drain(storage, log).await;
         assert_eq!(storage.stats().cache.bytes, 0, "there is no consumer");
@@ -102,7 +80,7 @@ fn drained_batches_stay_in_memory_until_the_last_consumer_has_read_them() {
 
 #[test]
 fn batches_for_a_consumer_that_has_left_are_dropped_and_no_more_are_kept() {
-    with_logs(1, DiskFaults::default(), async |storage, logs| {
+    with_logs(1, async |storage, logs| {
         let log = &logs[0];
         log.note_consumer(log.end_offset(), log.end_offset());
         write_and_drain(storage, log).await;
@@ -117,7 +95,7 @@ fn batches_for_a_consumer_that_has_left_are_dropped_and_no_more_are_kept() {
 
 #[test]
 fn thousands_of_slow_logs_write_no_file_for_each_record() {
-    with_logs(1100, DiskFaults::default(), async |storage, logs| {
+    with_logs(1100, async |storage, logs| {
         let (written, elected) = logs.split_at(10);
         let control = || Entry::Control { payload: Bytes::from_static(b"leader") };
         let ends: Vec<Index> = logs.iter().map(|log| log.append(TERM, control()).expect("it is taken")).collect();

@@ -5,13 +5,13 @@
 
 mod support;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ailurus_wire::ErrorCode;
 use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse};
 use ailurus_wire::produce::PartitionProduceData;
 use support::client::{Client, FETCH, PRODUCE, batch, fetch, fetched, from, produce, produce_error};
-use support::{Broker, failed_start, fresh, until};
+use support::{Broker, failed_start, fresh, until, until_within};
 
 #[test]
 fn a_limit_that_is_too_small_is_refused_with_its_parts() {
@@ -97,11 +97,7 @@ fn memory_returns_to_the_idle_figure_after_a_load() {
         write(PARTITIONS, bytes);
     }
     assert!(broker.resident() > idle + 3 * AFTER_LOAD, "the load took too little memory");
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while broker.resident() > idle + AFTER_LOAD {
-        assert!(Instant::now() < deadline, "{} bytes are resident, and {idle} were before", broker.resident());
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    until_within(Duration::from_secs(60), "the memory is returned", || broker.resident() <= idle + AFTER_LOAD);
 }
 
 #[test]

@@ -228,8 +228,13 @@ pub(crate) fn failed_start(dir: &Path, more: &[&str]) -> (i32, String) {
 }
 
 /// Polls until `so` returns true. Fails after half a minute.
-pub(crate) fn until(what: &str, mut so: impl FnMut() -> bool) {
-    for _ in 0..600 {
+pub(crate) fn until(what: &str, so: impl FnMut() -> bool) {
+    until_within(std::time::Duration::from_secs(30), what, so);
+}
+
+/// Polls until `so` returns true. Fails after `most`.
+pub(crate) fn until_within(most: std::time::Duration, what: &str, mut so: impl FnMut() -> bool) {
+    for _ in 0..most.as_millis() / 50 {
         if so() {
             return;
         }

@@ -35,8 +35,8 @@ TAIL_SECONDS = 2
 WARM_REQUESTS = clients.Shape(WARM_PARTITIONS, producers=16, consumers=2, rate=5000, warmup=0, keyed=True)
 #: Seconds of this load. Kafka needs the longer time to compile its code.
 WARM_SECONDS, WARM_SECONDS_KAFKA = 2, 30
-#: Kafka's settings where subjects run side by side. By default, it would remove the files of a deleted
-#: topic a minute later, during the window of another subject.
+#: Kafka's settings for deleted topics. By default, it would remove their files a minute later, during
+#: another window.
 KAFKA_DELETES_AT_ONCE = {"log.segment.delete.delay.ms": "200", "log.initial.task.delay.ms": "200"}
 #: The machine is quiet if it uses less than this share of one CPU during this time. A window begins
 #: after the time limit even if it is not.
@@ -105,8 +105,9 @@ class Bench:
         then, and all brokers have allocated their memory.
         """
         self.clients.prefix = setup.load_prefix()
+        settings = {**(KAFKA_DELETES_AT_ONCE if name == "kafka" else {}), **(settings or {})}
         with (
-            subjects.made(name, klass, setup, self.programs, settings or {}, self.log) as processes,
+            subjects.made(name, klass, setup, self.programs, settings, self.log) as processes,
             subjects.running(name, processes, setup) as subject,
         ):
             if warm:
@@ -142,8 +143,7 @@ class Bench:
                 classes = self.classes(wanted) if self.wants(name) else []
                 for together in filter(None, [[klass] for klass in classes] if name == "null" else [classes]):
                     with self.attempt(f"{workload} start of {name}"):
-                        settings = KAFKA_DELETES_AT_ONCE if name == "kafka" else {}
-                        subject = stack.enter_context(self.broker(name, together[0], setup, False, settings))
+                        subject = stack.enter_context(self.broker(name, together[0], setup, warm=False))
                         warm(subject, together[-1])
                         turns += [(subject, klass) for klass in together]
             for repeat in range(self.options.repeats):
@@ -205,10 +205,10 @@ class Bench:
             child.finish(60)
 
     def warm_with_bytes(self, subject: subjects.Subject, klass: str) -> None:
-        """Produces and consumes `--warm-gb`."""
+        """Produces and consumes `--warm-gb`. If the consumer fails, the subject is still measured."""
         records = int(self.options.warm_gb * 1e9 / clients.RECORD_BYTES)
         if records:
-            with self.topic(subject, klass, WARM_PARTITIONS) as topic:
+            with self.topic(subject, klass, WARM_PARTITIONS) as topic, self.attempt(f"warm-up of {subject.name}"):
                 self.clients.pass_through(subject.address, topic, WARM_PARTITIONS, records)
 
     def warm_with_requests(self, subject: subjects.Subject, klass: str) -> None:

@@ -29,6 +29,8 @@ LOAD_MANIFEST = tools.ROOT / "bench" / "load" / "Cargo.toml"
 JAVA_START_SECONDS = 60
 #: Maximum time for a few GB at full speed. The slowest subject needs a tenth of it.
 FLOOD_SECONDS_MAX = 300
+#: Maximum time for reading what is left when the producer has ended.
+READ_SECONDS_MAX = 30
 
 
 class Child:
@@ -261,14 +263,14 @@ class Clients:
     def read_all(self, address: str, topic: str, partitions: int, records: int) -> dict[str, float]:
         """Consumes existing records as fast as possible, and returns the consumer's counts."""
         with self.consume(address, topic, partitions, records) as consumer:
-            return performance_counts(consumer.finish(FLOOD_SECONDS_MAX))
+            return performance_counts(consumer.finish(READ_SECONDS_MAX))
 
     def pass_through(self, address: str, topic: str, partitions: int, records: int) -> dict[str, float]:
         """Like `fill`, while a second instance consumes. Raises `Failed` if it misses records."""
         with self.consume(address, topic, partitions, records) as consumer:
             background = Background(consumer, 2 * FLOOD_SECONDS_MAX)
             produced = self.fill(address, topic, records)
-            consumed_to_end(consumer, background, 60)
+            consumed_to_end(consumer, background, READ_SECONDS_MAX)
             consumed = performance_counts(background.finish())
         if consumed["bytes"] < 0.999 * produced["bytes"]:
             raise tools.Failed(f"{consumed['bytes']:,} bytes were consumed of {produced['bytes']:,}")

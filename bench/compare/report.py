@@ -34,6 +34,11 @@ records are flushed before they are acknowledged. In class **R**, they are ackno
 A goal compares subjects of the same class unless it says otherwise. The *best peer* is the better
 of Kafka and Krabka in the same run. Krabka is measured only in class R.
 
+**Figures of Krabka with a consumer favor Ailurus.** With several partitions, librdkafka rejects many
+of Krabka's fetch responses and fetches again, which raises Krabka's CPU time, latency and memory.
+Krabka runs without its log line for each request. Its build differs from the published source only
+in the paths of dependencies and in the address of its controller.
+
 *Broker* or *process* CPU is the CPU time of the brokers' processes. *Machine* is all CPU time, until
 the kernel has written the page cache back. *Machine without load* is that time without the load
 generators and other programs: that of the brokers and of the kernel's threads.

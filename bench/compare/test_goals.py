@@ -142,7 +142,7 @@ class GoalsOfCost(unittest.TestCase):
 
     def test_without_krabka_no_goal_against_the_best_peer_is_reached(self):
         keys = ["cpu_percent", "without_load_percent", *goals.CPU_PER_GB, "e2e_p99_ms", "e2e_p999_ms", "publish_p999_ms", "peak_resident_mib"]
-        cases = (memory.LOADED, small.ONE)
+        cases = (memory.LOADED, small.ONE, w1_peers.ALONE, w1_peers.CONSUMED)
         values = {"ailurus": 1, "kafka": 100, "null": 1}
         rows = [measured(name, klass, case, **dict.fromkeys(keys, value)) for name, value in values.items() for klass in "DR" for case in cases]
         with_krabka = [*rows, *(measured("krabka", "R", case, **dict.fromkeys(keys, 100)) for case in cases)]
@@ -157,7 +157,11 @@ class GoalsOfCost(unittest.TestCase):
     def test_flushed_latency_may_exceed_the_best_peer_by_one_flush(self):
         others = [("kafka", "R", 30), ("krabka", "R", 8), ("null", "D", 11), ("null", "R", 7)]
         for ours, reached in ((12, True), (12.1, False)):
-            rows = [measured(name, klass, publish_p999_ms=value, e2e_p999_ms=value) for name, klass, value in [*others, ("ailurus", "D", ours)]]
+            rows = [
+                measured(name, klass, case, publish_p999_ms=value, e2e_p999_ms=value)
+                for name, klass, value in [*others, ("ailurus", "D", ours)]
+                for case in (w1_peers.ALONE, w1_peers.CONSUMED)
+            ]
             self.assertEqual(results(w1_peers, rows), [reached, reached])
 
     def test_latency_with_many_partitions(self):

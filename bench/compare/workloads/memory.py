@@ -48,10 +48,11 @@ def measure(bench: Bench) -> None:
     with contextlib.ExitStack() as stack:
         rested = None
         if bench.wants("ailurus") and bench.classes([R]):
-            ours = _start(bench, stack, "ailurus", R)
-            idle = _idle_mib(bench, ours)
-            _load(bench, ours, R)
-            rested = stack.enter_context(concurrent.futures.ThreadPoolExecutor()).submit(_resident_mib, ours, bench.pick(REST_SECONDS, 2))
+            with bench.attempt(f"{NAME} ailurus {R}"):
+                ours = _start(bench, stack, "ailurus", R)
+                idle = _idle_mib(bench, ours)
+                _load(bench, ours, R)
+                rested = stack.enter_context(concurrent.futures.ThreadPoolExecutor()).submit(_resident_mib, ours, bench.pick(REST_SECONDS, 2))
         for name, klass in (("ailurus", D), *((peer, R) for peer in PEERS[R])):
             if bench.wants(name) and bench.classes([klass]):
                 with bench.attempt(f"{NAME} {name} {klass}"), contextlib.ExitStack() as own:
@@ -82,7 +83,8 @@ def _resident_mib(subject: Subject, after_seconds: float) -> float:
 def _load(bench: Bench, subject: Subject, klass: str) -> None:
     shape = Shape(PARTITIONS, producers=2, consumers=1, warmup=0, duration=bench.pick(4, 2), keyed=True)
     for repeat in range(bench.options.repeats):
-        bench.keep(NAME, subject, klass, LOADED, repeat, loaded(bench, subject, TOPIC, shape))
+        with bench.attempt(f"{NAME} {subject.name} {klass}"):
+            bench.keep(NAME, subject, klass, LOADED, repeat, loaded(bench, subject, TOPIC, shape))
 
 
 def goals(rows: list[Row]) -> list[Goal]:

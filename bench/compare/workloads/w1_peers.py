@@ -1,12 +1,15 @@
 """The latency of flushed records against that of peers that do not flush, with W1's load at 10 MB/s.
 
+It has 4 producers instead of 16, because 16 keep the load's core busy, and the latency would be that
+of the client. Publish latency is measured without a consumer, and end-to-end latency with one.
+
 The time of *one flush* is the additional time that the null broker needs if it flushes before it
 answers: its publish p99.9 in class D less that in class R.
 """
 
 import dataclasses
 
-from bench import Bench, Row, measured_alone
+from bench import Bench, Row, measured_alone, of
 from goals import Goal, latency, of_best, quotient
 from subjects import D, ONE_AND_ONE, PEERS, R, Subject
 
@@ -14,27 +17,30 @@ from . import w1_latency
 
 NAME = "W1-peers"
 ABOUT = "latency at 10 MB/s in class D, against the peers in class R plus one flush"
-MINUTES = 4
+MINUTES = 5
 IS_COST = True
 COLUMNS = w1_latency.COLUMNS
 ENTRANTS = {"ailurus": (D,), "kafka": (R,), "krabka": (R,), "null": (D, R)}
 RATE_MB = 10
+ALONE, CONSUMED = f"{RATE_MB} MB/s", f"{RATE_MB} MB/s, consumed"
 
 
 def measure(bench: Bench) -> None:
-    shape = dataclasses.replace(w1_latency.shape(bench, RATE_MB), warmup=1, duration=bench.pick(5, 1))
+    shape = dataclasses.replace(w1_latency.shape(bench, RATE_MB), producers=4, warmup=1, duration=bench.pick(3, 1))
 
     def once(subject: Subject, klass: str, repeat: int) -> None:
-        bench.keep(NAME, subject, klass, f"{RATE_MB} MB/s", repeat, measured_alone(bench, subject, klass, shape))
+        for case, consumers in ((ALONE, 0), (CONSUMED, 1)):
+            found = measured_alone(bench, subject, klass, dataclasses.replace(shape, consumers=consumers))
+            bench.keep(NAME, subject, klass, case, repeat, found)
 
     bench.side_by_side(NAME, ENTRANTS, ONE_AND_ONE, bench.warm_with_requests, once)
 
 
 def goals(rows: list[Row]) -> list[Goal]:
-    flushed, unflushed = (of_best(rows, "publish_p999_ms", ["null"], klass, latency) for klass in (D, R))
+    flushed, unflushed = (of_best(of(rows, case=ALONE), "publish_p999_ms", ["null"], klass, latency) for klass in (D, R))
     found = []
-    for title, key in (("publish", "publish_p999_ms"), ("end to end", "e2e_p999_ms")):
-        ours, theirs = of_best(rows, key, ["ailurus"], D, latency), of_best(rows, key, PEERS[R], R, latency)
+    for title, key, case in (("publish", "publish_p999_ms", ALONE), ("end to end", "e2e_p999_ms", CONSUMED)):
+        ours, theirs = (of_best(of(rows, case=case), key, names, klass, latency) for names, klass in ((["ailurus"], D), (PEERS[R], R)))
         limit = theirs.plus(flushed.beyond(unflushed)) if theirs and flushed and unflushed else None
         found.append(quotient(f"W1 {title} p99.9 at 10 MB/s, class D, against the best peer in class R plus one flush", ours, limit, at_most=1))
     return found

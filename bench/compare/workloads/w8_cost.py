@@ -35,7 +35,7 @@ def measure(bench: Bench) -> None:
     records = bench.pick(1_000_000, 100_000)
 
     def once(subject: Subject, klass: str, repeat: int) -> None:
-        with bench.topic(subject, klass, PARTITIONS) as topic:
+        with bench.attempt(f"{NAME} {subject.name} {klass}"), bench.topic(subject, klass, PARTITIONS) as topic:
             found = flooded(bench, subject, lambda: bench.clients.pass_through(subject.address, topic, PARTITIONS, records))
             bench.keep(NAME, subject, klass, BOTH, repeat, found)
         if klass == R and subject.name in ("ailurus", "krabka"):

@@ -394,8 +394,8 @@ impl Inside {
             }
             #[cfg(feature = "sim")]
             Inside::Sim(file) => {
-                let bytes = parts.slices().collect::<Vec<_>>().concat();
-                file.write(offset, &bytes).await.map(|()| bytes.len())
+                let slices: Vec<_> = parts.slices().collect();
+                file.write(offset, &slices).await.map(|()| parts.bytes_up_to(usize::MAX))
             }
         }
     }
@@ -465,7 +465,7 @@ impl Inside {
             }
             #[cfg(feature = "sim")]
             Inside::Sim(file) => {
-                let result = file.write(place, &buf[from..to]).await;
+                let result = file.write(place, &[&buf[from..to]]).await;
                 (result.map(|()| to - from), buf)
             }
         }

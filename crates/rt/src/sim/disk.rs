@@ -425,11 +425,25 @@ impl SimDisk {
     /// # Errors
     /// Returns ENOSPC if the disk becomes full. The pages that still fitted are written. Returns
     /// EIO if a fault is due. An arbitrary subset of the pages is then written.
-    #[inline(never)]
     pub fn write_at(&mut self, id: FileId, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.write_slices_at(id, offset, &[bytes])
+    }
+
+    /// Like [`SimDisk::write_at`], for the concatenation of `slices`.
+    #[inline(never)]
+    pub(crate) fn write_slices_at(&mut self, id: FileId, mut offset: u64, slices: &[&[u8]]) -> io::Result<()> {
         let ino = self.handle(id)?;
         let fails = self.strike(DiskOp::Write);
         let seq = self.next_seq();
+        for bytes in slices {
+            self.write_slice(ino, offset, bytes, seq, fails)?;
+            offset += bytes.len() as u64;
+        }
+        if fails { Err(EIO.into()) } else { Ok(()) }
+    }
+
+    /// Writes `bytes` as a part of the operation `seq`. If it `fails`, only some pages are written.
+    fn write_slice(&mut self, ino: Ino, offset: u64, bytes: &[u8], seq: u64, fails: bool) -> io::Result<()> {
         for part in file::parts(offset, bytes.len()) {
             if fails && self.dice.chance(500_000) {
                 continue;
@@ -443,7 +457,7 @@ impl SimDisk {
                 state.set_size(end, seq);
             }
         }
-        if fails { Err(EIO.into()) } else { Ok(()) }
+        Ok(())
     }
 
     /// Reserves space for `offset..offset + len`, and grows the file to the end of this range if it

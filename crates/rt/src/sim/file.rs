@@ -41,10 +41,10 @@ impl SimFile {
         if self.direct { ALIGNMENT } else { 1 }
     }
 
-    pub(crate) async fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+    pub(crate) async fn write(&self, offset: u64, slices: &[&[u8]]) -> io::Result<()> {
         self.check_writable()?;
         self.machine.shared.note(offset ^ 0x77);
-        self.machine.file_op(DiskOp::Write, |disk| disk.write_at(self.id, offset, bytes)).await
+        self.machine.file_op(DiskOp::Write, |disk| disk.write_slices_at(self.id, offset, slices)).await
     }
 
     pub(crate) async fn read(&self, offset: u64, bytes: &mut [u8]) -> io::Result<usize> {

@@ -31,8 +31,8 @@ fn with_logs(count: u64, test: impl AsyncFnOnce(&Storage, &[Rc<Log>]) + 'static)
 
 /// Appends 1 MiB to the log and waits until it is drained.
 async fn write_and_drain(storage: &Storage, log: &Rc<Log>) {
-    let last = (0..16).map(|_| append(log, LARGE)).last().expect("there are some");
-    commit(log, last).await;
+    (0..16).for_each(|_| _ = append(log, LARGE));
+    commit(log, log.frontiers().appended).await;
     until(|| storage.stats().tail_bytes == 0).await;
 }
 

@@ -176,26 +176,53 @@ mod tests {
         assert_eq!(state(Pinning::Always, 2, 1), PinState::Quota);
     }
 
-    #[test]
-    fn a_thread_is_released_and_pinned_again() {
+    /// Runs `case` with a pinner for one pinned thread, and with a function that returns the CPUs
+    /// of this thread.
+    fn with_pinned_thread(case: impl FnOnce(&Hub, Pinner, &dyn Fn() -> CpuSet)) {
         let Cpus { ids, set, .. } = Cpus::of_process();
-        let (all, first) = (set.unwrap(), only(ids[0]));
         let hub = Hub::new(Config::small(), 1, 0, Space::unlimited(), set).unwrap();
         let (stop, stopped) = std::sync::mpsc::channel::<()>();
         let (tell, told) = std::sync::mpsc::channel();
-        let shard = crate::thread::start_thread_on(Some(first), "shard", move || {
+        let shard = crate::thread::start_thread_on(Some(only(ids[0])), "shard", move || {
             tell.send(rustix::thread::gettid()).unwrap();
             stopped.iter().count()
         });
         let thread = told.iter().next().unwrap();
         hub.inboxes[0].thread.store(thread.as_raw_nonzero().get(), Ordering::Relaxed);
-        let mut pinner = Pinner { usage: usage(&ids).unwrap(), ids, all, sharing: Sharing::OWN };
-        for (external, state, cpus) in [(500, PinState::SharedCpus, all), (0, PinState::OwnCpus, first)] {
-            (0..100).for_each(|_| pinner.follow(&hub, external));
-            assert_eq!(hub.pin_state.get(), state);
-            assert_eq!(rustix::thread::sched_getaffinity(Some(thread)).unwrap(), cpus);
-        }
+        hub.pin_state.set(PinState::OwnCpus);
+        let pinner = Pinner { usage: usage(&ids).unwrap(), ids, all: set.unwrap(), sharing: Sharing::OWN };
+        case(&hub, pinner, &|| rustix::thread::sched_getaffinity(Some(thread)).unwrap());
         drop(stop);
         shard.unwrap().join().unwrap();
+    }
+
+    #[test]
+    fn a_thread_is_released_and_pinned_again() {
+        with_pinned_thread(|hub, mut pinner, cpus_now| {
+            let (all, first) = (pinner.all, only(pinner.ids[0]));
+            for (external, state, cpus) in [(500, PinState::SharedCpus, all), (0, PinState::OwnCpus, first)] {
+                (0..100).for_each(|_| pinner.follow(hub, external));
+                assert_eq!((hub.pin_state.get(), cpus_now()), (state, cpus));
+            }
+        });
+    }
+
+    #[test]
+    fn a_thread_stays_released_if_its_cpu_is_refused() {
+        with_pinned_thread(|hub, mut pinner, cpus_now| {
+            pinner.ids = vec![CpuSet::MAX_CPU - 1];
+            [500, 0].into_iter().flat_map(|external| [external; 100]).for_each(|external| pinner.follow(hub, external));
+            assert_eq!((hub.pin_state.get(), cpus_now()), (PinState::Refused, pinner.all));
+        });
+    }
+
+    #[test]
+    fn a_thread_gets_the_new_cpus_when_those_of_the_process_change() {
+        with_pinned_thread(|hub, mut pinner, cpus_now| {
+            let remaining = pinner.all;
+            pinner.all.set(CpuSet::MAX_CPU - 1);
+            pinner.sample(hub);
+            assert_eq!((hub.pin_state.get(), cpus_now()), (PinState::NotOnePerCpu, remaining));
+        });
     }
 }

@@ -32,6 +32,8 @@ pub(crate) struct Driver {
     /// submitted to the kernel.
     queued: Cell<u32>,
     polled_ns: Cell<u64>,
+    /// Number of system calls that may still bypass the driver before the shard sleeps again.
+    bypasses_left: Cell<u32>,
     pub(crate) report: BackendReport,
 }
 
@@ -44,6 +46,7 @@ impl Driver {
             flying: Rc::default(),
             queued: Cell::new(0),
             polled_ns: Cell::new(0),
+            bypasses_left: Cell::new(BYPASSES_MAX),
             report,
         })
     }
@@ -68,6 +71,8 @@ impl Driver {
             // the kernel then yields the CPU. A driver that has been woken does not wait at all.
             // Waking a driver that is awake needs no system call.
             self.waker.wake_by_ref();
+        } else {
+            self.bypasses_left.set(BYPASSES_MAX);
         }
         // Wakers are called while the proactor is borrowed. This is safe because they only add
         // tasks to queues.
@@ -86,6 +91,16 @@ impl Driver {
             self.polled_ns.set(now_ns);
             self.poll(Some(Duration::ZERO));
         }
+    }
+
+    /// Returns whether the caller should make its own non-blocking system call instead of an
+    /// operation. For a few operations this is cheaper, because the shard needs no further turn for
+    /// their completions. Many operations are cheaper together. With epoll, the driver tries such a
+    /// call by itself.
+    pub(crate) fn take_bypass(&self) -> bool {
+        let left = self.bypasses_left.get();
+        self.bypasses_left.set(left.saturating_sub(1));
+        left > 0 && self.is_uring()
     }
 
     /// Ensures that the submission queue has space for one more entry. compio makes space for an
@@ -140,6 +155,8 @@ impl Driver {
 
 /// How long a completion may wait until a busy shard polls for it.
 const POLL_PERIOD_NS: u64 = 10_000;
+/// Number of system calls that may bypass the driver between two sleeps.
+const BYPASSES_MAX: u32 = 4;
 /// How long a shard that shuts down waits for the kernel.
 const LANDING_MAX: Duration = Duration::from_secs(10);
 

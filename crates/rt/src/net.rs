@@ -3,7 +3,7 @@
 //!
 //! Invariants: bytes arrive in order and none are lost. If the future of a read is dropped before
 //! it completes, all later reads fail, because the dropped read may have consumed bytes. An idle
-//! connection uses a read-ahead buffer of [`READ_AHEAD`] bytes and no other buffer.
+//! connection uses a read-ahead buffer of at most [`READ_AHEAD_MAX`] bytes and no other buffer.
 //!
 //! The sockets belong to the operating system, or in simulation to the simulated network.
 //! Everything above the single operation on a socket is the same code.
@@ -31,7 +31,7 @@ use std::net::{SocketAddr, ToSocketAddrs};
 pub use connection::{Closer, Conn, ConnRx, ConnTx};
 pub use count::{better_shard, connection_count};
 pub(crate) use frame::as_uninit;
-pub use frame::{Frame, READ_AHEAD, footprint};
+pub use frame::{Frame, READ_AHEAD, READ_AHEAD_MAX, footprint};
 pub use listener::Listener;
 pub use tls::{TLS_HANDSHAKE_MEMORY_MAX, TlsError, TlsInfo};
 pub use unauthenticated::{Newcomer, Unauthenticated};

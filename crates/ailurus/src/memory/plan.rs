@@ -36,8 +36,8 @@ const PARTITION_BYTES: u64 = 8 << 10;
 const PARTITION_SHARD_BYTES: u64 = 512;
 
 /// Memory of an open connection without a request. With 10,000 connections, 4.7 KiB of the process
-/// and 1.5 KiB of the kernel were measured for each. The remainder is for data that is about to be
-/// read.
+/// and 1.5 KiB of the kernel were measured for each. The remainder is for a larger read-ahead
+/// buffer, and for data that is about to be read.
 const CONNECTION_BYTES: u64 = 8 << 10;
 /// Memory of such a connection with TLS, which adds its keys and the client's certificates.
 const TLS_CONNECTION_BYTES: u64 = 16 << 10;

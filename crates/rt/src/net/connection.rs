@@ -1,7 +1,7 @@
 //! Connections: a receiving and a sending half, and a handle to end both from another task.
 
 use crate::net::count::Counted;
-use crate::net::frame::{Ahead, Frame, READ_AHEAD};
+use crate::net::frame::{Frame, READ_AHEAD, READ_AHEAD_MAX};
 use crate::net::tls::session::Session;
 use crate::net::tls::stream::Stream;
 use crate::net::tls::{TlsError, TlsInfo};
@@ -140,7 +140,7 @@ impl ConnRx {
     pub async fn peek_first(&mut self) -> io::Result<Option<u8>> {
         assert!(self.ahead.is_empty() && !self.broken && self.wire.tls.get().is_none(), "the connection is new");
         self.broken = true;
-        let received = self.receive_ahead().await?;
+        let received = self.receive_ahead(1).await?;
         self.broken = false;
         Ok((received > 0).then(|| self.ahead[0]))
     }
@@ -269,11 +269,11 @@ impl ConnRx {
                 return Ok(frame);
             }
             let received;
-            if frame.wanted() > READ_AHEAD {
+            if frame.len > READ_AHEAD_MAX && frame.wanted() > READ_AHEAD {
                 (received, frame) = self.wire.receive(frame).await;
                 frame.filled += *received.as_ref().unwrap_or(&0);
             } else {
-                received = self.receive_ahead().await;
+                received = self.receive_ahead(frame.len).await;
             }
             if received? == 0 {
                 return Ok(frame);
@@ -281,28 +281,21 @@ impl ConnRx {
         }
     }
 
-    /// Receives bytes into the read-ahead buffer, after the bytes that it already contains. It must
-    /// contain fewer than [`READ_AHEAD`] bytes.
-    async fn receive_ahead(&mut self) -> io::Result<usize> {
-        self.make_space();
-        let ahead = Ahead { bytes: std::mem::take(&mut self.ahead), from: self.to };
-        let (received, ahead) = self.wire.receive(ahead).await;
-        self.ahead = ahead.bytes;
-        let received = received?;
-        self.to += received;
-        Ok(received)
-    }
-
-    /// Moves the bytes that were read ahead to the start of the buffer. Allocates the buffer on the
-    /// first read.
-    fn make_space(&mut self) {
-        let kept = self.ahead();
-        assert!(kept < READ_AHEAD, "{kept} bytes were read ahead: nothing more can be received");
-        if self.ahead.is_empty() {
-            self.ahead = vec![0; READ_AHEAD].into();
+    /// Receives bytes into the empty read-ahead buffer, for a frame of `len` bytes. Allocates the
+    /// buffer on the first read, and enlarges it if further such frames then need only one receive.
+    async fn receive_ahead(&mut self, len: usize) -> io::Result<usize> {
+        assert_eq!(self.ahead(), 0, "bytes that were read ahead are used first");
+        let size = if (READ_AHEAD..=READ_AHEAD_MAX).contains(&len) { READ_AHEAD_MAX } else { READ_AHEAD };
+        if self.ahead.len() < size {
+            self.ahead = vec![0; size].into();
         }
-        self.ahead.copy_within(self.from..self.to, 0);
-        (self.from, self.to) = (0, kept);
+        (self.from, self.to) = (0, 0);
+        let ahead = std::mem::take(&mut self.ahead);
+        let (received, ahead) = self.wire.receive(ahead).await;
+        self.ahead = ahead;
+        let received = received?;
+        self.to = received;
+        Ok(received)
     }
 
     /// Returns a handle that can end a pending read.

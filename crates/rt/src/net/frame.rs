@@ -1,13 +1,15 @@
-//! The buffers of a connection: frames that are received, and the read-ahead buffer.
+//! The buffers of a connection: frames that are received, and the sizes of the read-ahead buffer.
 
 use crate::dma::{DmaBuf, slab};
 use bytes::Bytes;
 use compio::buf::{IoBuf, IoBufMut, SetLen};
 use std::mem::MaybeUninit;
 
-/// Size of a connection's read-ahead buffer in bytes. A small request and its length field arrive
-/// with a single receive operation.
+/// Initial size of a connection's read-ahead buffer in bytes. A small request and its length field
+/// arrive with a single receive operation.
 pub const READ_AHEAD: usize = 512;
+/// Size of this buffer once the connection has had a frame that fits only into this size.
+pub const READ_AHEAD_MAX: usize = 2048;
 /// Frames up to this size are allocated on the heap. Larger frames use blocks of the shard's slab.
 pub(super) const SMALL_FRAME: usize = 2048;
 
@@ -121,31 +123,6 @@ impl IoBufMut for Frame {
 /// many, because there are few buffer sizes. Memory limits must use this number.
 pub fn footprint(len: usize) -> usize {
     if len <= SMALL_FRAME { len } else { slab::rounded(len) }
-}
-
-/// The read-ahead buffer while a receive operation fills it from `from` on.
-pub(super) struct Ahead {
-    pub(super) bytes: Box<[u8]>,
-    pub(super) from: usize,
-}
-
-impl IoBuf for Ahead {
-    fn as_init(&self) -> &[u8] {
-        &self.bytes[self.from..]
-    }
-}
-
-impl SetLen for Ahead {
-    // SAFETY: all bytes of the buffer are initialized, however many bytes were received, so the new
-    // length can be ignored.
-    #[allow(unsafe_code, reason = "see SAFETY")]
-    unsafe fn set_len(&mut self, _: usize) {}
-}
-
-impl IoBufMut for Ahead {
-    fn as_uninit(&mut self) -> &mut [MaybeUninit<u8>] {
-        as_uninit(&mut self.bytes[self.from..])
-    }
 }
 
 /// Returns the memory as a target for writes by the kernel.

@@ -2,18 +2,23 @@
 //! than one system call.
 
 use crate::driver::Driver;
+use crate::parts::Parts;
 use crate::shard::Shard;
 use compio::BufResult;
 use compio::buf::IntoInner;
 use compio::driver::op;
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
-use std::io;
+use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::rc::Rc;
 
 /// Maximum number of connections that the kernel accepts and queues while the shard is busy.
 const BACKLOG: i32 = 1024;
+/// Maximum size of a send that a task makes by itself. Its copy takes a small part of a time slice.
+const SMALL_SEND_BYTES: usize = 64 << 10;
+/// Maximum number of buffers of such a send. Their list is on the stack.
+const SMALL_SEND_PARTS: usize = 16;
 
 /// The socket of a listener or of a connection that is being opened, in use by an operation.
 struct Handle(Rc<Socket>);
@@ -82,6 +87,26 @@ pub(super) fn configure(socket: &Socket, driver: &Driver) -> io::Result<()> {
     socket.set_tcp_nodelay(true)?;
     // As in Kafka. Keepalive detects clients that have disappeared without closing the connection.
     socket.set_keepalive(true)
+}
+
+/// Sends the bytes of `parts` that the socket takes at once, if they are few. Returns `None` if
+/// they must be sent by an operation of the driver.
+pub(super) fn try_send(socket: &Socket, driver: &Driver, parts: &Parts) -> Option<io::Result<usize>> {
+    let mut slices = [IoSlice::new(&[]); SMALL_SEND_PARTS];
+    let (mut count, mut bytes) = (0, 0);
+    for part in parts.slices() {
+        *slices.get_mut(count)? = IoSlice::new(part);
+        (count, bytes) = (count + 1, bytes + part.len());
+    }
+    if bytes > SMALL_SEND_BYTES || !driver.take_bypass() {
+        return None;
+    }
+    let flags = libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL;
+    let sent = match &slices[..count] {
+        [only] => socket.send_with_flags(only, flags),
+        several => socket.send_vectored_with_flags(several, flags),
+    };
+    Some(sent).filter(|sent| !sent.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock))
 }
 
 /// Makes the socket readable only once `bytes` have arrived. The kernel limits this number to half

@@ -134,7 +134,7 @@ fn bytes_that_have_not_arrived_are_awaited_in_the_kernel() {
                     complete += 1;
                 }
                 rounds += 1;
-                assert!(rx.ahead.len() <= READ_AHEAD, "{} bytes ahead", rx.ahead.len());
+                assert!(rx.ahead.len() <= READ_AHEAD_MAX, "{} bytes ahead", rx.ahead.len());
                 // Reads all of the bytes, one of them, or more than have arrived.
                 let take = [want, 1, want + 700][read % 3].min(TOTAL - read);
                 let bytes = rx.read(take).await.expect("the connection is open").expect("it has not ended");
@@ -149,4 +149,61 @@ fn bytes_that_have_not_arrived_are_awaited_in_the_kernel() {
         });
         machine.expect("the machine runs");
     }
+}
+
+#[test]
+fn the_read_ahead_buffer_grows_only_for_frames_that_then_fit_into_it() {
+    const FRAMES: [(usize, usize); 4] =
+        [(100, READ_AHEAD), (READ_AHEAD_MAX + 1, READ_AHEAD), (1100, READ_AHEAD_MAX), (100, READ_AHEAD_MAX)];
+    let machine = run(Config { shards: 1, ..Config::small() }, || async {
+        let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
+        let (addr, stop, total) = (listener.local_addr(), Abort::new(), FRAMES.iter().map(|(len, _)| len).sum());
+        let serve = move |conn| drip(conn, total);
+        let serving = spawn(TaskClass::Kafka, listener.serve(Lane::Kafka, stop.clone(), serve));
+        let ((mut rx, _tx), mut read) = (Conn::connect(addr).await.expect("it listens").split(), 0);
+        for (len, size) in FRAMES {
+            let bytes = rx.read(len).await.expect("the connection is open").expect("it has not ended");
+            assert!(bytes.iter().copied().eq((read..read + len).map(byte)), "at {read}");
+            assert_eq!(rx.ahead.len(), size, "after a frame of {len} bytes");
+            read += len;
+        }
+        stop.request();
+        serving.await;
+    });
+    machine.expect("the machine runs");
+}
+
+/// The pauses let each write begin with its own system call, until the socket's buffer is full.
+#[test]
+fn small_writes_keep_their_order_when_the_socket_is_full() {
+    const PART: usize = 30_001;
+    let send = |conn: Conn, written: Rc<std::cell::Cell<usize>>| async move {
+        let (_rx, mut tx) = conn.split();
+        for from in (0..).step_by(2 * PART) {
+            let part = |from| (from..from + PART).map(byte).collect::<Bytes>();
+            if tx.write(vec![part(from), part(from + PART)]).await.is_err() {
+                return;
+            }
+            written.set(from + 2 * PART);
+            sleep(Duration::from_micros(50)).await;
+        }
+    };
+    let machine = run(Config { shards: 1, ..Config::small() }, move || async move {
+        let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
+        let (addr, stop, written) = (listener.local_addr(), Abort::new(), Rc::new(std::cell::Cell::new(0)));
+        let counter = written.clone();
+        let serving = listener.serve_here(Lane::Kafka, stop.clone(), move |conn| send(conn, counter.clone()));
+        let serving = spawn(TaskClass::Kafka, serving);
+        let (mut rx, _tx) = Conn::connect(addr).await.expect("it listens").split();
+        let mut full = 0;
+        while full == 0 || written.get() > full {
+            full = written.get();
+            sleep(Duration::from_millis(20)).await;
+        }
+        let bytes = rx.read(full + 4 * PART).await.expect("the connection is open").expect("it has not ended");
+        assert!(bytes.iter().copied().eq((0..bytes.len()).map(byte)));
+        stop.request();
+        serving.await;
+    });
+    machine.expect("the machine runs");
 }

@@ -12,6 +12,7 @@ use crate::sim::SimSocket;
 use crate::stats::counters::Counter;
 use compio::BufResult;
 use compio::buf::{IntoInner, IoBufMut};
+use compio::driver::PollFirst;
 use compio::driver::op::{self, Interest, PollOnce, RecvFlags, SendFlags};
 use std::cell::{Cell, OnceCell, RefCell};
 use std::io;
@@ -43,6 +44,9 @@ pub(super) struct Wire {
     /// A task waits in [`Wire::readable`], so there may be bytes that have arrived and are not
     /// counted as received.
     waits: Cell<bool>,
+    /// Whether the last receive took all bytes that had arrived. The next one then begins with
+    /// waiting, instead of an attempt that would most likely fail.
+    was_emptied: Cell<bool>,
     pub(super) counted: Counted,
     /// Set when a TLS handshake begins.
     pub(super) tls: OnceCell<Box<RefCell<Session>>>,
@@ -76,8 +80,8 @@ impl Wire {
                 (Socket::Sim(socket), local, peer)
             }
         };
-        let (received, sent, waits) = (Cell::new(0), Cell::new(0), Cell::new(false));
-        Ok(Rc::new(Wire { socket, peer, local, received, sent, waits, counted, tls: OnceCell::new() }))
+        let (received, sent, waits, was_emptied) = Default::default();
+        Ok(Rc::new(Wire { socket, peer, local, received, sent, waits, was_emptied, counted, tls: OnceCell::new() }))
     }
 
     /// Returns the socket and the TLS session for use on another shard.
@@ -96,8 +100,13 @@ impl Wire {
             let result;
             match &self.socket {
                 Socket::Real(_, driver) => {
-                    let operation = op::Recv::new(self.handle(driver), buf, RecvFlags::empty());
+                    let space = buf.as_uninit().len();
+                    let mut operation = op::Recv::new(self.handle(driver), buf, RecvFlags::empty());
+                    if self.was_emptied.get() {
+                        operation.poll_first();
+                    }
                     BufResult(result, buf) = driver.submit(operation).await.into_inner();
+                    self.was_emptied.set(result.as_ref().is_ok_and(|received| *received < space));
                 }
                 #[cfg(feature = "sim")]
                 Socket::Sim(socket) => result = socket.receive(buf.as_uninit()).await,
@@ -128,10 +137,13 @@ impl Wire {
         loop {
             let result;
             match &self.socket {
-                Socket::Real(_, driver) => {
-                    let operation = op::SendVectored::new(self.handle(driver), parts, SendFlags::NOSIGNAL);
-                    BufResult(result, parts) = driver.submit(operation).await.into_inner();
-                }
+                Socket::Real(socket, driver) => match kernel::try_send(socket, driver, &parts) {
+                    Some(sent) => result = sent,
+                    None => {
+                        let operation = op::SendVectored::new(self.handle(driver), parts, SendFlags::NOSIGNAL);
+                        BufResult(result, parts) = driver.submit(operation).await.into_inner();
+                    }
+                },
                 #[cfg(feature = "sim")]
                 Socket::Sim(socket) => result = socket.send(parts.slices()).await,
             }

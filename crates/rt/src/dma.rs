@@ -43,13 +43,14 @@ impl DmaBuf {
         DmaBuf { block: Some(block), len: 0, home }
     }
 
-    /// Like [`DmaBuf::new`], for bytes that a peer has announced but may never send. This never
-    /// creates an arena. A new block that is not on the heap uses no memory for a page until the
-    /// page is written.
+    /// Like [`DmaBuf::new`], for bytes that a peer has announced but may never send. This
+    /// creates an arena only while other buffers of this size need arenas too. Any other new block
+    /// that is not on the heap uses no memory for a page until the page is written.
     pub(crate) fn announced(capacity: usize) -> DmaBuf {
         let capacity = rounded(capacity);
         let (kept, home) =
-            Shard::try_with(|shard| (shard.slab.take(capacity), Some(shard.inbox.clone()))).unwrap_or((None, None));
+            Shard::try_with(|shard| (shard.slab.take_or_join_growth(capacity), Some(shard.inbox.clone())))
+                .unwrap_or((None, None));
         DmaBuf { block: Some(kept.unwrap_or_else(|| Block::new(capacity))), len: 0, home }
     }
 

@@ -256,6 +256,13 @@ impl Slab {
         first
     }
 
+    /// Like [`Slab::take`], but makes a block if the class is growing by arenas. Single blocks
+    /// would join the class as well, and cost a page fault for each of their pages.
+    pub(super) fn take_or_join_growth(&self, capacity: usize) -> Option<Block> {
+        let grows = |class: usize| capacity >= MAPPED_MIN && self.classes.borrow()[class].missed * capacity > ARENA;
+        if class(capacity).is_some_and(grows) { Some(self.take_or_make(capacity)) } else { self.take(capacity) }
+    }
+
     /// Frees the size of an arena from the class that keeps the most bytes.
     fn free_from_fullest(&self) {
         let mut classes = self.classes.borrow_mut();
@@ -340,6 +347,20 @@ mod tests {
         drop(buf);
         drop(blocks);
         assert_eq!(Arc::strong_count(&arena), 1, "nothing else keeps it");
+    }
+
+    #[test]
+    fn announced_blocks_come_from_an_arena_only_while_their_class_grows() {
+        let slab = Slab::new(16 << 20);
+        assert!((0..100).all(|_| slab.take_or_join_growth(KEPT_MAX).is_none()));
+        let _in_use: Vec<Block> = (0..4).map(|_| slab.take_or_make(KEPT_MAX)).collect();
+        assert_eq!(slab.kept_bytes(), 0);
+        let joined = slab.take_or_join_growth(KEPT_MAX).expect("the class grows");
+        assert!(joined.mapping.as_ref().is_some_and(|mapping| mapping.len == ARENA));
+        assert!(slab.take_or_join_growth(KEPT_MAX / 2).is_none());
+        let _last = slab.take(KEPT_MAX);
+        slab.trim();
+        assert!(slab.take_or_join_growth(KEPT_MAX).is_none(), "the growth has ended");
     }
 
     #[test]

@@ -36,7 +36,7 @@ settings! {
         unit: Milliseconds, default: Some("604800000"), valid: AtLeast(1), example: "86400000",
         broker: &[("log.roll.ms", 1), ("log.roll.hours", HOUR)],
     }
-    "Number of bytes between two entries of the offset index."
+    "Minimum number of bytes between two entries of the offset index."
     index_interval_bytes: i32 = "index.interval.bytes" {
         unit: Bytes, default: Some("4096"), valid: AtLeast(0), broker: &[("log.index.interval.bytes", 1)], example: "32768",
     }

@@ -1,13 +1,14 @@
 //! A sparse index of a segment: finds the file position for an offset, an index or a timestamp.
 //!
 //! The index has about one row per stride of bytes. It is only a hint: a reader starts at a row and
-//! then reads frame by frame, and every frame is verified.
+//! then reads frame by frame, and every frame is verified. Further from the start of the file, rows
+//! are further apart than a small stride, so that the index stays small for thousands of logs.
 //!
 //! Invariants:
 //! - No value decreases from one row to the next, in any column.
 //! - Each row refers to the start of a frame.
 //! - The number of rows never exceeds its limit. When the index is full, every second row is
-//!   removed and the stride doubles. So the index of a segment of any size fits in memory.
+//!   removed and the stride at least doubles. So the index of any segment fits in memory.
 
 use ailurus_model::{Index, Offset};
 
@@ -23,6 +24,12 @@ pub const INDEX_ROWS_MAX: usize = 1024;
 pub const CHECKPOINT_ROWS_MAX: usize = 32;
 // A checkpoint stores the number of its rows as a `u16`, and an index is built from them.
 const _: () = assert!(CHECKPOINT_ROWS_MAX <= u16::MAX as usize && CHECKPOINT_ROWS_MAX <= INDEX_ROWS_MAX);
+/// The distance from a row to the next one is at least its position divided by this number, up to
+/// [`FAR_BYTES`].
+const POSITION_PER_DISTANCE: u64 = 8;
+/// The distance of the rows in all but the first megabyte of a segment, unless the stride is
+/// larger. It is two of the smallest reads, so closer rows would hardly save a read.
+const FAR_BYTES: u64 = 128 << 10;
 /// Length of an encoded row in bytes.
 pub const ROW_LEN: usize = 32;
 
@@ -97,7 +104,7 @@ impl SparseIndex {
     fn push(&mut self, row: IndexRow) {
         if let Some(last) = self.rows.last() {
             let ascends = row.offset >= last.offset && row.index > last.index && row.time_before >= last.time_before;
-            if !ascends || row.position < last.position + self.stride {
+            if !ascends || row.position < self.next_position(last) {
                 return;
             }
         }
@@ -107,21 +114,28 @@ impl SparseIndex {
         self.rows.push(row);
     }
 
+    /// Returns the lowest position that the row after `row` may have.
+    fn next_position(&self, row: &IndexRow) -> u64 {
+        row.position + self.stride.max((row.position / POSITION_PER_DISTANCE).min(FAR_BYTES))
+    }
+
     fn thin(&mut self) {
         let mut place = 0;
         self.rows.retain(|_| {
             place += 1;
             place % 2 == 1
         });
-        self.stride *= 2;
+        // Later rows must be as far apart as these, or the next rounds would thin these too much.
+        let mean = self.rows.last().map_or(0, |last| last.position / self.rows.len() as u64);
+        self.stride = mean.max(2 * self.stride);
     }
 
     /// Adds a frame that a reader found at any position. After a restart the index has only the few
     /// rows of the checkpoint.
     pub fn learn(&mut self, row: IndexRow) {
         let place = self.rows.partition_point(|known| known.position <= row.position);
-        let far_from_left = place == 0 || row.position >= self.rows[place - 1].position + self.stride;
-        let far_from_right = self.rows.get(place).is_none_or(|right| right.position >= row.position + self.stride);
+        let far_from_left = place == 0 || row.position >= self.next_position(&self.rows[place - 1]);
+        let far_from_right = self.rows.get(place).is_none_or(|right| right.position >= self.next_position(&row));
         if far_from_left && far_from_right && self.rows.len() < self.rows_max {
             self.rows.insert(place, row);
         }
@@ -199,12 +213,26 @@ mod tests {
         assert_eq!(index.rows().iter().map(|row| row.position).collect::<Vec<_>>(), [0, 30, 60, 90]);
     }
 
+    /// Returns the index of a segment of `bytes` with frames of 4 KiB, with the default stride.
+    fn of_segment(bytes: u64) -> SparseIndex {
+        let rows = (0..bytes >> 12).map(|n| IndexRow { position: n << 12, ..row(n as i64) });
+        SparseIndex::from_rows(4096, INDEX_ROWS_MAX, rows)
+    }
+
+    #[test]
+    fn the_index_of_a_small_segment_is_small_and_that_of_a_large_one_is_even() {
+        assert_eq!(of_segment(32 << 10).rows().len(), 8);
+        assert!(of_segment(4 << 20).memory() <= 2 << 10);
+        let large = of_segment(1 << 30);
+        assert!(large.rows().windows(2).all(|pair| pair[1].position - pair[0].position <= 2 << 20));
+    }
+
     #[test]
     fn readers_add_rows_that_a_sample_lacks() {
-        let full = SparseIndex::from_rows(10, 64, (0..40).map(row));
+        let full = SparseIndex::from_rows(10, 64, (0..9).map(row));
         let mut index = SparseIndex::from_rows(10, 64, full.sample(4));
         assert!(index.rows().len() <= 4);
-        for n in (0..40).rev() {
+        for n in (0..9).rev() {
             index.learn(row(n));
         }
         assert_eq!(index.rows(), full.rows());

@@ -114,7 +114,7 @@ impl SegmentSet {
 
     /// Returns an upper bound for the number of bytes from the record at `offset` to the end. For
     /// an offset in a closed segment, this is the size of all segments. In the growing segment, the
-    /// result is at most one index stride too large.
+    /// result is too large by at most the distance between two rows of the index.
     pub(crate) fn bytes_from(&self, offset: Offset) -> u64 {
         let state = self.state.borrow();
         match state.growing().filter(|growing| growing.name().base <= offset) {

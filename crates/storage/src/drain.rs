@@ -13,12 +13,14 @@ use crate::disk_error::{disk_failed, is_out_of_handles};
 use crate::log::hold::Hold;
 use crate::log::keep::Drained;
 use crate::logs::Logs;
-use crate::segment::{PendingFlush, ROLLS_MAX};
+use crate::segment::{DrainRound, PendingFlush};
 use crate::shared::Shared;
 
 /// Maximum number of files that are flushed one by one. For more files, one flush of the file
 /// system is cheaper.
 const FLUSH_EACH_MAX: usize = 3;
+/// The drain is behind if the tails have this many times [`crate::StorageConfig::drain_bytes`].
+const BEHIND_FACTOR: u64 = 4;
 /// Interval at which the drain task checks tails that should be drained as soon as this is allowed.
 const SOON: Duration = Duration::from_millis(50);
 /// Time that the drain task waits for free disk space or for a file handle before it tries again.
@@ -95,9 +97,10 @@ pub(crate) async fn drain_together(shared: &Rc<Shared>, logs: &[Rc<Log>]) -> boo
 
 async fn drain_round(shared: &Rc<Shared>, logs: &[(Rc<Log>, Hold)]) -> bool {
     let _turn = shared.drains.acquire(1).await;
-    let (mut drained, mut rolls_left) = (Vec::new(), ROLLS_MAX);
+    let is_behind = shared.tail_bytes() > BEHIND_FACTOR * shared.config.drain_bytes;
+    let (mut drained, mut round) = (Vec::new(), DrainRound::new(is_behind));
     for (log, hold) in logs {
-        match log.drain(*hold, &mut rolls_left).await {
+        match log.drain(*hold, &mut round).await {
             Ok(Some(one)) => drained.push((one.log.segments.begin_flush(), one)),
             Ok(None) => {}
             Err(error) if error.is_passing() => {

@@ -23,7 +23,7 @@ use crate::error::{ReadError, StorageError};
 use crate::journal::format::Kind;
 use crate::position::{LogStart, Position};
 use crate::recovery::checkpoint::Checkpoint;
-use crate::segment::{CopyFile, Damage, Piece, PieceRange, ROLLS_MAX, Replaced, SegmentCheckpoint, SegmentError};
+use crate::segment::{CopyFile, Damage, DrainRound, Piece, PieceRange, Replaced, SegmentCheckpoint, SegmentError};
 
 /// The state of a log that a receiver cannot derive from the entries that it copies.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -378,8 +378,7 @@ impl Log {
     }
 
     async fn drain_committed(self: &Rc<Self>) -> Result<(), StorageError> {
-        let mut rolls_left = ROLLS_MAX;
-        if let Some(_drained) = self.drain(Hold::Ignore, &mut rolls_left).await? {
+        if let Some(_drained) = self.drain(Hold::Ignore, &mut DrainRound::new(false)).await? {
             self.finish_drain(self.flush_segments().await?);
         }
         self.check_open()

@@ -21,7 +21,7 @@ use crate::journal::gather::{Due, Payload};
 use crate::position::Position;
 use crate::recovery::checkpoint::{Checkpoint, CheckpointFile, encode_names};
 use crate::recovery::collect::Found;
-use crate::segment::{Frame, SegmentCheckpoint, SegmentError};
+use crate::segment::{DrainRound, Frame, SegmentCheckpoint, SegmentError};
 
 /// How long a checkpoint waits to be written together with another commit. With a shorter time,
 /// each drain would cost a flush of its own.
@@ -84,7 +84,6 @@ impl Log {
 
     /// Writes the committed and durable entries of the tail to segments, and closes the last
     /// segment if this is due. Does not flush. Returns `None` if there is nothing to flush.
-    /// `rolls_left` is the number of small segments that this round of the drain may still close.
     ///
     /// # Errors
     /// [`SegmentError`]. Any error other than a lack of disk space or file handles takes the log
@@ -92,7 +91,7 @@ impl Log {
     pub(crate) async fn drain(
         self: &Rc<Self>,
         hold: Hold,
-        rolls_left: &mut usize,
+        round: &mut DrainRound,
     ) -> Result<Option<Drained>, SegmentError> {
         if self.is_frozen.get() {
             return Ok(None);
@@ -112,7 +111,7 @@ impl Log {
             (frames.filter(|frame| frame.index >= written).collect::<Vec<Frame>>(), state.tail_since_ms)
         };
         let bytes = frames.iter().map(Frame::encoded_len).sum();
-        let written = self.write_segments(&frames, since_ms, rolls_left).await;
+        let written = self.write_segments(&frames, since_ms, round).await;
         let rolled = written.map_err(|error| self.failed_if(error))?;
         let is_new = !frames.is_empty() || rolled || self.segments.end().index > self.drained().index;
         Ok(is_new.then(|| Drained { log: self.clone(), bytes, _keeper: keeper }))
@@ -123,9 +122,9 @@ impl Log {
         &self,
         frames: &[Frame],
         since_ms: i64,
-        rolls_left: &mut usize,
+        round: &mut DrainRound,
     ) -> Result<bool, SegmentError> {
-        self.segments.append_within(frames, since_ms, rolls_left).await?;
+        self.segments.append_within(frames, since_ms, round).await?;
         self.segments.roll_if_due(rt::unix_ms()).await
     }
 

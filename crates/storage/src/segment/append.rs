@@ -27,11 +27,16 @@ const COPIED_MAX: usize = 64 << 10;
 /// Maximum number of segments that one round of draining closes at a size below [`HURRIED_BYTES`].
 /// Each segment is a file to create and to flush, and all logs of the shard wait for that. With a
 /// tiny `segment.bytes`, every batch is a segment.
-pub(crate) const ROLLS_MAX: usize = 16;
+pub(super) const ROLLS_MAX: usize = 16;
 
 /// Minimum size at which further segments are closed after [`ROLLS_MAX`] small ones. This is
 /// Kafka's minimum for `segment.bytes` since 4.0 (KIP-1030).
 const HURRIED_BYTES: u64 = 1 << 20;
+
+/// Factor by which the writes are larger while the drain is behind. The disk divides its time by
+/// requests, so small writes would lose against the large commits of the journal. At other times,
+/// a commit should not wait behind a large write.
+const BEHIND_WRITE_FACTOR: usize = 8;
 
 // Until the first frame is written, the file header is only in memory, as a part of the first
 // block.
@@ -44,6 +49,21 @@ pub(crate) struct TailFacts {
     pub(crate) bytes: u64,
     /// Time at which the oldest entry was appended, in ms since 1970.
     pub(crate) since_ms: i64,
+}
+
+/// The state that the logs of one round of draining share.
+pub(crate) struct DrainRound {
+    /// Number of small segments that the round may still close. After that, segments grow to
+    /// [`HURRIED_BYTES`] even if `segment.bytes` is smaller.
+    pub(super) rolls_left: usize,
+    /// Whether entries are appended faster than they are drained.
+    is_behind: bool,
+}
+
+impl DrainRound {
+    pub(crate) fn new(is_behind: bool) -> Self {
+        DrainRound { rolls_left: ROLLS_MAX, is_behind }
+    }
 }
 
 impl SegmentSet {
@@ -59,14 +79,12 @@ impl SegmentSet {
     /// If the frames do not follow the end of the segments and each other. The journal assigns
     /// their indexes.
     pub async fn append(&self, frames: &[Frame]) -> Result<(), SegmentError> {
-        let mut rolls_left = ROLLS_MAX;
-        self.append_within(frames, ailurus_rt::unix_ms(), &mut rolls_left).await
+        self.append_within(frames, ailurus_rt::unix_ms(), &mut DrainRound::new(false)).await
     }
 
-    /// Like [`SegmentSet::append`], for a drain of several logs. `rolls_left` is the number of
-    /// small segments that this drain may still close. After that, segments grow to 1 MiB even if
-    /// `segment.bytes` is smaller. `since_ms` is the time at which the first frame was appended to
-    /// the log. If a new segment begins with this frame, its age counts from that time.
+    /// Like [`SegmentSet::append`], for a drain of several logs. `since_ms` is the time at which
+    /// the first frame was appended to the log. If a new segment begins with this frame, its age
+    /// counts from that time.
     ///
     /// # Errors
     /// As [`SegmentSet::append`].
@@ -74,13 +92,13 @@ impl SegmentSet {
         &self,
         frames: &[Frame],
         since_ms: i64,
-        rolls_left: &mut usize,
+        round: &mut DrainRound,
     ) -> Result<(), SegmentError> {
         let lock = self.lock().await?;
         let headers: Vec<FrameHeader> = frames.iter().map(Frame::header).collect();
         let mut done = 0;
         while done < frames.len() {
-            let appended = self.append_some(&lock, &frames[done..], &headers[done..], since_ms, rolls_left).await;
+            let appended = self.append_some(&lock, &frames[done..], &headers[done..], since_ms, round).await;
             done += self.fail_on_error(appended)?;
             ailurus_rt::yield_if_needed().await;
         }
@@ -94,22 +112,22 @@ impl SegmentSet {
         frames: &[Frame],
         headers: &[FrameHeader],
         since_ms: i64,
-        rolls_left: &mut usize,
+        round: &mut DrainRound,
     ) -> Result<usize, SegmentError> {
         let (now, first) = (ailurus_rt::unix_ms(), headers[0].frame_len());
         let (roll, small) = {
             let state = self.state.borrow();
-            (state.must_roll(first, now, *rolls_left > 0), state.close_at(true) < HURRIED_BYTES)
+            (state.must_roll(first, now, round.rolls_left > 0), state.close_at(true) < HURRIED_BYTES)
         };
         if roll {
             self.roll(lock).await?;
-            *rolls_left = rolls_left.saturating_sub(usize::from(small));
+            round.rolls_left = round.rolls_left.saturating_sub(usize::from(small));
         }
         if self.state.borrow().growing().is_none() {
             self.start_segment(&frames[0], since_ms).await?;
         }
-        let count = self.state.borrow().how_many_fit(headers, *rolls_left > 0);
-        self.write(&frames[..count]).await?;
+        let count = self.state.borrow().how_many_fit(headers, round.rolls_left > 0);
+        self.write(&frames[..count], round.is_behind).await?;
         self.note(&frames[..count], &headers[..count]);
         Ok(count)
     }
@@ -194,7 +212,7 @@ impl SegmentSet {
 
     /// Writes the frames after the end of the growing segment. The caller updates the state
     /// afterwards.
-    async fn write(&self, frames: &[Frame]) -> Result<(), SegmentError> {
+    async fn write(&self, frames: &[Frame], is_behind: bool) -> Result<(), SegmentError> {
         let (id, path, seal, position) = self.growing(|growing| {
             let Summary { seal, bytes, .. } = *growing.summary();
             (growing.id(), growing.path().to_owned(), seal, bytes)
@@ -209,7 +227,10 @@ impl SegmentSet {
         let large = |frame| Frame::batch_of_at_least(frame, limits.aligned_bytes_min);
         // A large batch ends the buffer for copied bytes, so the later frames need no space in it.
         let copied = frames.iter().take_while(|frame| large(frame).is_none()).map(Frame::encoded_len).sum();
-        let mut writer = BlockWriter::new(position, &tail, copied, limits.write_bytes, IoClass::Raft);
+        // Copied bytes take memory until they are written, so only shared ones enlarge a write.
+        let small = || frames.iter().filter(|frame| large(frame).is_none()).map(Frame::encoded_len).sum::<u64>();
+        let factor = if is_behind && small() < limits.write_bytes as u64 { BEHIND_WRITE_FACTOR } else { 1 };
+        let mut writer = BlockWriter::new(position, &tail, copied, factor * limits.write_bytes, IoClass::Raft);
         for frame in frames {
             match large(frame) {
                 Some(batch) => {

@@ -63,7 +63,7 @@ mod truncate;
 mod walker;
 
 pub use crate::position::Position;
-pub(crate) use append::{ROLLS_MAX, TailFacts};
+pub(crate) use append::{DrainRound, TailFacts};
 pub use cache::{BatchCache, CacheStats, CachedBatch};
 pub use checkpoint::SegmentCheckpoint;
 pub use compaction::CompactionReport;

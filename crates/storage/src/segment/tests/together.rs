@@ -15,7 +15,7 @@ use bytes::Bytes;
 use super::model::{Model, NONE_ABORTED, REPLICA, dir, shard, tiny};
 use super::random::open;
 use crate::config::LogConfig;
-use crate::segment::append::ROLLS_MAX;
+use crate::segment::append::{DrainRound, ROLLS_MAX};
 use crate::segment::frame::{Body, Frame};
 use crate::segment::name::SegmentName;
 use crate::segment::{OpenAt, Position, SegmentLimits, SegmentSet, SegmentShard};
@@ -214,7 +214,8 @@ fn a_tiny_segment_size_closes_few_segments_per_append() {
         let read = set.read(Offset(0), Offset(i64::MAX), 1 << 20, true).await.expect("readable");
         checked(&read.batches, Offset(0));
 
-        let mut none_left = 0;
+        let mut none_left = DrainRound::new(true);
+        none_left.rolls_left = 0;
         let before = set.segments_count();
         set.append_within(&batches(set.end(), 15_000), 0, &mut none_left).await.expect("appends");
         let largest = set.state.borrow().closed().iter().map(|segment| segment.bytes).max().expect("some are closed");

@@ -110,13 +110,17 @@ fn unsupported(request: &Request) -> Answer {
 
 #[expect(clippy::too_many_lines, reason = "a flat table of all APIs")]
 async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError> {
+    // Handlers are boxed, so that the task of each produce and fetch request stays small.
     macro_rules! handle {
-        ($handler:path) => {{
-            let body = request.take().await?;
-            let mut response = $handler(request, body).await;
-            request.tell_throttle(&mut response);
-            request.reply(&response)
-        }};
+        ($handler:path) => {
+            Box::pin(async {
+                let body = request.take().await?;
+                let mut response = $handler(request, body).await;
+                request.tell_throttle(&mut response);
+                request.reply(&response)
+            })
+            .await
+        };
     }
     match api {
         ApiKey::Produce => {
@@ -146,7 +150,7 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::DescribeTopicPartitions => handle!(metadata::describe_topic_partitions),
         ApiKey::DescribeCluster => handle!(metadata::describe_cluster),
         ApiKey::ApiVersions => handle!(api_versions::api_versions),
-        ApiKey::InitProducerId => Box::pin(async { handle!(producers::init_producer_id) }).await,
+        ApiKey::InitProducerId => handle!(producers::init_producer_id),
         ApiKey::CreateTopics => handle!(topics::create_topics),
         ApiKey::DeleteTopics => handle!(topics::delete_topics),
         ApiKey::CreatePartitions => handle!(topics::create_partitions),
@@ -159,40 +163,40 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::DescribeProducers => handle!(producers::describe_producers),
         ApiKey::DescribeHealth => handle!(health::describe_health),
         ApiKey::RecoverPartition => handle!(health::recover_partition),
-        ApiKey::DescribeBalance => Box::pin(async { handle!(balance::describe_balance) }).await,
-        ApiKey::AlterBalance => Box::pin(async { handle!(balance::alter_balance) }).await,
+        ApiKey::DescribeBalance => handle!(balance::describe_balance),
+        ApiKey::AlterBalance => handle!(balance::alter_balance),
         ApiKey::SkipDamage => handle!(damage::skip_damage),
         ApiKey::ElectLeaders => handle!(reassignments::elect_leaders),
         ApiKey::AlterPartitionReassignments => handle!(reassignments::alter_partition_reassignments),
         ApiKey::ListPartitionReassignments => handle!(reassignments::list_partition_reassignments),
         ApiKey::AlterReplicaLogDirs => handle!(log_dirs::alter_replica_log_dirs),
         ApiKey::DescribeQuorum => handle!(quorum::describe_quorum),
-        ApiKey::AddPartitionsToTxn => Box::pin(async { handle!(transactions::add_partitions_to_txn) }).await,
-        ApiKey::AddOffsetsToTxn => Box::pin(async { handle!(transactions::add_offsets_to_txn) }).await,
-        ApiKey::EndTxn => Box::pin(async { handle!(transactions::end_txn) }).await,
-        ApiKey::WriteTxnMarkers => Box::pin(async { handle!(transactions::write_txn_markers) }).await,
-        ApiKey::TxnOffsetCommit => Box::pin(async { handle!(offsets::txn_offset_commit) }).await,
-        ApiKey::ListTransactions => Box::pin(async { handle!(transactions::list_transactions) }).await,
-        ApiKey::DescribeTransactions => Box::pin(async { handle!(transactions::describe_transactions) }).await,
-        ApiKey::DescribeAcls => Box::pin(async { handle!(acls::describe_acls) }).await,
-        ApiKey::CreateAcls => Box::pin(async { handle!(acls::create_acls) }).await,
-        ApiKey::DeleteAcls => Box::pin(async { handle!(acls::delete_acls) }).await,
-        ApiKey::DescribeRoles => Box::pin(async { handle!(acls::describe_roles) }).await,
-        ApiKey::AlterRoles => Box::pin(async { handle!(acls::alter_roles) }).await,
-        ApiKey::ExplainAccess => Box::pin(async { handle!(acls::explain_access) }).await,
-        ApiKey::DescribeClientQuotas => Box::pin(async { handle!(quotas::describe_client_quotas) }).await,
-        ApiKey::AlterClientQuotas => Box::pin(async { handle!(quotas::alter_client_quotas) }).await,
-        ApiKey::DescribeThrottling => Box::pin(async { handle!(quotas::describe_throttling) }).await,
+        ApiKey::AddPartitionsToTxn => handle!(transactions::add_partitions_to_txn),
+        ApiKey::AddOffsetsToTxn => handle!(transactions::add_offsets_to_txn),
+        ApiKey::EndTxn => handle!(transactions::end_txn),
+        ApiKey::WriteTxnMarkers => handle!(transactions::write_txn_markers),
+        ApiKey::TxnOffsetCommit => handle!(offsets::txn_offset_commit),
+        ApiKey::ListTransactions => handle!(transactions::list_transactions),
+        ApiKey::DescribeTransactions => handle!(transactions::describe_transactions),
+        ApiKey::DescribeAcls => handle!(acls::describe_acls),
+        ApiKey::CreateAcls => handle!(acls::create_acls),
+        ApiKey::DeleteAcls => handle!(acls::delete_acls),
+        ApiKey::DescribeRoles => handle!(acls::describe_roles),
+        ApiKey::AlterRoles => handle!(acls::alter_roles),
+        ApiKey::ExplainAccess => handle!(acls::explain_access),
+        ApiKey::DescribeClientQuotas => handle!(quotas::describe_client_quotas),
+        ApiKey::AlterClientQuotas => handle!(quotas::alter_client_quotas),
+        ApiKey::DescribeThrottling => handle!(quotas::describe_throttling),
         ApiKey::DescribeUserScramCredentials => handle!(users::describe_user_scram_credentials),
-        ApiKey::AlterUserScramCredentials => Box::pin(async { handle!(users::alter_user_scram_credentials) }).await,
-        ApiKey::SaslHandshake => Box::pin(async { handle!(sasl::sasl_handshake) }).await,
-        ApiKey::SaslAuthenticate => Box::pin(async { handle!(sasl::sasl_authenticate) }).await,
+        ApiKey::AlterUserScramCredentials => handle!(users::alter_user_scram_credentials),
+        ApiKey::SaslHandshake => handle!(sasl::sasl_handshake),
+        ApiKey::SaslAuthenticate => handle!(sasl::sasl_authenticate),
         ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry if !request.shard().settings().telemetry_enable => {
             request.log_refusal("the client sends telemetry, and telemetry.enable is false");
             Ok(Answer::Close)
         }
-        ApiKey::GetTelemetrySubscriptions => Box::pin(async { handle!(telemetry::get_subscriptions) }).await,
-        ApiKey::PushTelemetry => Box::pin(async { handle!(telemetry::push) }).await,
+        ApiKey::GetTelemetrySubscriptions => handle!(telemetry::get_subscriptions),
+        ApiKey::PushTelemetry => handle!(telemetry::push),
         ApiKey::FindCoordinator => handle!(find_coordinator::find_coordinator),
         ApiKey::JoinGroup => handle!(groups::join_group),
         ApiKey::SyncGroup => handle!(groups::sync_group),
@@ -206,16 +210,12 @@ async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError>
         ApiKey::OffsetCommit => handle!(offsets::offset_commit),
         ApiKey::OffsetFetch => handle!(offsets::offset_fetch),
         ApiKey::OffsetDelete => handle!(offsets::offset_delete),
-        ApiKey::ShareGroupHeartbeat => Box::pin(async { handle!(share::groups::share_group_heartbeat) }).await,
-        ApiKey::ShareGroupDescribe => Box::pin(async { handle!(share::groups::share_group_describe) }).await,
-        ApiKey::ShareFetch => Box::pin(async { handle!(share::fetch::share_fetch) }).await,
-        ApiKey::ShareAcknowledge => Box::pin(async { handle!(share::acknowledge::share_acknowledge) }).await,
-        ApiKey::DescribeShareGroupOffsets => {
-            Box::pin(async { handle!(share::offsets::describe_share_group_offsets) }).await
-        }
-        ApiKey::AlterShareGroupOffsets => Box::pin(async { handle!(share::offsets::alter_share_group_offsets) }).await,
-        ApiKey::DeleteShareGroupOffsets => {
-            Box::pin(async { handle!(share::offsets::delete_share_group_offsets) }).await
-        }
+        ApiKey::ShareGroupHeartbeat => handle!(share::groups::share_group_heartbeat),
+        ApiKey::ShareGroupDescribe => handle!(share::groups::share_group_describe),
+        ApiKey::ShareFetch => handle!(share::fetch::share_fetch),
+        ApiKey::ShareAcknowledge => handle!(share::acknowledge::share_acknowledge),
+        ApiKey::DescribeShareGroupOffsets => handle!(share::offsets::describe_share_group_offsets),
+        ApiKey::AlterShareGroupOffsets => handle!(share::offsets::alter_share_group_offsets),
+        ApiKey::DeleteShareGroupOffsets => handle!(share::offsets::delete_share_group_offsets),
     }
 }

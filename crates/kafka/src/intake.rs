@@ -120,7 +120,7 @@ async fn read(
         }
         None => None,
     };
-    let frame = receive_in_parts(rx, length, bytes, memory, allowance.as_ref(), liveness).await;
+    let frame = Box::pin(receive_in_parts(rx, length, bytes, memory, allowance.as_ref(), liveness)).await;
     liveness.end_pace();
     frame
 }

@@ -53,7 +53,8 @@ impl Log {
             let drained = self.drained().offset;
             let before = read.next;
             if read.next < drained {
-                let part = self.segments.read(read.next, below.min(drained), max_bytes - bytes, first).await;
+                // Boxed, because each read from the tail would otherwise copy the large future.
+                let part = Box::pin(self.segments.read(read.next, below.min(drained), max_bytes - bytes, first)).await;
                 let part = match part {
                     // The next read begins at the damage and returns the error.
                     Err(SegmentError::Damaged(_)) if !read.batches.is_empty() => break,

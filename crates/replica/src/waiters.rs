@@ -8,6 +8,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use ailurus_base::sync::Notify;
+use ailurus_rt::Posted;
 
 /// A task that waits for a change of any of several replicas. A notification that arrives while
 /// the task does not wait is kept.
@@ -15,6 +16,7 @@ use ailurus_base::sync::Notify;
 pub struct Waiter {
     is_notified: Cell<bool>,
     notify: Notify,
+    posted: Cell<Option<Posted>>,
 }
 
 impl Waiter {
@@ -26,8 +28,15 @@ impl Waiter {
     /// Notifies the waiting task. If it does not wait at the moment, the next call to
     /// [`Waiter::notified`] returns at once.
     pub fn notify(&self) {
+        self.posted.set(None);
         self.is_notified.set(true);
         self.notify.notify_all();
+    }
+
+    /// Keeps a notice about the replicas posted until the next notification. The notice is then
+    /// withdrawn in the same step as the change, and not only when the waiting task runs.
+    pub fn post_until_notified(&self, posted: Posted) {
+        self.posted.set(Some(posted));
     }
 
     /// Waits until [`Waiter::notify`] was called since this function last returned.

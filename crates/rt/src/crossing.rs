@@ -143,6 +143,9 @@ impl<B: Body<R>, R: Send + 'static> CallCell<B, R> {
 /// The origin's view of a call, which is polled for the answer.
 pub(crate) trait Answer<R> {
     fn poll(&self, waker: &Waker) -> Poll<R>;
+
+    /// Returns whether the call has returned to its origin.
+    fn is_home(&self) -> bool;
 }
 
 impl<B: Body<R>, R: Send + 'static> Answer<R> for CallCell<B, R> {
@@ -163,6 +166,10 @@ impl<B: Body<R>, R: Send + 'static> Answer<R> for CallCell<B, R> {
         }
         self.waker.set(mine);
         Poll::Pending
+    }
+
+    fn is_home(&self) -> bool {
+        self.home.get()
     }
 }
 

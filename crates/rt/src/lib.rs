@@ -3,7 +3,7 @@
 //!
 //! A *shard* is one thread with its own executor, its own I/O driver, its own share of the memory
 //! and its own connections. Shards share no mutable state. They call each other through bounded
-//! queues ([`Sharded::on`]).
+//! queues ([`Sharded::on`]). The exception is a [`Notice`].
 //!
 //! This crate does not depend on Kafka, on logs or on any protocol. It has no thread pool for the
 //! data path. [`run_blocking`] is meant for rare blocking work; reads and writes of files use the
@@ -32,7 +32,8 @@
 //! - `spin`, `pinning`: when a shard polls before it sleeps, and when it is pinned to a CPU.
 //! - [`sharded`]: services with one instance per shard; [`owners`]: one call to each shard that
 //!   owns some items of a request; [`foreign`]: values that are dropped on the shard that created
-//!   them; [`outside`], `thread`: threads that are not shards.
+//!   them; `notice`: values that another shard reads without a call; [`outside`], `thread`: threads
+//!   that are not shards.
 //! - [`time`], [`random`], [`gate`], [`memory`], [`signal`], `supervisor`: clocks and timers,
 //!   random numbers, orderly shutdown of tasks, memory permits, shutdown signals, and messages to
 //!   the service manager.
@@ -67,6 +68,7 @@ mod lane;
 mod log_limit;
 pub mod memory;
 pub mod net;
+mod notice;
 pub mod outside;
 pub mod owners;
 mod parts;
@@ -106,6 +108,7 @@ pub use gate::{Abort, Closed, Gate, Pass};
 pub use log_limit::{LOG_KEYS_MAX, LOG_WINDOW, LogLimit, log_excerpt};
 pub use memory::{DecompressionMemory, Memory, Permit, decompression_memory, memory};
 pub use net::{Closer, Conn, ConnRx, ConnTx, Listener, TlsError, TlsInfo, connection_count, resolve};
+pub use notice::{Notice, Posted};
 pub use outside::{LocalBoxFuture, Outside, OutsideCall, Refused, start_thread};
 pub use owners::{Share, by_owner};
 pub use pinning::{PinState, pin_state};
@@ -116,6 +119,6 @@ pub use signal::{Signal, catch_shutdown_signals, shutdown_signal};
 pub use stats::{Histogram, ShardStats, stats};
 pub use stuck::stuck_call;
 pub use supervisor::{Service, notify_supervisor};
-pub use task::{Task, need_preempt, spawn, yield_if_needed, yield_now};
+pub use task::{Task, need_preempt, spawn, spawn_now, yield_if_needed, yield_now};
 pub use task_class::TaskClass;
 pub use time::{Elapsed, Instant, Sleep, now, sleep, sleep_coarse, timeout, unix_ms};

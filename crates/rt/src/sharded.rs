@@ -228,6 +228,17 @@ enum Way<R> {
     There(Rc<dyn Answer<R>>),
 }
 
+impl<R> Call<R> {
+    /// Returns whether this shard knows that the called work has ended.
+    pub fn has_ended(&self) -> bool {
+        match &self.0 {
+            Way::Now(_) => true,
+            Way::Here(task) => task.as_ref().is_none_or(Task::is_finished),
+            Way::There(answer) => answer.is_home(),
+        }
+    }
+}
+
 impl<R> Unpin for Call<R> {}
 
 impl<R> Future for Call<R> {

@@ -71,6 +71,15 @@ pub fn spawn<T: 'static>(class: TaskClass, future: impl Future<Output = T> + 'st
     })
 }
 
+/// Like [`spawn`], but polls the task once within this call. This saves the switches between the
+/// tasks if the caller would wait for the first step anyway.
+///
+/// # Panics
+/// Panics outside a shard.
+pub fn spawn_now<T: 'static>(class: TaskClass, future: impl Future<Output = T> + 'static) -> Task<T> {
+    Shard::with(|shard| spawn_inline(shard, class, future))
+}
+
 /// Starts `future` as a task and polls it once within this call.
 pub(crate) fn spawn_inline<T: 'static>(
     shard: &Rc<Shard>,

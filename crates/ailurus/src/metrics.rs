@@ -90,6 +90,7 @@ struct Face {
     turned_away: u64,
     turned_away_per_ip: u64,
     turned_away_by_rate: u64,
+    moved: u64,
     connections: u64,
     group_loaded_bytes: u64,
     transactions: TransactionCounts,
@@ -197,6 +198,7 @@ fn ask_face(kafka: &Rc<KafkaShard>) -> Face {
         turned_away: stats.turned_away.get(),
         turned_away_per_ip: stats.turned_away_per_ip.get(),
         turned_away_by_rate: stats.turned_away_by_rate.get(),
+        moved: stats.moved_connections.get(),
         connections: kafka.connection_count() as u64,
         group_loaded_bytes: kafka.group_loaded_bytes(),
         transactions: kafka.transaction_counts(),
@@ -253,6 +255,8 @@ fn face_families(faces: Vec<Face>) -> Vec<Family> {
             .count(&[("limit", &"max.connections")], sum(|face| face.turned_away))
             .count(&[("limit", &"max.connections.per.ip")], sum(|face| face.turned_away_per_ip))
             .count(&[("limit", &"connection.creation.rate")], sum(|face| face.turned_away_by_rate)),
+        Family::counter("ailurus_connections_moved_total", "Client connections that have moved to another shard.")
+            .count(&[], sum(|face| face.moved)),
         connections.level(&[], sum(|face| face.connections) as f64),
         loaded.level(&[], sum(|face| face.group_loaded_bytes) as f64),
         memory_free,
@@ -646,6 +650,7 @@ mod tests {
             turned_away: 0,
             turned_away_per_ip: 0,
             turned_away_by_rate: 0,
+            moved: 0,
             connections: 0,
             group_loaded_bytes: 0,
             transactions: TransactionCounts::default(),

@@ -1,6 +1,6 @@
 //! One client connection: its requests, and its responses in the same order.
 //!
-//! A reader takes the requests one after the other and spawns a task for each. A writer sends the
+//! A reader takes the requests one after the other and starts a task for each. A writer sends the
 //! responses in the order of the requests. The reader takes the next request when the *turn* of the
 //! previous one has ended. A turn ends when the request is answered, or when everything that must
 //! keep its order (an append, a join) is enqueued and the request only waits. So the requests of a
@@ -36,6 +36,7 @@ use ailurus_security::Protocol;
 use ailurus_wire::ApiKey;
 
 use crate::addresses::{self, AddressPlace};
+use crate::api::fetch::lasting::LastingWaits;
 use crate::api::share::session::close_all_of;
 use crate::connections::ListenerPlace;
 use crate::dispatch;
@@ -43,6 +44,7 @@ use crate::handshake::{self, Authenticated};
 use crate::intake::{self, End};
 use crate::listener::ClientListener;
 use crate::liveness::Liveness;
+use crate::moves::Moves;
 use crate::origin::Origin;
 use crate::request::{Answer, Order, Request};
 use crate::shard::KafkaShard;
@@ -67,9 +69,6 @@ const LAST_ANSWERS: Duration = Duration::from_secs(10);
 
 /// A connection that should move to another shard waits this long for its outstanding responses.
 const MOVE_WAIT_MAX: Duration = Duration::from_secs(1);
-/// The delay before another attempt after that wait has timed out. Each attempt may delay a
-/// request.
-const MOVE_RETRY: Duration = Duration::from_secs(30);
 
 /// The outstanding responses of a connection, in the order of their requests.
 #[derive(Default)]
@@ -98,6 +97,23 @@ impl Replies {
         self.queue.borrow().len() < REPLIES_MAX
             && self.unsent.get() < UNSENT_MAX
             && self.unanswered.get() < UNANSWERED_MAX
+    }
+
+    /// Returns whether all responses have been sent.
+    fn are_sent(&self) -> bool {
+        self.queue.borrow().is_empty() && self.unsent.get() == 0
+    }
+
+    /// Starts the task of a request, and reserves the place of its response. Returns the receiver
+    /// that completes when the request's turn has ended.
+    fn start(self: &Rc<Self>, request: Request, Order { turn_end, earlier }: Order) -> oneshot::Receiver<()> {
+        let produced = if request.header().api() == Some(ApiKey::Produce) { request.frame_bytes() } else { 0 };
+        let earlier = (!self.are_sent()).then_some(earlier);
+        let task = rt::spawn_now(rt::TaskClass::Kafka, answer(self.clone(), request));
+        self.queue.borrow_mut().push_back(Reply { task, produced, earlier });
+        self.unanswered.set(self.unanswered.get() + produced);
+        self.changed.notify_all();
+        turn_end
     }
 
     fn end(&self) {
@@ -188,9 +204,9 @@ async fn serve_admitted(shard: Rc<KafkaShard>, (rx, tx, origin): Authenticated, 
         refused.set(refused.get() + 1);
     }
     replies.end();
-    if let Some(Ok(Some(rx))) = end {
+    if let Some(Ok(Some((rx, to)))) = end {
         if let Some(Some(tx)) = liveness.unless_gone(Pin::new(&mut writer)).await {
-            return move_away(&shard, Conn::join(rx, tx), place, Rc::unwrap_or_clone(origin));
+            return move_away(&shard, to, Conn::join(rx, tx), place, Rc::unwrap_or_clone(origin));
         }
     } else if !matches!(end, None | Some(Err(End::Gone))) {
         liveness.unless_gone(pin!(last_answers(&mut writer, liveness.closer()))).await;
@@ -203,13 +219,19 @@ async fn serve_admitted(shard: Rc<KafkaShard>, (rx, tx, origin): Authenticated, 
     }
 }
 
-/// Continues a connection on the active shard with the fewest connections.
-fn move_away(shard: &KafkaShard, conn: Conn, place: Places, origin: Origin) {
-    let shards = shard.sharded();
-    conn.move_to(rt::net::better_shard().unwrap_or(rt::this_shard()), Lane::Kafka, move |conn| -> LocalBoxFuture<()> {
-        let (rx, tx) = conn.split();
+/// Continues a connection and its fetch session on the shard `to`.
+fn move_away(shard: &KafkaShard, to: ShardId, conn: Conn, place: Places, origin: Origin) {
+    let (shards, id) = (shard.sharded(), origin.fetch_session().get());
+    let session = shard.sessions().take(id);
+    shard.stats().moved_connections.update(|count| count + 1);
+    origin.affinity().on_move(to, rt::now());
+    conn.move_to(to, Lane::Kafka, move |conn| -> LocalBoxFuture<()> {
+        let (shard, (rx, tx)) = (shards.local(), conn.split());
         rx.admit(usize::MAX);
-        Box::pin(serve_admitted(shards.local(), (rx, tx, origin), place))
+        if let Some(session) = session {
+            shard.sessions().adopt(id, session, rt::now());
+        }
+        Box::pin(serve_admitted(shard, (rx, tx, origin), place))
     });
 }
 
@@ -276,42 +298,39 @@ async fn last_answers(writer: &mut Task<Option<ConnTx>>, closer: &Closer) {
     }
 }
 
-/// Reads requests until the client closes its sending direction. Returns `rx` earlier if the number
-/// of active shards has changed, and the connection should move.
+/// Reads requests until the client closes its sending direction. Returns `rx` earlier if the
+/// connection should move, together with its next shard.
 async fn read(
     shard: &Rc<KafkaShard>,
     mut rx: ConnRx,
     replies: &Rc<Replies>,
     liveness: &Rc<Liveness>,
     origin: &Rc<Origin>,
-) -> Result<Option<ConnRx>, End> {
-    let (mut active_shards, mut retry_at) = (rt::active_shards(), rt::Instant::ZERO);
+) -> Result<Option<(ConnRx, ShardId)>, End> {
+    let (mut moves, lasting_waits) = (Moves::new(), Rc::<LastingWaits>::default());
     while let Some((frame, permit)) = intake::next_frame(shard, &mut rx, liveness, origin).await? {
-        let frame_bytes = frame.len();
-        let request = Request::new(shard.clone(), frame, permit, origin.clone());
-        let (request, Order { turn_end, earlier }) =
-            request.map_err(|_| End::Refused("the request header is malformed"))?;
-        let produced = if request.header().api() == Some(ApiKey::Produce) { frame_bytes } else { 0 };
-        let answer = answer(replies.clone(), request);
-        let task = rt::spawn(rt::TaskClass::Kafka, answer);
-        replies.queue.borrow_mut().push_back(Reply { task, produced, earlier: Some(earlier) });
-        replies.unanswered.set(replies.unanswered.get() + produced);
-        replies.changed.notify_all();
+        let turn_end = {
+            let request = Request::new(shard.clone(), frame, permit, origin.clone(), lasting_waits.clone());
+            let (request, order) = request.map_err(|_| End::Refused("the request header is malformed"))?;
+            replies.start(request, order)
+        };
         let _dropped_is_the_message = turn_end.await;
         if origin.has_sasl() && origin.session().has_failed() {
             break;
         }
         replies.changed.until(|| replies.has_space().then_some(())).await;
-        if rt::active_shards() != active_shards && rx.ahead() == 0 && rt::now() >= retry_at {
+        if rx.ahead() == 0
+            && moves.is_due(origin)
+            && let Some(planned) = Box::pin(moves.plan(shard, origin)).await
+        {
             let is_answered = replies.changed.until(|| replies.queue.borrow().is_empty().then_some(()));
-            if shard.nodes().is_direct() || rt::net::better_shard().is_none() {
-                active_shards = rt::active_shards();
-            } else if rt::timeout(MOVE_WAIT_MAX, is_answered).await.is_ok() {
-                return Ok(Some(rx));
-            } else {
-                retry_at = rt::now() + MOVE_RETRY;
+            match rt::timeout(MOVE_WAIT_MAX, is_answered).await {
+                Ok(()) if let Some(to) = planned.target() => return Ok(Some((rx, to))),
+                Ok(()) => {}
+                Err(_) => moves.postpone(),
             }
         }
+        rt::yield_if_needed().await;
     }
     Ok(None)
 }

@@ -50,7 +50,7 @@ pub(crate) async fn answer_for(origin: Rc<Origin>, shard: Rc<KafkaShard>, frame:
     let length = frame.len() - LENGTH_BYTES;
     let memory = shard.admission().for_frame(length as u64).all().clone();
     let permit = memory.acquire((rt::net::footprint(length) as u64).min(memory.largest())).await;
-    let request = Request::new(shard, frame.slice(LENGTH_BYTES..), permit, origin);
+    let request = Request::new(shard, frame.slice(LENGTH_BYTES..), permit, origin, Rc::default());
     let (request, order) = request.expect("the caller made a valid frame");
     // No earlier response has to be sent first.
     drop(order);

@@ -18,7 +18,8 @@
 //! - [`listener`]: the listeners; `handshake`: TLS and SASL at the beginning of a connection.
 //! - `connection`: reads requests and sends the responses in order; `intake`: reads frames;
 //!   `admission`: how the memory for requests is divided; `connections` and `addresses`: count
-//!   connections; `liveness` and `sweeper`: close connections that are idle or too slow.
+//!   connections; `liveness` and `sweeper`: close connections that are idle or too slow; `affinity`
+//!   and `moves`: when a connection moves to another shard.
 //! - `throttling`: applies quotas to connections and requests.
 //! - [`sasl`]: authenticates the client of a connection.
 //! - `request`: a request that is being handled; `dispatch`: the handler of each API; `api`: the
@@ -35,6 +36,7 @@
 mod access;
 mod addresses;
 mod admission;
+mod affinity;
 mod api;
 pub mod audit;
 mod brokers;
@@ -50,6 +52,7 @@ pub mod in_process;
 mod intake;
 pub mod listener;
 mod liveness;
+mod moves;
 pub mod nodes;
 mod origin;
 mod partitions;

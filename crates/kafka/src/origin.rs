@@ -4,10 +4,12 @@ use std::cell::{Cell, Ref, RefCell, RefMut};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Instant};
 use ailurus_security::Principal;
 use ailurus_security::sasl::Session;
 
+use crate::affinity::Affinity;
 use crate::audit::trail::Trail;
 use crate::listener::ClientListener;
 use crate::throttling::throttle::Throttle;
@@ -28,6 +30,9 @@ pub(crate) struct Origin {
     /// The name and the version from the latest ApiVersions request (KIP-511).
     software: RefCell<Option<(String, String)>>,
     share_tag: Cell<Option<u64>>,
+    /// The id of the session of the latest fetch, or 0.
+    fetch_session: Cell<i32>,
+    affinity: RefCell<Affinity>,
     throttle: Throttle,
     trail: Trail,
 }
@@ -42,6 +47,8 @@ impl Origin {
             principal: RefCell::new(Principal::ANONYMOUS),
             software: RefCell::new(None),
             share_tag: Cell::new(None),
+            fetch_session: Cell::new(0),
+            affinity: RefCell::default(),
             throttle: Throttle::default(),
             trail: Trail::default(),
         }
@@ -117,6 +124,22 @@ impl Origin {
         let tag = self.share_tag().unwrap_or_else(rt::random_u64);
         self.share_tag.set(Some(tag));
         tag
+    }
+
+    /// Returns the id of the session of the latest fetch, or 0.
+    pub(crate) fn fetch_session(&self) -> &Cell<i32> {
+        &self.fetch_session
+    }
+
+    /// Records that a produce or fetch request uses partitions of these shards.
+    pub(crate) fn note_owners(&self, owners: impl Iterator<Item = ShardId>) {
+        self.affinity().on_request(owners);
+    }
+
+    /// Borrows the record of the shards that the client uses. The borrow must not be held across an
+    /// await.
+    pub(crate) fn affinity(&self) -> RefMut<'_, Affinity> {
+        self.affinity.borrow_mut()
     }
 
     pub(crate) fn set_software(&self, name: &str, version: &str) {

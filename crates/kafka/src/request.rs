@@ -25,6 +25,7 @@ use ailurus_security as security;
 use ailurus_wire::{Message, Reader, RequestHeader, Response, WireError, encode_response};
 use bytes::Bytes;
 
+use crate::api::fetch::lasting::LastingWaits;
 use crate::audit::recorder::Recorder;
 use crate::audit::witness::Witness;
 use crate::brokers::Brokers;
@@ -61,6 +62,7 @@ pub(crate) struct Request {
     shard: Rc<KafkaShard>,
     header: RequestHeader,
     origin: Rc<Origin>,
+    lasting_waits: Rc<LastingWaits>,
     received: Instant,
     /// The part of the frame after the header. Empty once it has been decoded.
     body: Bytes,
@@ -101,6 +103,7 @@ impl Request {
         frame: Bytes,
         permit: Permit,
         origin: Rc<Origin>,
+        lasting_waits: Rc<LastingWaits>,
     ) -> Result<(Request, Order), WireError> {
         let (frame_bytes, mut body) = (frame.len(), frame);
         let header = RequestHeader::decode(&mut body)?;
@@ -110,6 +113,7 @@ impl Request {
             shard,
             header,
             origin,
+            lasting_waits,
             received: rt::now(),
             body,
             permit: Some(permit),
@@ -187,6 +191,11 @@ impl Request {
     /// Returns the client of the request's connection.
     pub(crate) fn origin(&self) -> &Origin {
         &self.origin
+    }
+
+    /// Returns the waits that earlier fetches of the request's connection have left.
+    pub(crate) fn lasting_waits(&self) -> &Rc<LastingWaits> {
+        &self.lasting_waits
     }
 
     /// Returns the length of the request's frame, without its prefix.

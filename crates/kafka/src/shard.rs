@@ -15,6 +15,7 @@ use ailurus_settings::BrokerConfig;
 
 use crate::addresses::AddressCounts;
 use crate::admission::Admission;
+use crate::affinity::ShardLoad;
 use crate::api::fetch::session::Sessions;
 use crate::api::fetch::waits::Waits;
 use crate::api::share::table::SessionTable;
@@ -44,6 +45,7 @@ pub struct KafkaShard {
     address_counts: Rc<AddressCounts>,
     sessions: RefCell<Sessions>,
     waits: Waits,
+    load: RefCell<ShardLoad>,
     share_partitions: SharePartitions,
     share_sessions: RefCell<SessionTable>,
     share_session_places: Rc<Semaphore>,
@@ -94,6 +96,7 @@ impl KafkaShard {
             connections: Rc::default(),
             address_counts: Rc::default(),
             waits: Waits::default(),
+            load: RefCell::default(),
             denials: Denials::new(),
             accounts: all_accounts.local(),
             all_accounts,
@@ -186,6 +189,11 @@ impl KafkaShard {
 
     pub(crate) fn waits(&self) -> &Waits {
         &self.waits
+    }
+
+    /// Borrows the recent load of this shard. The borrow must not be held across an await.
+    pub(crate) fn load(&self) -> RefMut<'_, ShardLoad> {
+        self.load.borrow_mut()
     }
 
     pub(crate) fn share_partitions(&self) -> &SharePartitions {

@@ -22,6 +22,8 @@ pub struct KafkaStats {
     pub turned_away_per_ip: Cell<u64>,
     /// Connections closed because of a limit for the rate of new connections.
     pub turned_away_by_rate: Cell<u64>,
+    /// Connections that have moved from this shard to another one.
+    pub moved_connections: Cell<u64>,
     requests: RefCell<BTreeMap<ApiKey, Histogram>>,
     handshakes: RefCell<BTreeMap<(usize, Handshake), u64>>,
 }

@@ -17,10 +17,27 @@ impl Clients {
     /// is dropped, its connection closes.
     pub(super) async fn call<R: Request>(&self, version: i16, request: &R) -> Result<R::Response, ClientError> {
         let idle = self.idle.borrow_mut().pop();
-        let client =
-            idle.unwrap_or_else(|| Client::new(ClientConfig { honors_throttle: false, ..ClientConfig::default() }));
+        let client = idle.unwrap_or_else(new_client);
         let response = client.call_in(Target::Any, version..=version, request).await?;
         self.idle.borrow_mut().push(client);
         Ok(response)
     }
+}
+
+/// A client that sends all of its requests over one connection.
+pub(super) struct OneConnection(Client);
+
+impl OneConnection {
+    pub(super) fn new() -> Self {
+        OneConnection(new_client())
+    }
+
+    /// Sends a request in this version and returns the response.
+    pub(super) async fn call<R: Request>(&self, version: i16, request: &R) -> R::Response {
+        self.0.call_in(Target::Any, version..=version, request).await.unwrap()
+    }
+}
+
+fn new_client() -> Client {
+    Client::new(ClientConfig { honors_throttle: false, ..ClientConfig::default() })
 }

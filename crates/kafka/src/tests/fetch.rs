@@ -42,7 +42,7 @@ fn limited(partition_max_bytes: i32, mut request: FetchRequest) -> FetchRequest 
 }
 
 /// Returns the bytes of records for each partition in the response, in its order.
-fn bytes(response: &FetchResponse) -> Vec<usize> {
+pub(super) fn bytes(response: &FetchResponse) -> Vec<usize> {
     let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
     partitions
         .map(|partition| {
@@ -53,7 +53,7 @@ fn bytes(response: &FetchResponse) -> Vec<usize> {
 }
 
 /// Starts a task that appends a record after `delay`.
-fn produce_after(broker: Broker, delay: Duration, partition: i32) -> rt::Task<()> {
+pub(super) fn produce_after(broker: Broker, delay: Duration, partition: i32) -> rt::Task<()> {
     rt::spawn(rt::TaskClass::Kafka, async move {
         rt::sleep(delay).await;
         broker.produce("t", partition, &[(Some(b"later"), b"value")]).await;

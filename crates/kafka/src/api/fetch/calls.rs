@@ -4,7 +4,7 @@
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
-use std::task::Poll;
+use std::task::{Context, Poll, ready};
 
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Lane};
@@ -42,7 +42,11 @@ impl<R> OwnerCall<R> {
         OwnerCall { shard: shard.clone(), owner, key, call: Some(call) }
     }
 
-    fn end_wait(&self) {
+    /// Lets the owner answer with what it has, unless it has answered.
+    pub(super) fn end_wait(&self) {
+        if self.call.as_ref().is_none_or(rt::Call::has_ended) {
+            return;
+        }
         let key = self.key;
         let _nothing_to_wait_for =
             self.shard.sharded().on(self.owner, Lane::Kafka, move |owner: &Rc<KafkaShard>| owner.waits().end(key));
@@ -50,17 +54,24 @@ impl<R> OwnerCall<R> {
 
     /// Waits for the owner's answer.
     pub(crate) async fn answer(&mut self) -> R {
-        let answer = self.call.as_mut().expect("a call is answered once").await;
+        poll_fn(|context| self.poll_answer(context)).await
+    }
+
+    pub(super) fn poll_answer(&mut self, context: &mut Context<'_>) -> Poll<R> {
+        let answer = ready!(Pin::new(self.call.as_mut().expect("a call is answered once")).poll(context));
         self.call = None;
-        answer
+        Poll::Ready(answer)
+    }
+
+    /// Returns whether the answer was taken.
+    pub(super) fn is_answered(&self) -> bool {
+        self.call.is_none()
     }
 }
 
 impl<R> Drop for OwnerCall<R> {
     fn drop(&mut self) {
-        if self.call.is_some() {
-            self.end_wait();
-        }
+        self.end_wait();
     }
 }
 
@@ -73,18 +84,16 @@ pub(crate) async fn first_ends_the_others<R>(mut calls: Vec<OwnerCall<R>>) -> Ve
     let mut answers: Vec<Option<R>> = calls.iter().map(|_| None).collect();
     let mut ended = false;
     poll_fn(|context| {
-        for (place, call) in calls.iter_mut().enumerate() {
-            let Some(pending) = call.call.as_mut() else { continue };
-            if let Poll::Ready(answer) = Pin::new(pending).poll(context) {
+        for (place, call) in calls.iter_mut().enumerate().filter(|(_, call)| !call.is_answered()) {
+            if let Poll::Ready(answer) = call.poll_answer(context) {
                 answers[place] = Some(answer);
-                call.call = None;
             }
         }
-        if !ended && calls.iter().any(|call| call.call.is_none()) {
+        if !ended && calls.iter().any(OwnerCall::is_answered) {
             ended = true;
-            calls.iter().filter(|call| call.call.is_some()).for_each(OwnerCall::end_wait);
+            calls.iter().for_each(OwnerCall::end_wait);
         }
-        match calls.iter().all(|call| call.call.is_none()) {
+        match calls.iter().all(OwnerCall::is_answered) {
             true => Poll::Ready(()),
             false => Poll::Pending,
         }

@@ -6,7 +6,7 @@ use ailurus_model::{NodeId, Offset};
 use ailurus_partition::Partition;
 
 /// Where a consumer is, relative to this broker.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Locality {
     /// The consumer reads from leaders.
     Anywhere,

@@ -7,6 +7,8 @@
 //! - With one owner, the owner waits until it has enough.
 //! - With several owners, each waits for its share. The first owner that has enough ends the waits
 //!   of the others. So no owner is polled, and the response is not late.
+//! - An owner that has nothing to report is not asked, and its wait lasts for the next fetch of the
+//!   connection (see `lasting`).
 //!
 //! Records are read only once all owners together have enough, or the wait is over.
 //!
@@ -17,6 +19,7 @@
 //! before the response if the cluster's state has changed while the fetch waited.
 
 pub(crate) mod calls;
+pub(crate) mod lasting;
 mod locality;
 pub(crate) mod owner;
 pub(crate) mod session;
@@ -43,8 +46,9 @@ use crate::request::Request;
 use crate::shard::KafkaShard;
 use crate::succession::until_succeeded;
 use calls::{OwnerCall, first_ends_the_others};
+use lasting::Part;
 use locality::Locality;
-use owner::{Advice, OwnerFetch, PartitionRead};
+use owner::{Advice, KEPT_PER_PARTITION, OwnerFetch, OwnerRead, PartitionRead};
 use session::{Asked, Fetchable, Key, Told, TopicKey, Wish};
 use waits::Waiting;
 
@@ -53,11 +57,6 @@ pub(crate) const READ_COMMITTED: i8 = 1;
 
 /// The first version whose responses name leaders with their addresses (KIP-951).
 const HINTS_VERSION_MIN: i16 = 16;
-
-/// Bytes that a waiting fetch keeps for each of its partitions, besides the topic's name. This
-/// covers the wanted offsets and limits on this shard and at the owner, the entry in the plan, and
-/// the outstanding response.
-pub(crate) const KEPT_PER_PARTITION: u64 = 512;
 
 /// Maximum wait of a fetch if there is no memory left for waiting fetches. It is long enough that
 /// the client does not send requests without pause.
@@ -118,7 +117,7 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
     limits = limits.returning_at_most(allowance);
     loop {
         let (begun, relocations) = (rt::now(), shard.cluster().relocations());
-        let (mut reads, held) = read_at_owners(&shard, &items, limits, &locality).await;
+        let (mut reads, held) = read_at_owners(request, &items, limits, &locality).await;
         let not_led = items.iter().zip(&reads).filter(|(_, read)| read.error == ErrorCode::NotLeaderOrFollower);
         let not_led: Vec<_> = not_led.filter_map(|(item, _)| item.target.ok()).collect();
         if !not_led.is_empty() {
@@ -188,7 +187,9 @@ fn begin(request: &Request, body: FetchRequest) -> Result<Fetchable, ErrorCode> 
     let asked = Asked { principal, id: body.session_id, epoch: if version < 7 { -1 } else { body.session_epoch } };
     let new_id = || (rt::random_u64() & i32::MAX as u64) as i32;
     let (wishes, forgotten) = wishes(&body, version >= 13);
-    request.shard().sessions().begin(asked, wishes, &forgotten, rt::now(), new_id)
+    let fetchable = request.shard().sessions().begin(asked, wishes, &forgotten, rt::now(), new_id)?;
+    request.origin().fetch_session().set(fetchable.session);
+    Ok(fetchable)
 }
 
 /// Returns the wanted partitions and the forgotten ones. The topic names of the wanted partitions
@@ -293,14 +294,15 @@ fn by_owner(cluster: &Cluster, items: &[Item]) -> BTreeMap<ShardId, Owned> {
 }
 
 async fn read_at_owners(
-    shard: &Rc<KafkaShard>,
+    request: &Request,
     items: &[Item],
     limits: Limits,
     locality: &Locality,
 ) -> (Vec<PartitionRead>, Vec<Foreign<Permit>>) {
     let refused = |item: &Item| item.target.err().unwrap_or(ErrorCode::NotLeaderOrFollower);
     let mut reads: Vec<PartitionRead> = items.iter().map(|item| PartitionRead::failed(refused(item))).collect();
-    let mut owners = by_owner(shard.cluster(), items);
+    let (shard, mut owners) = (request.shard(), by_owner(request.cluster(), items));
+    request.origin().note_owners(owners.keys().copied());
     // If there is an error to report already, the fetch does not wait.
     let Limits { mut min_bytes, max_bytes, mut wait, read_committed } = limits;
     if owners.values().map(|owned| owned.places.len()).sum::<usize>() < items.len() {
@@ -317,16 +319,18 @@ async fn read_at_owners(
         wait_at_owners(shard, &owners, limits, deadline, locality).await;
         (min_bytes, wait) = (1, deadline - rt::now());
     }
-    let call = |(owner, owned): (&ShardId, &mut Owned)| {
-        let max_bytes = share_of(max_bytes, owned.places.len(), items.len());
-        let partitions = std::mem::take(&mut owned.items);
-        let fetch = OwnerFetch { partitions, min_bytes, max_bytes, wait, locality: locality.clone(), read_committed };
-        let read = move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| async move {
-            owner::fetch_here(&owner, fetch, &waiting).await
-        };
-        OwnerCall::start(shard, *owner, read)
+    let may_last = owners.len() > 1 && min_bytes > 0 && !wait.is_zero();
+    let deadline = (!may_last).then(|| rt::now() + wait);
+    let parts = owners.iter_mut().map(|(owner, Owned { places, items: partitions })| {
+        let (partitions, locality) = (std::mem::take(partitions), locality.clone());
+        let max_bytes = share_of(max_bytes, places.len(), items.len());
+        let fetch = OwnerFetch { partitions, min_bytes, max_bytes, deadline, locality, read_committed };
+        Part { owner: *owner, fetch, places }
+    });
+    let got = match may_last {
+        true => request.lasting_waits().read(shard, parts, wait).await,
+        false => first_ends_the_others(parts.map(|part| start_read(shard, part)).collect()).await,
     };
-    let got = first_ends_the_others(owners.iter_mut().map(call).collect()).await;
     let mut held = Vec::new();
     for (owned, read) in owners.into_values().zip(got) {
         held.extend(read.held);
@@ -335,6 +339,13 @@ async fn read_at_owners(
         }
     }
     (reads, held)
+}
+
+fn start_read(shard: &Rc<KafkaShard>, Part { owner, fetch, .. }: Part<'_>) -> OwnerCall<OwnerRead> {
+    let read = move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| async move {
+        owner::fetch_here(&owner, &fetch, &waiting, None).await
+    };
+    OwnerCall::start(shard, owner, read)
 }
 
 /// Waits until all owners together have `min_bytes`, one of them has something to report at once,
@@ -355,7 +366,7 @@ async fn wait_at_owners(
                 partitions,
                 min_bytes: *min_bytes,
                 max_bytes: 0,
-                wait: deadline - rt::now(),
+                deadline: Some(deadline),
                 locality: locality.clone(),
                 read_committed,
             };
@@ -418,6 +429,7 @@ fn respond(
         let has_records = !read.batches.is_empty();
         if has_records {
             got_records.push(&item.key);
+            shard.stats().bytes_fetched.update(|sum| sum + read.batches.iter().map(|it| it.len() as u64).sum::<u64>());
         }
         if !fetchable.incremental || news || has_records || read.advice.is_some() || read.error.is_error() {
             let mut data = partition_data(shard, item, read, read_committed);

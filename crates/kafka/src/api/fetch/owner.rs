@@ -2,28 +2,32 @@
 //! records, then reads them.
 
 use std::rc::Rc;
-use std::time::Duration;
 
 use ailurus_cluster::Cluster;
 use ailurus_model::{NodeId, Offset, Term, TopicIdPartition};
 use ailurus_partition::{AbortedTransaction, CommittedRead, Partition, Read, Registration, Waiter};
-use ailurus_rt::{self as rt, Foreign, Instant, Permit};
+use ailurus_rt::{self as rt, Foreign, Instant, Notice, Permit};
 use ailurus_wire::ErrorCode;
 use bytes::Bytes;
 
 use super::locality::Locality;
-use super::session::Wish;
+use super::session::{Told, Wish};
 use super::waits::Waiting;
 use crate::errors;
 use crate::shard::KafkaShard;
+
+/// Bytes that a waiting fetch keeps for each of its partitions, besides the topic's name. This
+/// covers the wanted offsets and limits at the connection and at the owner, the entry in the plan,
+/// and the outstanding response.
+pub(crate) const KEPT_PER_PARTITION: u64 = 512;
 
 /// Bytes that a fetch reads when the memory for responses is used up. They are few enough for every
 /// possible connection to hold as many.
 pub(crate) const MEAGRE_BYTES: usize = 64 << 10;
 
 /// A large response with less space than this ends at the first batch that does not fit. The size
-/// of a batch is known only after it is read, so each further partition could cost a read from the
-/// disk in vain. This is about the largest batch that producers send by default.
+/// of a batch is known only after it is read, so each further partition could cost an unnecessary
+/// read from the disk. This is about the largest batch that producers send by default.
 const NEARLY_FULL_BYTES: usize = 1 << 20;
 /// A response is large from this size on. By default, one owner reads at most twice as much.
 const LARGE_BYTES: usize = 2 * NEARLY_FULL_BYTES;
@@ -33,7 +37,8 @@ pub(crate) struct OwnerFetch {
     pub(crate) partitions: Vec<(TopicIdPartition, Wish)>,
     pub(crate) min_bytes: u64,
     pub(crate) max_bytes: usize,
-    pub(crate) wait: Duration,
+    /// Without a deadline, only the shard that asked ends a wait for too few records.
+    pub(crate) deadline: Option<Instant>,
     pub(crate) locality: Locality,
     /// Whether records are read only up to the last stable offset.
     pub(crate) read_committed: bool,
@@ -78,6 +83,37 @@ pub(crate) struct Standing {
     pub(crate) urgent: bool,
 }
 
+impl Standing {
+    fn suffices(self, fetch: &OwnerFetch) -> bool {
+        self.urgent || self.available >= fetch.min_bytes
+    }
+}
+
+impl OwnerFetch {
+    /// Returns by how many places the partitions must be rotated to the left to make this fetch
+    /// equal to `other`, if that is possible. Clients rotate their partitions from fetch to fetch.
+    pub(super) fn rotation_to(&self, other: &OwnerFetch) -> Option<usize> {
+        let terms = |it: &OwnerFetch| (it.min_bytes, it.max_bytes, it.deadline, it.read_committed);
+        let rotation = self.partitions.iter().position(|partition| Some(partition) == other.partitions.first())?;
+        let (front, back) = self.partitions.split_at(rotation);
+        let has_same_terms = terms(self) == terms(other) && self.locality == other.locality;
+        (has_same_terms && back.iter().chain(front).eq(&other.partitions)).then_some(rotation)
+    }
+
+    /// Returns whether the deadline has passed, or the shard that asked has ended the wait.
+    fn is_over(&self, waiting: &Waiting) -> bool {
+        waiting.has_ended() || self.deadline.is_some_and(|deadline| rt::now() >= deadline)
+    }
+
+    /// Waits for the next notification, or until the deadline.
+    async fn until_notified(&self, waiting: &Waiting) {
+        match self.deadline {
+            Some(deadline) => _ = rt::timeout(deadline - rt::now(), waiting.waiter().notified()).await,
+            None => waiting.waiter().notified().await,
+        }
+    }
+}
+
 impl PartitionRead {
     pub(crate) fn failed(error: ErrorCode) -> Self {
         PartitionRead {
@@ -117,23 +153,44 @@ impl PartitionRead {
 }
 
 impl OwnerRead {
+    /// Returns the results of partitions with these offsets that have nothing else to report.
+    pub(super) fn without_records(offsets: &[Told]) -> Self {
+        let read = |&Told { high_watermark, last_stable, log_start }| PartitionRead {
+            high_watermark,
+            last_stable,
+            log_start,
+            ..PartitionRead::failed(ErrorCode::None)
+        };
+        OwnerRead { partitions: offsets.iter().map(read).collect(), urgent: false, held: None }
+    }
+
     /// Returns whether there are neither records nor anything else to report to the client.
-    fn in_vain(&self) -> bool {
+    fn is_empty(&self) -> bool {
         let silent = |read: &PartitionRead| read.batches.is_empty() && read.advice.is_none() && !read.error.is_error();
         !self.urgent && self.partitions.iter().all(silent)
     }
 }
 
 /// Waits until `min_bytes` can be read, there is something to report at once, the time is over, or
-/// `waiting` is ended. Then reads the records.
-pub(crate) async fn fetch_here(shard: &KafkaShard, fetch: OwnerFetch, waiting: &Waiting) -> OwnerRead {
-    let deadline = rt::now() + fetch.wait;
-    let mut registered = None;
+/// `waiting` is ended. Then reads the records. If there is nothing to read at first, the offsets of
+/// the partitions are posted to `notice` until one of them changes.
+pub(crate) async fn fetch_here(
+    shard: &KafkaShard,
+    fetch: &OwnerFetch,
+    waiting: &Waiting,
+    notice: Option<Notice<Vec<Told>>>,
+) -> OwnerRead {
+    let cluster = shard.cluster();
+    let (mut standing, mut registered) = (look(cluster, fetch), None);
+    if let Some(notice) = notice.filter(|_| standing.available == 0 && !standing.suffices(fetch))
+        && let Some(offsets) = offsets_of_leaders(cluster, fetch)
+    {
+        waiting.waiter().post_until_notified(notice.post(offsets));
+    }
     loop {
-        let standing = until_enough(shard.cluster(), &fetch, waiting, deadline, &mut registered).await;
-        let read = read_all(shard, &fetch, standing).await;
-        let over = waiting.has_ended() || rt::now() >= deadline;
-        if over || fetch.min_bytes == 0 || !read.in_vain() {
+        standing = until_enough(cluster, fetch, waiting, standing, &mut registered).await;
+        let read = read_all(shard, fetch, standing).await;
+        if fetch.min_bytes == 0 || !read.is_empty() || fetch.is_over(waiting) {
             return read;
         }
         // Compaction may have removed all records from the wanted offset to the end of the log,
@@ -141,16 +198,29 @@ pub(crate) async fn fetch_here(shard: &KafkaShard, fetch: OwnerFetch, waiting: &
         // a client at the end of the log. If it were answered at once, it would ask again at once,
         // for ever.
         match registered {
-            Some(_) => _ = rt::timeout(deadline - rt::now(), waiting.waiter().notified()).await,
-            None => registered = Some(register(shard.cluster(), &fetch, waiting.waiter())),
+            Some(_) => fetch.until_notified(waiting).await,
+            None => registered = Some(register(cluster, fetch, waiting.waiter())),
         }
+        standing = look(cluster, fetch);
     }
 }
 
 /// Waits like [`fetch_here`], but reads no records. Returns the amount of data that could be read
 /// then.
 pub(crate) async fn wait_here(cluster: &Cluster, fetch: OwnerFetch, waiting: &Waiting) -> Standing {
-    until_enough(cluster, &fetch, waiting, rt::now() + fetch.wait, &mut None).await
+    until_enough(cluster, &fetch, waiting, look(cluster, &fetch), &mut None).await
+}
+
+/// Returns the offsets of all partitions, unless one of them is not led here. A follower may cease
+/// to serve reads without a notification.
+fn offsets_of_leaders(cluster: &Cluster, fetch: &OwnerFetch) -> Option<Vec<Told>> {
+    let offsets = |(target, _): &(TopicIdPartition, Wish)| {
+        let partition = cluster.partition(*target)?;
+        let high_watermark = partition.high_watermark()?;
+        let (last_stable, log_start) = (partition.stable_below(high_watermark).0, partition.log_start().0);
+        Some(Told { high_watermark: high_watermark.0, last_stable, log_start })
+    };
+    fetch.partitions.iter().map(offsets).collect()
 }
 
 /// Registers for the notifications of every partition. No event after this call is missed.
@@ -159,22 +229,18 @@ fn register(cluster: &Cluster, fetch: &OwnerFetch, waiter: &Rc<Waiter>) -> Vec<R
     open.map(|partition| partition.register(waiter)).collect()
 }
 
+/// Waits until there is enough to report, or the wait is over. `standing` must be from this step.
 async fn until_enough(
     cluster: &Cluster,
     fetch: &OwnerFetch,
     waiting: &Waiting,
-    deadline: Instant,
+    mut standing: Standing,
     registered: &mut Option<Vec<Registration>>,
 ) -> Standing {
-    let enough = |standing: Standing| standing.urgent || standing.available >= fetch.min_bytes;
-    let mut standing = look(cluster, fetch);
-    if !enough(standing) {
+    while !standing.suffices(fetch) && !fetch.is_over(waiting) {
         registered.get_or_insert_with(|| register(cluster, fetch, waiting.waiter()));
+        fetch.until_notified(waiting).await;
         standing = look(cluster, fetch);
-        while !enough(standing) && !waiting.has_ended() && rt::now() < deadline {
-            let _notified_or_late = rt::timeout(deadline - rt::now(), waiting.waiter().notified()).await;
-            standing = look(cluster, fetch);
-        }
     }
     standing
 }
@@ -221,7 +287,6 @@ async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: Standing) ->
     if let Some(permit) = &mut permit {
         drop(permit.split(permit.bytes().saturating_sub(total as u64)));
     }
-    shard.stats().bytes_fetched.set(shard.stats().bytes_fetched.get() + total as u64);
     let held = permit.filter(|_| total > 0).map(Foreign::unawaited);
     OwnerRead { partitions, urgent: standing.urgent, held }
 }

@@ -65,7 +65,8 @@ struct Entry {
     told: Option<Told>,
 }
 
-struct Session {
+/// One fetch session.
+pub(crate) struct Session {
     principal: Principal,
     epoch: i32,
     partitions: HashMap<Key, Entry>,
@@ -180,9 +181,33 @@ impl Sessions {
 
     /// Ends a session. Returns whether it existed.
     pub(crate) fn end(&mut self, id: i32) -> bool {
-        let ended = self.by_id.remove(&id);
-        self.partitions -= ended.as_ref().map_or(0, |session| session.order.len());
-        ended.is_some()
+        self.take(id).is_some()
+    }
+
+    /// Removes a session and returns it, so that it can move with its connection.
+    pub(crate) fn take(&mut self, id: i32) -> Option<Session> {
+        self.by_id.remove(&id).inspect(|session| self.partitions -= session.order.len())
+    }
+
+    /// Adds a session of another shard. It ends if there is no space for it, or its id is in use.
+    pub(crate) fn adopt(&mut self, id: i32, session: Session, now: Instant) {
+        if !self.by_id.contains_key(&id) && self.make_space(session.order.len(), now) {
+            self.partitions += session.order.len();
+            self.by_id.insert(id, session);
+        }
+    }
+
+    /// Evicts old sessions until one with so many partitions fits. Returns false if it does not.
+    fn make_space(&mut self, partitions: usize, now: Instant) -> bool {
+        if partitions > self.partitions_max {
+            return false;
+        }
+        while self.by_id.len() >= self.slots || self.partitions + partitions > self.partitions_max {
+            if !self.evict(now) {
+                return false;
+            }
+        }
+        true
     }
 
     fn open(
@@ -192,13 +217,8 @@ impl Sessions {
         now: Instant,
         mut new_id: impl FnMut() -> i32,
     ) -> i32 {
-        if wishes.len() > self.partitions_max {
+        if !self.make_space(wishes.len(), now) {
             return 0;
-        }
-        while self.by_id.len() >= self.slots || self.partitions + wishes.len() > self.partitions_max {
-            if !self.evict(now) {
-                return 0;
-            }
         }
         let mut id = new_id();
         while id <= 0 || self.by_id.contains_key(&id) {

@@ -62,6 +62,12 @@ impl Waits {
         }
     }
 
+    /// Returns the numbers of the waits here, in any order.
+    #[cfg(test)]
+    pub(crate) fn numbers(&self) -> Vec<u64> {
+        self.waiting.borrow().keys().map(|(_, number)| *number).collect()
+    }
+
     /// Returns the number of fetches that wait here.
     pub(crate) fn len(&self) -> usize {
         self.waiting.borrow().len()

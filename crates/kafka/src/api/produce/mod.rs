@@ -65,6 +65,7 @@ pub(crate) async fn produce(request: &mut Request, mut body: ProduceRequest) -> 
     if request.cluster().paused_partition().is_some() {
         Box::pin(request.cluster().until_relocated(|paused| items.iter().any(|item| item.target == paused))).await;
     }
+    request.origin().note_owners(items.iter().filter_map(|item| request.cluster().shard_of(item.target)));
     let permit = request.hand_over_permit();
     let calls = send_to_owners(request.shard(), items, terms, permit, &mut response);
     request.end_turn();

@@ -19,7 +19,7 @@ from subjects import ONE_AND_ONE
 from bench import Row
 
 PAGE = tools.ROOT / "docs" / "benchmarks"
-ORDER = {"ailurus": 0, "ailurus-direct": 1, "kafka": 2, "krabka": 3, "null": 4}
+ORDER = {"ailurus": 0, "ailurus-direct": 1, "ailurus-one": 2, "kafka": 3, "krabka": 4, "null": 5}
 
 HEAD = """# Comparison with Apache Kafka, Krabka and the null broker
 

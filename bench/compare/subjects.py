@@ -203,7 +203,7 @@ def make(name: str, klass: str, setup: Setup, programs: Programs, settings: dict
         hosts = {id: f"{network}.{id}" for id in range(1, setup.brokers + 1)}
         return [Krabka(programs.krabka, id, hosts, out) for id in hosts]
     if setup.brokers == 1:
-        return [Kafka(wish, out) if name == "kafka" else Ailurus(programs.ailurus, wish, setup.shards, out)]
+        return [Kafka(wish, out) if name == "kafka" else Ailurus(programs.ailurus, wish, 1 if name == "ailurus-one" else setup.shards, out)]
     if name == "kafka":
         return list(clusters.of_kafka(wish, setup.brokers, out, Kafka).members.values())
     return list(clusters.of_ailurus(programs.ailurus, wish, ["127.0.0.1"] * setup.brokers, setup.shards, out, Ailurus).members.values())

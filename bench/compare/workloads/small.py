@@ -2,12 +2,13 @@
 
 One producer writes 1,000 records/s of 100 B to one partition or to 16, and one consumer reads them.
 Class R. The goals use one partition: with several, librdkafka rejects many of Krabka's responses and
-fetches again at once, so that Krabka's CPU time is not that of this load.
+fetches again at once, so that Krabka's CPU time is not that of this load. *ailurus-one* has one
+shard, and shows what the second shard costs.
 """
 
 from bench import MEMORY_COLUMNS, Bench, Row, cpu_per, measured_alone, of
 from clients import Shape
-from goals import Goal, cpu_ratios, latency, of_best, quotient
+from goals import Goal, cpu_ratios, latency, of_best, quotient, stated
 from subjects import PEERS, R, TWO_SHARED, Subject
 
 NAME = "small"
@@ -38,13 +39,19 @@ def measure(bench: Bench) -> None:
             found["switches_per_s"] = round((found["switches_voluntary"] + found["switches_involuntary"]) / found["seconds"])
             bench.keep(NAME, subject, klass, case, repeat, {**found, "said_CPU_%": found["cpu_percent"]})
 
-    bench.side_by_side(NAME, dict.fromkeys(("ailurus", *PEERS[R]), (R,)), TWO_SHARED, bench.warm_with_requests, once)
+    bench.side_by_side(NAME, dict.fromkeys(("ailurus", "ailurus-one", *PEERS[R]), (R,)), TWO_SHARED, bench.warm_with_requests, once)
 
 
 def goals(rows: list[Row]) -> list[Goal]:
+    def second_shard(case: str) -> Goal:
+        two, one = (of_best(of(rows, case=case), "cpu_percent", [name], R) for name in ("ailurus", "ailurus-one"))
+        return stated(f"small: two shards beside one, {case}: share of a core", two, one)
+
+    shards = [second_shard(case) for case in (ONE, SEVERAL)]
     rows = of(rows, case=ONE)
     ours, theirs = (of_best(rows, "e2e_p99_ms", names, R, latency) for names in (["ailurus"], PEERS[R]))
     return [
         quotient("small: end to end p99, class R, against the best peer", ours, theirs, at_most=1),
         *cpu_ratios(rows, "small: CPU, class R, against the best peer", R, PEERS[R], 1 / 2, ("cpu_percent", "without_load_percent")),
+        *shards,
     ]

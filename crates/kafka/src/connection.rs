@@ -227,7 +227,6 @@ fn move_away(shard: &KafkaShard, to: ShardId, conn: Conn, place: Places, origin:
     origin.affinity().on_move(to, rt::now());
     conn.move_to(to, Lane::Kafka, move |conn| -> LocalBoxFuture<()> {
         let (shard, (rx, tx)) = (shards.local(), conn.split());
-        rx.admit(usize::MAX);
         if let Some(session) = session {
             shard.sessions().adopt(id, session, rt::now());
         }

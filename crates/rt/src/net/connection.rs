@@ -104,8 +104,8 @@ impl Conn {
         self
     }
 
-    /// Returns the socket and its TLS session, which another shard may then use.
-    pub(super) fn into_socket(self) -> (Connected, Option<Box<RefCell<Session>>>) {
+    /// Returns the socket, its TLS session and its count, which another shard may then use.
+    pub(super) fn into_socket(self) -> (Connected, Option<Box<RefCell<Session>>>, Counted) {
         let wire = Rc::into_inner(self.wire).expect("no operation uses the connection");
         wire.into_socket()
     }
@@ -282,7 +282,7 @@ impl ConnRx {
     }
 
     /// Receives bytes into the empty read-ahead buffer, for a frame of `len` bytes. Allocates the
-    /// buffer on the first read, and enlarges it if further such frames then need only one receive.
+    /// buffer on the first read, and enlarges it if a frame of this size then needs one receive.
     async fn receive_ahead(&mut self, len: usize) -> io::Result<usize> {
         assert_eq!(self.ahead(), 0, "bytes that were read ahead are used first");
         let size = if (READ_AHEAD..=READ_AHEAD_MAX).contains(&len) { READ_AHEAD_MAX } else { READ_AHEAD };

@@ -50,6 +50,13 @@ impl Counted {
         })
     }
 
+    /// Counts the connection on the shard `to` instead of its current one.
+    pub(super) fn move_to(&mut self, to: ShardId) {
+        let before = std::mem::replace(&mut self.inbox, self.hub.inbox(to).clone());
+        self.inbox.connections.fetch_add(1, Ordering::Relaxed);
+        before.connections.fetch_sub(1, Ordering::Relaxed);
+    }
+
     /// Admits the connection, unless all shards together already have `most` admitted connections.
     pub(super) fn admit(&self, most: usize) -> bool {
         assert!(!self.admitted.get(), "a connection is admitted once");

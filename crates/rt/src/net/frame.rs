@@ -8,7 +8,7 @@ use std::mem::MaybeUninit;
 /// Initial size of a connection's read-ahead buffer in bytes. A small request and its length field
 /// arrive with a single receive operation.
 pub const READ_AHEAD: usize = 512;
-/// Size of this buffer once the connection has had a frame that fits only into this size.
+/// Size of the read-ahead buffer after a frame of [`READ_AHEAD`] to this many bytes.
 pub const READ_AHEAD_MAX: usize = 2048;
 /// Frames up to this size are allocated on the heap. Larger frames use blocks of the shard's slab.
 pub(super) const SMALL_FRAME: usize = 2048;

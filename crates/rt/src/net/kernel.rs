@@ -1,5 +1,5 @@
-//! The sockets of the operating system: how they are created, and the operations that need more
-//! than one system call.
+//! The sockets of the operating system: their creation, small direct sends, and the operations that
+//! need more than one system call.
 
 use crate::driver::Driver;
 use crate::parts::Parts;

@@ -214,7 +214,7 @@ impl Acceptor {
 
 impl Conn {
     /// Moves the connection over `lane` to the shard `to`, where `serve` runs as a task of the
-    /// lane's class. This is for protocols whose first bytes say which shard a connection is for.
+    /// lane's class. An admitted connection keeps its place meanwhile.
     ///
     /// # Panics
     /// Panics if an operation on the connection is in progress, or if there is no such shard.
@@ -224,10 +224,9 @@ impl Conn {
         lane: Lane,
         serve: impl FnOnce(Conn) -> F + Send + 'static,
     ) {
-        let (socket, session) = self.into_socket();
+        let (socket, session, mut counted) = self.into_socket();
         let serve = move |conn: Conn| serve(conn.with_session(session));
-        let counted = Shard::with(|shard| Counted::new(shard, &shard.hub.inboxes[usize::from(to.0)], usize::MAX));
-        let counted = counted.expect("there is no limit");
+        counted.move_to(to);
         // The call runs even though its future is dropped.
         drop(call_inline(to, lane, move |_| begin(lane, socket, counted, serve)));
     }

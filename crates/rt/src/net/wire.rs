@@ -84,14 +84,14 @@ impl Wire {
         Ok(Rc::new(Wire { socket, peer, local, received, sent, waits, was_emptied, counted, tls: OnceCell::new() }))
     }
 
-    /// Returns the socket and the TLS session for use on another shard.
-    pub(super) fn into_socket(self) -> (Connected, Option<Box<RefCell<Session>>>) {
+    /// Returns the parts that another shard needs to continue the connection.
+    pub(super) fn into_socket(self) -> (Connected, Option<Box<RefCell<Session>>>, Counted) {
         let socket = match self.socket {
             Socket::Real(socket, _) => Connected::Real(socket),
             #[cfg(feature = "sim")]
             Socket::Sim(socket) => Connected::Sim(socket),
         };
-        (socket, self.tls.into_inner())
+        (socket, self.tls.into_inner(), self.counted)
     }
 
     /// Receives some bytes. The result is 0 at the end of the stream.

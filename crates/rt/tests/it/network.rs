@@ -384,6 +384,11 @@ fn as_many_connections_are_admitted_as_allowed() {
         assert!(first.admit(2) && second.admit(2) && !third.admit(2));
         drop(first);
         assert!(fourth.admit(2), "the place is free again");
+        fourth.move_to(rt::this_shard(), Lane::Kafka, |moved| async move {
+            let _open = moved;
+            std::future::pending::<()>().await;
+        });
+        assert!(!third.admit(2), "a connection keeps its place when it moves");
     });
 }
 

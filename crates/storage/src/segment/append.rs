@@ -227,7 +227,7 @@ impl SegmentSet {
         let large = |frame| Frame::batch_of_at_least(frame, limits.aligned_bytes_min);
         // A large batch ends the buffer for copied bytes, so the later frames need no space in it.
         let copied = frames.iter().take_while(|frame| large(frame).is_none()).map(Frame::encoded_len).sum();
-        // Copied bytes take memory until they are written, so only shared ones enlarge a write.
+        // Copied bytes need extra memory, so writes are enlarged only if few bytes are copied.
         let small = || frames.iter().filter(|frame| large(frame).is_none()).map(Frame::encoded_len).sum::<u64>();
         let factor = if is_behind && small() < limits.write_bytes as u64 { BEHIND_WRITE_FACTOR } else { 1 };
         let mut writer = BlockWriter::new(position, &tail, copied, factor * limits.write_bytes, IoClass::Raft);

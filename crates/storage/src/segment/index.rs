@@ -125,7 +125,8 @@ impl SparseIndex {
             place += 1;
             place % 2 == 1
         });
-        // Later rows must be as far apart as these, or the next rounds would thin these too much.
+        // New rows must be as far apart as the remaining ones. Otherwise repeated thinning would
+        // leave too few early rows.
         let mean = self.rows.last().map_or(0, |last| last.position / self.rows.len() as u64);
         self.stride = mean.max(2 * self.stride);
     }

@@ -196,6 +196,28 @@ fn retention_returns_the_log_start_for_its_limits() {
     sim.run(main).finished();
 }
 
+#[test]
+fn a_drain_that_is_behind_writes_large_batches_in_fewer_pieces() {
+    let writes = |is_behind, value_len| {
+        let main = async move || {
+            let config = LogConfig::default();
+            let set = SegmentSet::open(shard(), dir(), REPLICA, config, OpenAt::default()).await.expect("opens");
+            let frame = |n| {
+                let mut builder = BatchBuilder::new().at(Offset(n), Term(1));
+                builder.push(n, None, Some(&vec![7; value_len]), &[]);
+                Frame { term: Term(1), index: ailurus_model::Index(n), body: Body::Batch(builder.build()) }
+            };
+            let frames: Vec<Frame> = (0..40).map(frame).collect();
+            set.append_within(&frames, 0, &mut DrainRound::new(is_behind)).await.expect("appends");
+            set.close().await;
+            ailurus_rt::stats().disk(ailurus_rt::IoClass::Raft).writes
+        };
+        Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() }).run(main).finished()
+    };
+    assert!(4 * writes(true, 8 << 10) < writes(false, 8 << 10));
+    assert_eq!(writes(true, 1 << 10), writes(false, 1 << 10), "small batches are copied");
+}
+
 /// Each closed segment costs flushes, and the other logs of the shard wait for them.
 #[test]
 fn a_tiny_segment_size_closes_few_segments_per_append() {
@@ -214,7 +236,7 @@ fn a_tiny_segment_size_closes_few_segments_per_append() {
         let read = set.read(Offset(0), Offset(i64::MAX), 1 << 20, true).await.expect("readable");
         checked(&read.batches, Offset(0));
 
-        let mut none_left = DrainRound::new(true);
+        let mut none_left = DrainRound::new(false);
         none_left.rolls_left = 0;
         let before = set.segments_count();
         set.append_within(&batches(set.end(), 15_000), 0, &mut none_left).await.expect("appends");

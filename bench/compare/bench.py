@@ -35,8 +35,8 @@ TAIL_SECONDS = 2
 WARM_REQUESTS = clients.Shape(WARM_PARTITIONS, producers=16, consumers=2, rate=5000, warmup=0, keyed=True)
 #: Seconds of this load. Kafka needs the longer time to compile its code.
 WARM_SECONDS, WARM_SECONDS_KAFKA = 2, 30
-#: How often Kafka gets the bytes of a warm-up. After one round, it still became cheaper with each GB.
-WARM_ROUNDS_KAFKA = 4
+#: Number of warm-ups for Kafka, whose cost per GB still fell after the first.
+WARM_REPEATS_KAFKA = 4
 #: Kafka's settings for deleted topics. By default, it would remove their files a minute later, during
 #: another window.
 KAFKA_DELETES_AT_ONCE = {"log.segment.delete.delay.ms": "200", "log.initial.task.delay.ms": "200"}
@@ -209,7 +209,7 @@ class Bench:
     def warm_with_bytes(self, subject: subjects.Subject, klass: str) -> None:
         """Produces and consumes `--warm-gb`. If the consumer fails, the subject is still measured."""
         records = int(self.options.warm_gb * 1e9 / clients.RECORD_BYTES)
-        for _ in range((WARM_ROUNDS_KAFKA if subject.name == "kafka" else 1) if records else 0):
+        for _ in range((WARM_REPEATS_KAFKA if subject.name == "kafka" else 1) if records else 0):
             with self.topic(subject, klass, WARM_PARTITIONS) as topic, self.attempt(f"warm-up of {subject.name}"):
                 self.clients.pass_through(subject.address, topic, WARM_PARTITIONS, records)
 

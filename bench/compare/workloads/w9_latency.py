@@ -1,8 +1,8 @@
 """The publish latency of W9 with 10 and with 10,000 partitions, for Ailurus alone.
 
 Each window has a fresh broker. A second broker that waited for its turn would still be draining
-10,000 logs, and would delay the one with 10 partitions. With 10,000 partitions, the window begins after 30 s, so that it
-contains the drains of small tails that have become idle.
+10,000 logs, and would delay the one with 10 partitions. With 10,000 partitions, the window
+begins after 30 s, so that it contains the drains of small tails that have become idle.
 """
 
 import dataclasses

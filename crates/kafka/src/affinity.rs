@@ -5,7 +5,7 @@
 //! the socket off the owner. So a connection moves to its owner only while the owner has little
 //! load, and leaves a shard that has much.
 //!
-//! This module is pure. `connection` passes the times to it, and moves the connections.
+//! This module is pure. `connection_moves` supplies the times, and `connection` moves connections.
 
 use std::time::Duration;
 
@@ -24,7 +24,8 @@ const ADMITS_BELOW_PERCENT: u128 = 50;
 const SHEDS_FROM_PERCENT: u128 = 75;
 const _: () = assert!(ADMITS_BELOW_PERCENT < SHEDS_FROM_PERCENT, "connections would move back and forth");
 /// The shortest and the longest time over which the load of a shard is measured. A longer time
-/// could hide a load that has just begun.
+/// could hide a load that has just begun. A single client with fewer requests than one review in
+/// this time does not move, and has little to gain.
 const SAMPLE_TIMES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
 /// Connections that a shard takes per measurement, so that it notices their load before it takes
 /// more.

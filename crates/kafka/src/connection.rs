@@ -38,13 +38,13 @@ use ailurus_wire::ApiKey;
 use crate::addresses::{self, AddressPlace};
 use crate::api::fetch::lasting::LastingWaits;
 use crate::api::share::session::close_all_of;
+use crate::connection_moves::MovePlanner;
 use crate::connections::ListenerPlace;
 use crate::dispatch;
 use crate::handshake::{self, Authenticated};
 use crate::intake::{self, End};
 use crate::listener::ClientListener;
 use crate::liveness::Liveness;
-use crate::moves::Moves;
 use crate::origin::Origin;
 use crate::request::{Answer, Order, Request};
 use crate::shard::KafkaShard;
@@ -306,7 +306,7 @@ async fn read(
     liveness: &Rc<Liveness>,
     origin: &Rc<Origin>,
 ) -> Result<Option<(ConnRx, ShardId)>, End> {
-    let (mut moves, lasting_waits) = (Moves::new(), Rc::<LastingWaits>::default());
+    let (mut moves, lasting_waits) = (MovePlanner::new(), Rc::<LastingWaits>::default());
     while let Some((frame, permit)) = intake::next_frame(shard, &mut rx, liveness, origin).await? {
         let turn_end = {
             let request = Request::new(shard.clone(), frame, permit, origin.clone(), lasting_waits.clone());

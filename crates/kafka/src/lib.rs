@@ -19,7 +19,7 @@
 //! - `connection`: reads requests and sends the responses in order; `intake`: reads frames;
 //!   `admission`: how the memory for requests is divided; `connections` and `addresses`: count
 //!   connections; `liveness` and `sweeper`: close connections that are idle or too slow; `affinity`
-//!   and `moves`: when a connection moves to another shard.
+//!   and `connection_moves`: when a connection moves to another shard.
 //! - `throttling`: applies quotas to connections and requests.
 //! - [`sasl`]: authenticates the client of a connection.
 //! - `request`: a request that is being handled; `dispatch`: the handler of each API; `api`: the
@@ -42,6 +42,7 @@ pub mod audit;
 mod brokers;
 mod checks;
 mod connection;
+mod connection_moves;
 mod connections;
 mod denials;
 mod dispatch;
@@ -52,7 +53,6 @@ pub mod in_process;
 mod intake;
 pub mod listener;
 mod liveness;
-mod moves;
 pub mod nodes;
 mod origin;
 mod partitions;

@@ -136,8 +136,7 @@ impl Origin {
         self.affinity().on_request(owners);
     }
 
-    /// Borrows the record of the shards that the client uses. The borrow must not be held across an
-    /// await.
+    /// Borrows the connection's affinity. The borrow must not be held across an await.
     pub(crate) fn affinity(&self) -> RefMut<'_, Affinity> {
         self.affinity.borrow_mut()
     }

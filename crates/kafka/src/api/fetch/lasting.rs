@@ -12,7 +12,7 @@
 //! - A call that no fetch waits for ends after [`UNUSED_MAX`], or with its connection. Its state
 //!   has memory from the part for waiting requests.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
@@ -34,7 +34,9 @@ pub(crate) const UNUSED_MAX: Duration = Duration::from_secs(1);
 /// The calls that the last fetch of a connection has left waiting at their owners.
 #[derive(Default)]
 pub(crate) struct LastingWaits {
-    calls: RefCell<Vec<ReadCall>>,
+    calls: Cell<Vec<ReadCall>>,
+    /// The memory for the state of `calls`. During a fetch, the memory of the fetch covers it.
+    memory: Cell<Option<Permit>>,
     /// The task that ends the calls after [`UNUSED_MAX`].
     expiry: RefCell<Option<rt::Task<()>>>,
 }
@@ -43,7 +45,8 @@ pub(crate) struct LastingWaits {
 pub(super) struct Part<'a> {
     pub(super) owner: ShardId,
     pub(super) fetch: OwnerFetch,
-    /// The place of each partition in the request. Afterwards they have the order of the results.
+    /// The place of each partition in the request. [`LastingWaits::read`] reorders them to match
+    /// the results.
     pub(super) places: &'a mut [usize],
 }
 
@@ -54,8 +57,6 @@ struct ReadCall {
     call: OwnerCall<OwnerRead>,
     /// The offsets of the partitions while the owner has nothing to report.
     offsets: Notice<Vec<Told>>,
-    /// Set once the call has outlasted a fetch.
-    memory: Option<Permit>,
 }
 
 impl LastingWaits {
@@ -84,14 +85,14 @@ impl LastingWaits {
                 None => call.call.answer().await,
             });
         }
-        calls.retain_mut(|call| !call.call.is_answered() && call.take_memory(shard));
-        self.keep(calls);
+        calls.retain(|call| !call.call.is_answered());
+        self.keep(shard, calls);
         results
     }
 
     /// Returns a call for each part. Ends the earlier calls that are not among them.
     fn continue_or_start<'a>(&self, shard: &Rc<KafkaShard>, parts: impl Iterator<Item = Part<'a>>) -> Vec<ReadCall> {
-        let mut earlier = self.calls.take();
+        let mut earlier = self.take();
         let call = |Part { owner, fetch, places }| {
             let of_owner = earlier.iter().position(|call| call.owner == owner).map(|at| earlier.swap_remove(at));
             let waiting = of_owner.filter(|call| call.offsets.get().is_some());
@@ -106,20 +107,33 @@ impl LastingWaits {
         parts.map(call).collect()
     }
 
-    fn keep(self: &Rc<Self>, calls: Vec<ReadCall>) {
+    /// Keeps `calls` for the next fetch. Ends them if there is no memory for their state.
+    fn keep(self: &Rc<Self>, shard: &KafkaShard, calls: Vec<ReadCall>) {
+        if calls.is_empty() {
+            return;
+        }
+        let bytes = calls.iter().map(|call| KEPT_PER_PARTITION * call.fetch.partitions.len() as u64).sum();
+        let Some(memory) = shard.admission().for_waits().try_acquire(bytes) else { return };
+        self.memory.set(Some(memory));
+        self.calls.set(calls);
         let mut expiry = self.expiry.borrow_mut();
-        if !calls.is_empty() && expiry.as_ref().is_none_or(rt::Task::is_finished) {
+        if expiry.as_ref().is_none_or(rt::Task::is_finished) {
             *expiry = Some(rt::spawn(rt::TaskClass::Kafka, expire(Rc::downgrade(self))));
         }
-        self.calls.replace(calls);
+    }
+
+    /// Removes the kept calls, and releases their memory.
+    fn take(&self) -> Vec<ReadCall> {
+        self.memory.set(None);
+        self.calls.take()
     }
 }
 
-/// Ends all calls that are kept after [`UNUSED_MAX`], also younger ones. A busy connection then
+/// Sleeps for [`UNUSED_MAX`], then ends all kept calls, whatever their age. A busy connection then
 /// needs one timer in this time, instead of one for each fetch.
 async fn expire(waits: Weak<LastingWaits>) {
     rt::sleep(UNUSED_MAX).await;
-    drop(waits.upgrade().map(|waits| waits.calls.take()));
+    drop(waits.upgrade().map(|waits| waits.take()));
 }
 
 /// Waits for the first answer of any call. Returns it with the place of its call.
@@ -142,13 +156,6 @@ impl ReadCall {
         let read = move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| async move {
             owner::fetch_here(&owner, &sent.0, &waiting, Some(sent.1)).await
         };
-        ReadCall { owner, fetch, call: OwnerCall::start(shard, owner, read), offsets, memory: None }
-    }
-
-    /// Returns whether the call has the memory to outlast its fetch.
-    fn take_memory(&mut self, shard: &KafkaShard) -> bool {
-        let bytes = KEPT_PER_PARTITION * self.fetch.partitions.len() as u64;
-        self.memory = self.memory.take().or_else(|| shard.admission().for_waits().try_acquire(bytes));
-        self.memory.is_some()
+        ReadCall { owner, fetch, call: OwnerCall::start(shard, owner, read), offsets }
     }
 }

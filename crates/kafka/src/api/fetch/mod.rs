@@ -7,8 +7,8 @@
 //! - With one owner, the owner waits until it has enough.
 //! - With several owners, each waits for its share. The first owner that has enough ends the waits
 //!   of the others. So no owner is polled, and the response is not late.
-//! - An owner that has nothing to report is not asked, and its wait lasts for the next fetch of the
-//!   connection (see `lasting`).
+//! - The wait at an owner with nothing to report is not ended. The connection's next fetch
+//!   continues it (see `lasting`).
 //!
 //! Records are read only once all owners together have enough, or the wait is over.
 //!
@@ -296,7 +296,7 @@ fn by_owner(cluster: &Cluster, items: &[Item]) -> BTreeMap<ShardId, Owned> {
 async fn read_at_owners(
     request: &Request,
     items: &[Item],
-    limits: Limits,
+    mut limits: Limits,
     locality: &Locality,
 ) -> (Vec<PartitionRead>, Vec<Foreign<Permit>>) {
     let refused = |item: &Item| item.target.err().unwrap_or(ErrorCode::NotLeaderOrFollower);
@@ -304,33 +304,21 @@ async fn read_at_owners(
     let (shard, mut owners) = (request.shard(), by_owner(request.cluster(), items));
     request.origin().note_owners(owners.keys().copied());
     // If there is an error to report already, the fetch does not wait.
-    let Limits { mut min_bytes, max_bytes, mut wait, read_committed } = limits;
     if owners.values().map(|owned| owned.places.len()).sum::<usize>() < items.len() {
-        wait = Duration::ZERO;
+        limits.wait = Duration::ZERO;
     }
     if owners.is_empty() {
         // A session without partitions still waits for the requested time. Otherwise its client
         // would ask without pause.
-        rt::sleep(wait).await;
+        rt::sleep(limits.wait).await;
         return (reads, Vec::new());
     }
-    if owners.len() > 1 && min_bytes > 1 {
-        let deadline = rt::now() + wait;
+    if owners.len() > 1 && limits.min_bytes > 1 {
+        let deadline = rt::now() + limits.wait;
         wait_at_owners(shard, &owners, limits, deadline, locality).await;
-        (min_bytes, wait) = (1, deadline - rt::now());
+        (limits.min_bytes, limits.wait) = (1, deadline - rt::now());
     }
-    let may_last = owners.len() > 1 && min_bytes > 0 && !wait.is_zero();
-    let deadline = (!may_last).then(|| rt::now() + wait);
-    let parts = owners.iter_mut().map(|(owner, Owned { places, items: partitions })| {
-        let (partitions, locality) = (std::mem::take(partitions), locality.clone());
-        let max_bytes = share_of(max_bytes, places.len(), items.len());
-        let fetch = OwnerFetch { partitions, min_bytes, max_bytes, deadline, locality, read_committed };
-        Part { owner: *owner, fetch, places }
-    });
-    let got = match may_last {
-        true => request.lasting_waits().read(shard, parts, wait).await,
-        false => first_ends_the_others(parts.map(|part| start_read(shard, part)).collect()).await,
-    };
+    let got = call_owners(request, &mut owners, items.len(), limits, locality).await;
     let mut held = Vec::new();
     for (owned, read) in owners.into_values().zip(got) {
         held.extend(read.held);
@@ -339,6 +327,30 @@ async fn read_at_owners(
         }
     }
     (reads, held)
+}
+
+/// Reads at each owner, as soon as one of them has `min_bytes`. The fetch has `count` partitions.
+/// The results of an owner have the order in which its places are afterwards.
+async fn call_owners(
+    request: &Request,
+    owners: &mut BTreeMap<ShardId, Owned>,
+    count: usize,
+    Limits { min_bytes, max_bytes, wait, read_committed }: Limits,
+    locality: &Locality,
+) -> Vec<OwnerRead> {
+    let shard = request.shard();
+    let may_last = owners.len() > 1 && min_bytes > 0 && !wait.is_zero();
+    let deadline = (!may_last).then(|| rt::now() + wait);
+    let parts = owners.iter_mut().map(|(owner, Owned { places, items: partitions })| {
+        let (partitions, locality) = (std::mem::take(partitions), locality.clone());
+        let max_bytes = share_of(max_bytes, places.len(), count);
+        let fetch = OwnerFetch { partitions, min_bytes, max_bytes, deadline, locality, read_committed };
+        Part { owner: *owner, fetch, places }
+    });
+    match may_last {
+        true => request.lasting_waits().read(shard, parts, wait).await,
+        false => first_ends_the_others(parts.map(|part| start_read(shard, part)).collect()).await,
+    }
 }
 
 fn start_read(shard: &Rc<KafkaShard>, Part { owner, fetch, .. }: Part<'_>) -> OwnerCall<OwnerRead> {

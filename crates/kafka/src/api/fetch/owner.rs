@@ -229,7 +229,8 @@ fn register(cluster: &Cluster, fetch: &OwnerFetch, waiter: &Rc<Waiter>) -> Vec<R
     open.map(|partition| partition.register(waiter)).collect()
 }
 
-/// Waits until there is enough to report, or the wait is over. `standing` must be from this step.
+/// Waits until there is enough to report, or the wait is over. `standing` must have been computed
+/// since the last await.
 async fn until_enough(
     cluster: &Cluster,
     fetch: &OwnerFetch,

@@ -189,7 +189,7 @@ impl Sessions {
         self.by_id.remove(&id).inspect(|session| self.partitions -= session.order.len())
     }
 
-    /// Adds a session of another shard. It ends if there is no space for it, or its id is in use.
+    /// Adds a session from another shard. Drops it if there is no space, or its id is in use.
     pub(crate) fn adopt(&mut self, id: i32, session: Session, now: Instant) {
         if !self.by_id.contains_key(&id) && self.make_space(session.order.len(), now) {
             self.partitions += session.order.len();

@@ -17,7 +17,7 @@ use crate::shard::KafkaShard;
 const RETRY: Duration = Duration::from_secs(30);
 
 /// The state of one connection's search for a better shard.
-pub(crate) struct Moves {
+pub(crate) struct MovePlanner {
     /// The number of active shards for which the connection's place was last found to be good.
     active_shards: u16,
     retry_at: Instant,
@@ -25,43 +25,43 @@ pub(crate) struct Moves {
 
 /// A move that waits for the connection's outstanding responses.
 #[derive(Clone, Copy)]
-pub(crate) enum Move {
+pub(crate) enum ConnectionMove {
     /// To the shard that owns the connection's partitions.
     ToOwner(ShardId),
     /// To the active shard with the fewest connections.
     ToFewest,
 }
 
-impl Moves {
+impl MovePlanner {
     pub(crate) fn new() -> Self {
-        Moves { active_shards: rt::active_shards(), retry_at: Instant::ZERO }
+        MovePlanner { active_shards: rt::active_shards(), retry_at: Instant::ZERO }
     }
 
-    /// Returns whether [`Moves::plan`] should be called. This is cheap enough for each request.
+    /// Returns whether [`MovePlanner::plan`] should be called. It is checked for each request.
     pub(crate) fn is_due(&self, origin: &Origin) -> bool {
         (rt::active_shards() != self.active_shards || origin.affinity().is_due()) && rt::now() >= self.retry_at
     }
 
     /// Returns the move that the connection should make now.
-    pub(crate) async fn plan(&mut self, shard: &KafkaShard, origin: &Origin) -> Option<Move> {
+    pub(crate) async fn plan(&mut self, shard: &KafkaShard, origin: &Origin) -> Option<ConnectionMove> {
         let (is_fixed, has_better) = (shard.nodes().is_direct(), rt::net::better_shard().is_some());
         if rt::active_shards() != self.active_shards {
             if has_better && !is_fixed {
-                return Some(Move::ToFewest);
+                return Some(ConnectionMove::ToFewest);
             }
             self.active_shards = rt::active_shards();
             return None;
         }
         let suggestion = origin.affinity().review(rt::this_shard(), rt::now());
-        match suggestion.filter(|_| !is_fixed)? {
+        // If the client left during a move, nothing would close its share sessions.
+        match suggestion.filter(|_| !is_fixed && origin.share_tag().is_none())? {
             Suggestion::Join(owner) => {
                 let admit = |owner: &Rc<KafkaShard>| owner.load().admit(rt::now(), rt::cpu_time());
-                let planned = Move::ToOwner(owner);
+                let planned = ConnectionMove::ToOwner(owner);
                 (planned.target().is_some() && shard.sharded().on(owner, Lane::Kafka, admit).await).then_some(planned)
             }
-            Suggestion::LeaveIfOverloaded => {
-                (has_better && shard.load().is_overloaded(rt::now(), rt::cpu_time())).then_some(Move::ToFewest)
-            }
+            Suggestion::LeaveIfOverloaded => (has_better && shard.load().is_overloaded(rt::now(), rt::cpu_time()))
+                .then_some(ConnectionMove::ToFewest),
         }
     }
 
@@ -71,13 +71,13 @@ impl Moves {
     }
 }
 
-impl Move {
+impl ConnectionMove {
     /// Returns the shard to which the connection moves now. Returns `None` if the owner is a spare
     /// shard, or if other connections have made the move unnecessary.
     pub(crate) fn target(self) -> Option<ShardId> {
         match self {
-            Move::ToOwner(owner) => (owner.0 < rt::active_shards()).then_some(owner),
-            Move::ToFewest => rt::net::better_shard(),
+            ConnectionMove::ToOwner(owner) => (owner.0 < rt::active_shards()).then_some(owner),
+            ConnectionMove::ToFewest => rt::net::better_shard(),
         }
     }
 }

@@ -13,6 +13,7 @@ use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopi
 use ailurus_wire::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 
 use super::{Broker, on_shards};
+use crate::api::fetch::owner::MISFITS_MAX;
 
 /// The longest wait of a fetch. It is long enough that no fetch takes as long by accident.
 const WAIT: Duration = Duration::from_secs(30);
@@ -207,6 +208,23 @@ fn a_small_limit_never_results_in_an_empty_response() {
             assert_eq!(bytes(&broker.call(12, &request).await), [batch], "at {offset}");
             let enough = offset <= 15;
             assert!(!enough || since(start) < WAIT, "at {offset} answered after {:?}", since(start));
+        }
+    });
+}
+
+/// Each batch that does not fit may have cost a read from the disk.
+#[test]
+fn a_small_response_ends_after_a_few_batches_that_do_not_fit() {
+    const LAST: i32 = MISFITS_MAX as i32 + 1;
+    on_shards(1, |broker| async move {
+        broker.create("t", LAST + 1, &[]).await;
+        for partition in 0..=LAST {
+            broker.produce("t", partition, &[(None, &vec![7; if partition == LAST { 10 } else { 600 }])]).await;
+        }
+        for (first, has_last) in [(1, true), (0, false)] {
+            let wanted: Vec<_> = (first..=LAST).map(|partition| (partition, 0)).collect();
+            let got = bytes(&broker.call(12, &FetchRequest { max_bytes: 1000, ..fetch(&wanted, 1) }).await);
+            assert_eq!((got[0] > 0, got[1], got[got.len() - 1] > 0), (true, 0, has_last), "{got:?}");
         }
     });
 }

@@ -31,6 +31,9 @@ pub(crate) const MEAGRE_BYTES: usize = 64 << 10;
 const NEARLY_FULL_BYTES: usize = 1 << 20;
 /// A response is large from this size on. By default, one owner reads at most twice as much.
 const LARGE_BYTES: usize = 2 * NEARLY_FULL_BYTES;
+/// A smaller response ends after this many batches that do not fit. On a broker with little memory,
+/// all responses are small, and a fetch may have hundreds of partitions.
+pub(crate) const MISFITS_MAX: u32 = 4;
 
 /// The part of a fetch that concerns one owner.
 pub(crate) struct OwnerFetch {
@@ -273,15 +276,19 @@ async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: Standing) ->
     let mut permit = memory.try_acquire(wanted);
     let mut space = if permit.is_some() { wanted as usize } else { fetch.max_bytes.min(MEAGRE_BYTES) };
     let mut partitions = Vec::with_capacity(fetch.partitions.len());
-    let mut total = 0;
+    let (mut total, mut misfits) = (0, 0);
     for (target, wish) in &fetch.partitions {
         // The first partition that has records returns at least one batch, however large.
         let read = read_one(shard.cluster(), *target, wish, fetch, space, total == 0).await;
         let bytes: usize = read.batches.iter().map(Bytes::len).sum();
         total += bytes;
         space = space.saturating_sub(bytes);
-        if bytes == 0 && space < NEARLY_FULL_BYTES && total >= LARGE_BYTES && wish.offset < read.high_watermark {
-            space = 0;
+        let readable_end = if fetch.read_committed { read.last_stable } else { read.high_watermark };
+        if bytes == 0 && total > 0 && space < NEARLY_FULL_BYTES && wish.offset < readable_end {
+            misfits += 1;
+            if total >= LARGE_BYTES || misfits >= MISFITS_MAX {
+                space = 0;
+            }
         }
         partitions.push(read);
     }

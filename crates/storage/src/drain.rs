@@ -21,6 +21,10 @@ use crate::shared::Shared;
 const FLUSH_EACH_MAX: usize = 3;
 /// The drain is behind if the tails have this many times [`crate::StorageConfig::drain_bytes`].
 const BEHIND_FACTOR: u64 = 4;
+/// Tails that are too large together are drained by [`crate::StorageConfig::drain_bytes`] divided
+/// by this number beyond their excess. Each round sorts all logs, and with thousands of small
+/// tails it would otherwise drain only one or two of them.
+const HEADROOM_SHARE: u64 = 4;
 /// Interval at which the drain task checks tails that should be drained as soon as this is allowed.
 const SOON: Duration = Duration::from_millis(50);
 /// Time that the drain task waits for free disk space or for a file handle before it tries again.
@@ -66,6 +70,8 @@ fn due(shared: &Shared, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     let mut excess = shared.excess_bytes();
     if excess == 0 {
         logs.retain(|(cost, log)| due_drain(*cost, log).is_some());
+    } else {
+        excess += shared.config.drain_bytes / HEADROOM_SHARE;
     }
     logs.sort_by_key(|(cost, log)| (std::cmp::Reverse(*cost), log.id().replica));
     let mut due = Vec::new();

@@ -33,7 +33,7 @@ const NEARLY_FULL_BYTES: usize = 1 << 20;
 const LARGE_BYTES: usize = 2 * NEARLY_FULL_BYTES;
 /// A smaller response ends after this many batches that do not fit. On a broker with little memory,
 /// all responses are small, and a fetch may have hundreds of partitions.
-pub(crate) const MISFITS_MAX: u32 = 4;
+pub(crate) const MISFITS_MAX: u32 = 8;
 
 /// The part of a fetch that concerns one owner.
 pub(crate) struct OwnerFetch {

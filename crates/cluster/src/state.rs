@@ -218,6 +218,17 @@ impl ClusterState {
         }
     }
 
+    /// Returns the number of replicas that must be in sync for `acks=all`: the `setting`
+    /// `min.insync.replicas`, but at most the number of replicas, as in Kafka. During a move, the
+    /// smaller of the numbers before and after it counts, so that no move stops the producers.
+    pub fn in_sync_min(&self, partition: TopicIdPartition, setting: i32) -> usize {
+        let replicas = match self.plan.moves.get(&partition) {
+            Some(under_way) => Some(under_way.origin.len().min(under_way.target.len())),
+            None => self.partition(partition).map(|placed| placed.replicas.len()),
+        };
+        (setting as usize).min(replicas.unwrap_or(usize::MAX))
+    }
+
     /// Returns a broker as it registered last.
     pub fn broker(&self, id: NodeId) -> Option<&BrokerRegistration> {
         self.brokers.get(&id).map(|(broker, _)| broker)

@@ -55,7 +55,7 @@ pub fn partition(cluster: &Cluster, id: TopicIdPartition) -> Option<PartitionHea
         id,
         topic: topic.name.clone(),
         replicas: state.partition(id)?.brokers().map(replica).filter(counts).collect(),
-        in_sync_min: cluster.topic_config(topic).min_insync_replicas as usize,
+        in_sync_min: state.in_sync_min(id, cluster.topic_config(topic).min_insync_replicas),
         age: status.map(|status| status.since().elapsed()),
     })
 }

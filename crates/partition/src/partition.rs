@@ -211,7 +211,8 @@ impl Partition {
     /// Returns whether `min.insync.replicas` exceeds a majority, and the last batch still waits for
     /// that many replicas.
     fn awaits_copies(&self) -> bool {
-        let (replica, wanted) = (&self.replica, self.config().min_insync_replicas as usize);
+        let replica = &self.replica;
+        let wanted = (self.config().min_insync_replicas as usize).min(replica.voters_count());
         let last = replica.next_offset().plus(-1);
         self.is_leader()
             && !replica.log().caches()

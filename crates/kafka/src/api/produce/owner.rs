@@ -65,7 +65,7 @@ pub(crate) async fn append_all(
             delayed.push((place, item, slot));
             continue;
         }
-        appended.push(append(partition, &item, acks, now));
+        appended.push(append(&owner, partition, &item, acks, now));
         // Batches are dropped here, because the tail has its own copy. Those with faulty records
         // are kept, so that the response can name all of these records.
         if let Err(Failure { records, .. }) = &appended[place]
@@ -87,7 +87,7 @@ pub(crate) async fn append_all(
     let mut results = Vec::with_capacity(appended.len());
     for appended in appended {
         results.push(match appended {
-            Ok((partition, appended)) => until_acked(&partition, appended, acks).await,
+            Ok((partition, appended)) => until_acked(&owner, &partition, appended, acks).await,
             Err(failure) => Err(failure),
         });
     }
@@ -112,11 +112,12 @@ async fn append_when_due(
             partition.refused(&item.batch, rt::unix_ms());
             Err(late())
         }
-        partition => append(partition, item, terms.acks, rt::unix_ms()),
+        partition => append(owner, partition, item, terms.acks, rt::unix_ms()),
     }
 }
 
 fn append(
+    owner: &Cluster,
     partition: Option<Rc<Partition>>,
     Item { batch, verified, .. }: &Item,
     acks: Acks,
@@ -124,7 +125,7 @@ fn append(
 ) -> Result<(Rc<Partition>, Appended), Failure> {
     let partition = partition.filter(|partition| partition.is_leader());
     let partition = partition.ok_or_else(|| Failure::of(ErrorCode::NotLeaderOrFollower))?;
-    if acks == Acks::All && lacks_replicas(&partition) {
+    if acks == Acks::All && lacks_replicas(owner, &partition) {
         partition.refused(batch, now);
         return Err(Failure::of(ErrorCode::NotEnoughReplicas));
     }
@@ -138,19 +139,24 @@ fn append(
     }
 }
 
+/// Returns `min.insync.replicas`, or the number of replicas if that is smaller.
+fn in_sync_min(owner: &Cluster, partition: &Partition) -> usize {
+    owner.state().in_sync_min(partition.id(), partition.config().min_insync_replicas)
+}
+
 /// Returns whether fewer replicas are in sync with this leader than `min.insync.replicas`.
-fn lacks_replicas(partition: &Partition) -> bool {
-    let wanted = partition.config().min_insync_replicas as usize;
-    wanted > 1 && wanted > partition.replica().in_sync_count()
+fn lacks_replicas(owner: &Cluster, partition: &Partition) -> bool {
+    let (setting, in_sync) = (partition.config().min_insync_replicas as usize, || partition.replica().in_sync_count());
+    setting > 1 && setting > in_sync() && in_sync_min(owner, partition) > in_sync()
 }
 
 /// Waits until `min.insync.replicas` replicas have a batch that a majority has acknowledged. With
 /// `write.caching`, nothing waits for flushes, and it is enough that so many are in sync.
-async fn until_enough_copies(partition: &Partition, appended: Appended) -> Result<(), ErrorCode> {
-    let (replica, wanted) = (partition.replica(), partition.config().min_insync_replicas as usize);
-    while replica.copies_count(appended.receipt) < wanted {
+async fn until_enough_copies(owner: &Cluster, partition: &Partition, appended: Appended) -> Result<(), ErrorCode> {
+    let replica = partition.replica();
+    while replica.copies_count(appended.receipt) < in_sync_min(owner, partition) {
         let (leads, caches) = (partition.is_leader(), replica.log().caches());
-        if leads && lacks_replicas(partition) || !leads && !caches {
+        if leads && lacks_replicas(owner, partition) || !leads && !caches {
             return Err(ErrorCode::NotEnoughReplicasAfterAppend);
         }
         if caches {
@@ -161,7 +167,7 @@ async fn until_enough_copies(partition: &Partition, appended: Appended) -> Resul
     Ok(())
 }
 
-async fn until_acked(partition: &Partition, appended: Appended, acks: Acks) -> ItemResult {
+async fn until_acked(owner: &Cluster, partition: &Partition, appended: Appended, acks: Acks) -> ItemResult {
     let outcome = match appended.is_transactional {
         // If `write.caching` could lose the batch, its transaction would be committed without it.
         true => Box::pin(partition.until_committed(appended.receipt)).await,
@@ -170,7 +176,7 @@ async fn until_acked(partition: &Partition, appended: Appended, acks: Acks) -> I
     errors::of_ack(outcome).map_err(Failure::of)?;
     let majority = partition.replica().voters_count() / 2 + 1;
     if acks == Acks::All && partition.config().min_insync_replicas as usize > majority {
-        Box::pin(until_enough_copies(partition, appended)).await.map_err(Failure::of)?;
+        Box::pin(until_enough_copies(owner, partition, appended)).await.map_err(Failure::of)?;
     }
     Ok(Outcome {
         base_offset: appended.receipt.base.0,

@@ -22,18 +22,21 @@ pub(crate) fn log_config(topic: &Topic, config: &TopicConfig, broker: &BrokerCon
         max_compaction_lag_ms: config.max_compaction_lag_ms,
         min_cleanable_dirty_permille: (config.min_cleanable_dirty_ratio * 1000.0) as u32,
         max_message_bytes: config.max_message_bytes as u32,
-        write_caching: config.write_caching.then(|| write_caching(config)),
+        flush_records: config.flush_messages.unsigned_abs(),
+        // With `flush.messages=1`, the followers must flush before they answer, too.
+        write_caching: (config.write_caching && config.flush_messages > 1).then(|| write_caching(config)),
         // Clients cause audit records, so these must not use the reserve of a full disk.
         internal: topic.is_internal() && *topic.name != *ailurus_security::audit::TOPIC,
+        shares_start: true,
     }
 }
 
-/// Translates `flush.ms` and `flush.messages` for a topic with `write.caching`.
+/// Translates `flush.ms` for a topic with `write.caching`.
 fn write_caching(config: &TopicConfig) -> WriteCaching {
     let flush_after = match config.flush_ms {
         // Kafka's default leaves flushes to the operating system. Here the delay is bounded.
         i64::MAX => WriteCaching::FLUSH_AFTER,
         ms => Duration::from_millis(ms.unsigned_abs()),
     };
-    WriteCaching { flush_after, flush_records: config.flush_messages.unsigned_abs() }
+    WriteCaching { flush_after }
 }

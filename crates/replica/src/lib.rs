@@ -24,6 +24,7 @@
 //!   truncated that consumers have already read.
 //! - An append is acknowledged only if the log still contains the entry of the term in which it was
 //!   appended (S6).
+//! - All replicas have one log start, which only rises (S21).
 //!
 //! This crate knows the offsets of records, but not their content, nor producers, nor the Kafka
 //! protocol.

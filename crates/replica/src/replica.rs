@@ -497,7 +497,14 @@ impl Replica {
     pub async fn until_acked(&self, receipt: Receipt, acks: Acks) -> AckOutcome {
         match acks {
             Acks::None => AckOutcome::Acked,
-            Acks::Leader => self.until_outcome(self.log.progress(), receipt, || self.acked_by_leader()).await,
+            // In Kafka, the high watermark of a single replica has passed a batch when it is
+            // acknowledged. Programs that write and then read to the end depend on this.
+            Acks::Leader if self.voters_count() == 1 => {
+                self.until_outcome(&self.moved, receipt, || self.acked_by_all()).await
+            }
+            Acks::Leader => {
+                self.until_outcome(self.log.progress(), receipt, || self.log.acknowledgeable_by_leader()).await
+            }
             Acks::All => self.until_outcome(&self.moved, receipt, || self.acked_by_all()).await,
         }
     }
@@ -617,14 +624,6 @@ impl Replica {
         self.positions.set(positions);
     }
 
-    /// Returns the last index that is acknowledged with `Acks::Leader`. While writes are cached,
-    /// the amount of data that can be lost is limited, so entries beyond the limit must be flushed
-    /// first.
-    fn acked_by_leader(&self) -> Index {
-        let frontiers = self.log.frontiers();
-        if self.log.caches() { frontiers.visible } else { frontiers.written }
-    }
-
     /// Returns the last index that is acknowledged with `Acks::All`.
     fn acked_by_all(&self) -> Index {
         if rt::planted!("acknowledge records before they are flushed") {
@@ -671,6 +670,9 @@ impl Replica {
     /// Passes the progress of the log to the core, and updates the role and the positions.
     pub(crate) fn advance(&self) {
         self.consensus.on_progress();
+        if let Some(start) = self.log.take_expired() {
+            self.consensus.on_expired(start);
+        }
         self.refresh();
     }
 
@@ -689,6 +691,9 @@ impl Replica {
         }
         // Committed entries may be drained, which must not be durable before the term is (S20).
         if !self.consensus.is_stopped() && !self.consensus.is_saving() {
+            if self.role() != Role::Leader && self.consensus.is_elected() {
+                self.consensus.share_own_start();
+            }
             self.commit();
         }
         self.change_role(self.current_role());

@@ -149,6 +149,9 @@ pub struct LogConfig {
     pub min_cleanable_dirty_permille: u32,
     /// `max.message.bytes`: the maximum size of a batch that compaction rewrites.
     pub max_message_bytes: u32,
+    /// `flush.messages`: once this many records are not flushed, each further append is flushed
+    /// before it is acknowledged.
+    pub flush_records: u64,
     /// `write.caching`: if set, appends are acknowledged before they are flushed. Ignored if
     /// `internal` is set.
     pub write_caching: Option<WriteCaching>,
@@ -156,6 +159,9 @@ pub struct LogConfig {
     /// Such a log accepts appends even when the disk is nearly full, and acknowledges nothing
     /// before it is flushed.
     pub internal: bool,
+    /// Whether the log start is shared with other replicas. Retention then only reports expired
+    /// records, through [`crate::Log::take_expired`].
+    pub shares_start: bool,
 }
 
 /// Limits of a log with `write.caching` on how long flushes may be delayed.
@@ -163,9 +169,6 @@ pub struct LogConfig {
 pub struct WriteCaching {
     /// `flush.ms`: the maximum time from an append until its write and flush begin.
     pub flush_after: Duration,
-    /// `flush.messages`: once this many records are not flushed, each further append is flushed
-    /// before it is acknowledged.
-    pub flush_records: u64,
 }
 
 impl WriteCaching {
@@ -174,9 +177,9 @@ impl WriteCaching {
 }
 
 impl Default for WriteCaching {
-    /// Returns the limits that apply if neither `flush.ms` nor `flush.messages` is set.
+    /// Returns the limits that apply if `flush.ms` is not set.
     fn default() -> Self {
-        WriteCaching { flush_after: WriteCaching::FLUSH_AFTER, flush_records: u64::MAX }
+        WriteCaching { flush_after: WriteCaching::FLUSH_AFTER }
     }
 }
 
@@ -210,8 +213,10 @@ impl Default for LogConfig {
             max_compaction_lag_ms: i64::MAX,
             min_cleanable_dirty_permille: 500,
             max_message_bytes: 1_048_588,
+            flush_records: u64::MAX,
             write_caching: None,
             internal: false,
+            shares_start: false,
         }
     }
 }

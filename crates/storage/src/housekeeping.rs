@@ -98,6 +98,23 @@ async fn retain(logs: &Logs) {
     }
 }
 
+/// Removes the records before a shared log start soon after it has moved. The replicas agree on
+/// the start after the round of retention, and the next round may be minutes away.
+pub(crate) async fn follow_shared_starts(logs: Rc<Logs>) {
+    let shared = logs.shared().clone();
+    loop {
+        shared.start_moved.until(|has_moved| has_moved).await;
+        // The starts of one round move at about the same time, and share this pass over the logs.
+        rt::sleep_coarse(shared.config.housekeeping_interval / 5).await;
+        shared.start_moved.set(false);
+        shared.journal.flush_all().await;
+        for log in logs.all() {
+            told(&log, log.drop_before_start().await);
+            rt::yield_if_needed().await;
+        }
+    }
+}
+
 /// Compacts logs, beginning with the log that has the largest share of uncompacted bytes. Each log
 /// gets one pass per round, so that no log waits until a large one is completely compacted. This is
 /// a separate task, so that compaction never delays retention.

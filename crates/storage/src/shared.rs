@@ -9,7 +9,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_base::sync::{Notify, Semaphore};
+use ailurus_base::sync::{Notify, Semaphore, Watch};
 use ailurus_model::ShardId;
 use ailurus_rt as rt;
 
@@ -42,6 +42,8 @@ pub(crate) struct Shared {
     ready_bytes: Cell<u64>,
     /// Notified when a log should be compacted before the next round.
     pub(crate) compact: Notify,
+    /// Whether a shared log start has moved, and the records before it are not removed yet.
+    pub(crate) start_moved: Watch<bool>,
     /// Held while logs are drained together. Each log stays locked until the shared flush has
     /// ended, so two such rounds at the same time could wait for each other forever.
     pub(crate) drains: Rc<Semaphore>,
@@ -93,6 +95,7 @@ impl Shared {
             stalled_bytes: Cell::new(0),
             ready_bytes: Cell::new(0),
             compact: Notify::new(),
+            start_moved: Watch::new(false),
             drains: Semaphore::new(1),
             full: Cell::new(false),
             counts: Cell::default(),

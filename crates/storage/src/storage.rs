@@ -207,6 +207,7 @@ impl Storage {
             rt::spawn(rt::TaskClass::Compaction, drain::run(self.logs.clone())),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::check_space(self.shared.clone())),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::clean(self.logs.clone())),
+            rt::spawn(rt::TaskClass::Compaction, housekeeping::follow_shared_starts(self.logs.clone())),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::compact(self.logs.clone())),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::compact_at_once(self.logs.clone(), true)),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::compact_at_once(self.logs.clone(), false)),

@@ -90,14 +90,11 @@ fn beyond_the_limit_acks_1_waits_for_the_flush() {
     on_slow_disk(&[("log.flush.interval.ms", "3600000")], |broker| async move {
         let bound = usize::try_from(StorageConfig::tiny("/data").write_caching_bytes_max).unwrap();
         broker.create("cached", 1, &[("write.caching", "true")]).await;
-        broker.create("plain", 1, &[]).await;
         for _ in 0..3 {
             assert!(produce(broker, "cached", 1).await < LATENCY);
             assert!(!is_durable(broker, "cached").await, "within the bound it is answered from memory");
             produce_value(broker, "cached", 1, &vec![7; bound]).await;
             assert!(is_durable(broker, "cached").await, "beyond it what was answered is flushed");
-            produce_value(broker, "plain", 1, &vec![7; bound]).await;
-            assert!(!is_durable(broker, "plain").await, "without write.caching acks=1 asks for the write alone");
             // Waits for the flush that is in progress.
             rt::sleep(LATENCY * 10).await;
         }

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod acks;
 mod acls;
 mod admin;
 mod audit;

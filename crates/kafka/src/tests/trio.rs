@@ -7,10 +7,12 @@ use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_base::sync::oneshot;
 use ailurus_client::{Client, ClientConfig, ClientError, Target};
 use ailurus_cluster::brokers::Address;
 use ailurus_cluster::{INVITATION_TIME_MAX, Peering, Rescue, node};
-use ailurus_model::ShardId;
+use ailurus_model::{PartitionId, ShardId, TopicIdPartition};
+use ailurus_partition::Partition;
 use ailurus_rt as rt;
 use ailurus_rt::sim::{MachineConfig, MachineId, Outcome, World, WorldConfig};
 use ailurus_wire::Request;
@@ -109,6 +111,18 @@ impl Trio {
 
     pub(super) fn heal(&self) {
         self.change(|world| world.network().heal());
+    }
+
+    /// Returns the result of `look` at the replica of a topic's first partition on `broker`.
+    pub(super) async fn look_at<T: 'static>(&self, broker: i32, topic: &'static str, look: fn(&Partition) -> T) -> T {
+        let ((machine, broker), (sender, found)) = (self.brokers.borrow()[&broker], oneshot::channel());
+        let on_shard = move || {
+            let cluster = broker.cluster.local();
+            let topic = cluster.state().topic(topic).unwrap().id;
+            look(&cluster.partition(TopicIdPartition { topic, partition: PartitionId(0) }).unwrap())
+        };
+        self.change(move |world| _ = sender.send(world.enter(machine, ShardId(0), on_shard).unwrap()));
+        found.await.unwrap()
     }
 
     /// Lets `broker` begin to hand all its leaderships over, as before a stop.

@@ -53,7 +53,7 @@ impl Setup {
     pub(crate) fn new(net: Net) -> Setup {
         let storage =
             StorageConfig { housekeeping_interval: 500 * MS, clean_interval: 200 * MS, ..StorageConfig::tiny("/data") };
-        let log = LogConfig { segment_bytes: 4 << 10, ..LogConfig::keeping() };
+        let log = LogConfig { segment_bytes: 4 << 10, shares_start: true, ..LogConfig::keeping() };
         Setup { net, nodes: 3, founders: 3, logs: 1, log, storage, replica: Config::tiny() }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ailurus_model::{Index, Offset, ReplicaId, Term};
-use ailurus_replica::Replica;
+use ailurus_replica::{Replica, Role};
 use ailurus_storage::LogConfig;
 
 use crate::records::{Batch, Content, Records, table};
@@ -24,6 +24,8 @@ pub(crate) struct History {
     entries: BTreeMap<Index, (Term, Offset)>,
     /// The last index that each replica has ever had as committed.
     committed: BTreeMap<ReplicaId, Index>,
+    /// The latest term in which a leader was seen, with its log start.
+    led: (Term, Offset),
 }
 
 impl History {
@@ -47,6 +49,10 @@ impl History {
             assert_eq!(*self.entries.entry(index).or_insert(entry), entry, "logs differ at index {index}");
         }
         self.committed.insert(log.id().replica, before.max(log.last_committed()));
+        if replica.role() == Role::Leader && replica.term() >= self.led.0 {
+            assert!(replica.log_start() >= self.led.1, "the log start falls from {}", self.led.1);
+            self.led = (replica.term(), replica.log_start());
+        }
     }
 
     /// Checks the final content of a replica, and all earlier reads.

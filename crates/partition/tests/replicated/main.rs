@@ -17,6 +17,7 @@ mod flow;
 mod history;
 mod leadership;
 mod ledger;
+mod log_start;
 mod members;
 mod quiescence;
 mod records;

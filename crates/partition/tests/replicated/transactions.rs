@@ -297,13 +297,15 @@ fn a_follower_knows_the_aborts_that_only_its_leader_has_deleted() {
     cluster.crash(2);
     work(&mut cluster, &mut ledger, &mut dice, 100);
     cluster.run(0, 0, async |partition| {
-        // Each replica applies retention by itself.
+        // A release with local retention moves the start without an entry.
         let log = partition.replica().log();
         log.set_log_start(log.start_at(Offset(60))).await.unwrap();
         partition.expire_producers(rt::unix_ms(), i64::MAX);
     });
     cluster.run_for(SECOND);
     cluster.start(2);
+    cluster.until_caught_up(0);
+    cluster.crash(0);
     cluster.transfer(0, 2);
     assert_eq!(cluster.replica(2, 0).log_start(), Offset(0));
     ledger.check(&mut cluster, 2, 0, 1).unwrap();

@@ -147,7 +147,7 @@ impl Consensus {
         match control {
             ControlEntry::TermStart(_) => {}
             ControlEntry::Members(members) => self.add_routes(members),
-            ControlEntry::LogStart(offset) => self.starts.borrow_mut().push((index, *offset)),
+            ControlEntry::LogStart(offset) => self.starts.borrow_mut().on_entry(index, *offset),
         }
     }
 
@@ -166,7 +166,7 @@ impl Consensus {
 
     fn truncate(&self, last: Index) -> Result<(), StorageError> {
         self.log.begin_truncation(last.next())?;
-        self.starts.borrow_mut().retain(|(index, _)| *index <= last);
+        self.starts.borrow_mut().on_truncated(last);
         if let Some(observer) = self.observer.get().filter(|_| !rt::planted!("keep the producers of truncated batches"))
         {
             observer.on_truncated(self.log.end_offset());

@@ -11,12 +11,15 @@
 //!
 //! `stored` reads the core's state from the log, `routes` finds the other replicas, this file has
 //! the events, `actions` performs what the core decides, and `quiescence` lets idle logs rest.
-//! `relocation` carries the core to another shard.
+//! `deletion` keeps one log start on all replicas, with the state in `starts`. `relocation` carries
+//! the core to another shard.
 
 mod actions;
+mod deletion;
 mod quiescence;
 mod relocation;
 mod routes;
+mod starts;
 mod stored;
 
 use std::cell::{Cell, OnceCell, Ref, RefCell};
@@ -24,11 +27,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
-use ailurus_model::{Index, NodeId, Offset, ReplicaId, Term, Voter};
+use ailurus_model::{Index, NodeId, ReplicaId, Term, Voter};
 use ailurus_raft::{Action, Append, Body, EntryId, Event, HardState, Message, Position, Raft};
 use ailurus_rt as rt;
 use ailurus_storage::segment::{Body as Content, Frame};
-use ailurus_storage::{Log, StorageError, Ticket};
+use ailurus_storage::{Log, Ticket};
 
 use crate::config::now_ms;
 use crate::format::control::ControlEntry;
@@ -38,8 +41,10 @@ use crate::links::Links;
 use crate::membership::Membership;
 use crate::network::Endpoint;
 use crate::observer::Observer;
+use deletion::LeaderRetention;
 pub use relocation::ReplicaInTransit;
 use routes::{Routes, Sendable};
+use starts::Starts;
 
 /// The leader of [`Consensus::follow_rival`]. No replica has this id.
 const RIVAL: Voter = Voter { node: NodeId(-1), replica: ReplicaId(u64::MAX) };
@@ -50,9 +55,6 @@ const BUSY_ROUNDS: u64 = 2;
 
 /// A disk counts as hung if a commit of the journal takes longer than this.
 const DISK_WAIT_MAX: Duration = Duration::from_secs(2);
-
-/// Stands for the index of a log start that was taken over from another replica, without an entry.
-const ADOPTED: Index = Index(-1);
 
 /// Whether the core takes events.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,12 +79,14 @@ pub(crate) struct Consensus {
     is_quiescent: Cell<bool>,
     /// The log's number of truncations minus that of the core. Wraps around.
     truncations_before: u32,
-    /// Index of the entry that began the latest term in which this replica was elected.
+    /// Index of the last entry with which this replica began the latest term in which it was
+    /// elected. It serves clients once this entry is committed.
     term_start: Cell<Index>,
     /// The latest term and vote, if they are not durable yet.
     saving: Cell<Option<(Ticket, HardState)>>,
-    /// Log starts that control entries have set and that are not applied yet, by their indexes.
-    starts: RefCell<Vec<(Index, Offset)>>,
+    starts: RefCell<Starts>,
+    /// Known only on a follower that has had expired records in this term.
+    leader_retention: Cell<Option<(Term, LeaderRetention)>>,
     /// Reads that wait for a majority, by their tokens, which ascend.
     reads: RefCell<Vec<(u64, oneshot::Sender<Index>)>>,
     observer: OnceCell<Rc<dyn Observer>>,
@@ -110,6 +114,7 @@ impl Consensus {
             term_start: Cell::new(Index::ZERO),
             saving: Cell::new(None),
             starts: RefCell::default(),
+            leader_retention: Cell::new(None),
             reads: RefCell::default(),
             observer: OnceCell::new(),
             deferred: RefCell::default(),
@@ -125,7 +130,7 @@ impl Consensus {
 
     fn note_stored_controls(&self) {
         self.add_routes(&self.founders);
-        self.starts.borrow_mut().retain(|(index, _)| *index == ADOPTED);
+        self.starts.borrow_mut().forget_entries();
         for (index, control) in stored::controls(&self.log) {
             self.note_control(index, &control);
         }
@@ -151,7 +156,7 @@ impl Consensus {
         self.core().leader() == Some(self.own.replica)
     }
 
-    /// Returns the index of the entry that began the latest term in which this replica was elected.
+    /// Returns the index of the last entry with which this replica began its latest term as leader.
     pub(crate) fn term_start(&self) -> Index {
         self.term_start.get()
     }
@@ -306,6 +311,9 @@ impl Consensus {
         if from == self.own.replica || !self.routes.borrow_mut().admit(from, endpoint, &self.links) {
             return false;
         }
+        if matches!(body, RowBody::Core(Body::Append(_), _)) {
+            self.report_own_start(from, term);
+        }
         let received = |body| Event::Received { from, message: Message { term, body } };
         match body {
             // This follower may have restarted. Its second answer makes the leader check its log.
@@ -331,21 +339,15 @@ impl Consensus {
             RowBody::Core(body, frames) => self.take_at(now, received(body), &frames),
             RowBody::Busy => {
                 self.note_lag(from, now, BUSY_ROUNDS);
-                if self.log.log_start().offset > Offset::ZERO {
-                    self.send(from, term, RowBody::Deleted(self.log.log_start().offset));
-                }
+                self.tell_start(from, term);
                 false
             }
             RowBody::Quiesce => {
                 self.on_quiesce(now, from, term);
                 false
             }
-            // A full follower cannot receive the entry of the deletion, because batches precede it.
-            RowBody::Deleted(start) if self.log.check_space().is_err() => {
-                self.adopt_start(start.min(self.log.offset_after(self.log.last_committed())));
-                true
-            }
-            RowBody::Deleted(_) | RowBody::Behind | RowBody::Resume | RowBody::Pulse(_) => false,
+            RowBody::Deleted(start) => self.on_deleted(from, term, start),
+            RowBody::Behind | RowBody::Resume | RowBody::Pulse(_) => false,
         }
     }
 
@@ -411,28 +413,6 @@ impl Consensus {
         let last =
             if rt::planted!("report appended entries as flushed") { frontiers.appended } else { frontiers.durable };
         self.take(Event::Flushed { truncations: frontiers.truncations.wrapping_sub(self.truncations_before), last });
-    }
-
-    /// Appends the entry that moves the log start, and returns its index. This replica must lead.
-    pub(crate) fn propose_start(&self, offset: Offset) -> Result<Index, StorageError> {
-        // A checkpoint keeps only the last of these entries, so they must never go back.
-        let offset = self.starts.borrow().iter().map(|(_, start)| *start).fold(offset, Offset::max);
-        let last = self.append_control(&ControlEntry::LogStart(offset.max(self.log.log_start().offset)))?;
-        self.take(Event::Proposed { last });
-        Ok(last)
-    }
-
-    /// Takes over the log start of another replica, once this log has reached it.
-    pub(crate) fn adopt_start(&self, offset: Offset) {
-        self.starts.borrow_mut().push((ADOPTED, offset));
-    }
-
-    /// Returns the latest log start that has become valid, now that the entries up to `committed`
-    /// and the records before `end` are committed. Each start is returned once.
-    pub(crate) fn take_start(&self, committed: Index, end: Offset) -> Option<Offset> {
-        let mut starts = self.starts.borrow_mut();
-        // A start that came with a copy may lie after the end of this log.
-        starts.extract_if(.., |(index, start)| *index <= committed && *start <= end).map(|(_, start)| start).max()
     }
 
     /// Proposes other members. The core refuses while an earlier change is not committed.

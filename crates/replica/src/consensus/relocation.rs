@@ -3,10 +3,11 @@
 
 use std::rc::Rc;
 
-use ailurus_model::{Index, Offset, ReplicaId};
+use ailurus_model::{Index, ReplicaId};
 use ailurus_raft::Raft;
 use ailurus_storage::Log;
 
+use super::starts::Starts;
 use super::{Consensus, Mode};
 use crate::config::now_ms;
 use crate::format::rows::Row;
@@ -22,7 +23,7 @@ pub struct ReplicaInTransit {
     /// The number of truncations that the core has requested.
     truncations: u32,
     term_start: Index,
-    starts: Vec<(Index, Offset)>,
+    starts: Starts,
     /// The rows that have arrived since the core took its last event.
     pub(crate) rows: Vec<(Endpoint, Row)>,
 }

@@ -56,7 +56,7 @@ settings! {
     message_timestamp_after_max_ms: i64 = "message.timestamp.after.max.ms" {
         unit: Milliseconds, default: Some("3600000"), valid: AtLeast(0), broker: &[("log.message.timestamp.after.max.ms", 1)], example: "9223372036854775807",
     }
-    "Number of replicas that must be in sync for a produce request with acks=all to be accepted. Acknowledged records are on a majority in any case."
+    "Number of replicas that must be in sync for a produce request with acks=all to be accepted. A partition with fewer replicas needs all of them. Acknowledged records are on a majority in any case."
     min_insync_replicas: i32 = "min.insync.replicas" {
         default: Some("1"), valid: AtLeast(1), broker: &[("min.insync.replicas", 1)], example: "2",
     }
@@ -80,12 +80,12 @@ settings! {
     write_caching: bool = "write.caching" {
         default: Some("false"), broker: &[("write.caching", 1)], example: "true",
     }
-    "Maximum time between an append and the start of its flush, if `write.caching` is true and the disk is fast enough. Kafka's default, which leaves flushes to the operating system, means 100 ms. Has no effect if `write.caching` is false, because every append is then flushed before it is acknowledged."
+    "Maximum time between an append and the start of its flush, if `write.caching` is true and the disk is fast enough. Kafka's default, which leaves flushes to the operating system, means 100 ms. Has no effect if `write.caching` is false, because the flush of every append then begins at once."
     flush_ms: i64 = "flush.ms" {
         unit: Milliseconds, default: Some("9223372036854775807"), valid: AtLeast(0), example: "1000",
         broker: &[("log.flush.interval.ms", 1), ("log.flush.scheduler.interval.ms", 1)],
     }
-    "Number of unflushed records of a partition from which an append is flushed before it is acknowledged, if `write.caching` is true. 1 flushes every append, as without `write.caching`. Has no effect if `write.caching` is false, because every append is then flushed before it is acknowledged."
+    "Number of unflushed records of a partition from which an append is flushed before it is acknowledged. 1 flushes every append, also with acks=1, and turns `write.caching` off. Without `write.caching`, acks=all waits for the flush in any case."
     flush_messages: i64 = "flush.messages" {
         default: Some("9223372036854775807"), valid: AtLeast(1), broker: &[("log.flush.interval.messages", 1)], example: "10000",
     }

@@ -87,6 +87,8 @@ pub struct Log {
     pub(crate) keeper: Rc<Semaphore>,
     /// Whether the log should be compacted before the next round of compaction.
     pub(crate) to_compact: Cell<bool>,
+    /// See [`Log::take_expired`].
+    expired: Cell<Option<Offset>>,
     /// Whether a relocation holds `keeper`. Drains skip the log, so that other logs need not wait.
     pub(crate) is_frozen: Cell<bool>,
     state_source: RefCell<Option<StateSource>>,
@@ -119,6 +121,7 @@ impl Log {
             progress: Notify::new(),
             commit_slot: CommitSlot::default(),
             to_compact: Cell::new(false),
+            expired: Cell::new(None),
             is_frozen: Cell::new(false),
             keeper: Semaphore::new(1),
             state_source: RefCell::new(None),
@@ -145,9 +148,12 @@ impl Log {
     /// caching begins, appends that still wait for their flush may be acknowledged without it.
     pub fn set_config(&self, config: LogConfig) {
         self.segments.set_config(config.clone());
-        let before = self.write_caching();
+        let limits = || self.write_caching().map(|caching| (caching, self.config.borrow().flush_records));
+        let before = limits();
+        // Records that have expired under the old limits may be kept under the new ones.
+        self.expired.set(None);
         *self.config.borrow_mut() = config;
-        if before.is_some() && self.write_caching() != before {
+        if before.is_some() && limits() != before {
             self.shared.journal.hasten();
         }
     }
@@ -216,7 +222,8 @@ impl Log {
         };
         let gap_max = if self.is_large_batch(payload) { BLOCK } else { 0 };
         let bytes = self.shared.journal.unflushed_bytes() + (ENTRY_HEAD_LEN + gap_max + payload.len()) as u64;
-        let cached = bytes <= self.shared.config.write_caching_bytes_max && unflushed < caching.flush_records;
+        let records_max = self.config.borrow().flush_records;
+        let cached = bytes <= self.shared.config.write_caching_bytes_max && unflushed < records_max;
         let due = if cached { due } else { Due::Now };
         self.journal_batch(due, term, index, payload);
         if cached {
@@ -291,6 +298,17 @@ impl Log {
         if self.write_caching().is_some() { frontiers.visible } else { frontiers.durable }
     }
 
+    /// Returns the last index up to which appends with `acks=1` may be acknowledged now. They must
+    /// be written, or cached within the limits, and `flush.messages` may require their flush.
+    pub fn acknowledgeable_by_leader(&self) -> Index {
+        let frontiers = self.frontiers();
+        if self.caches() {
+            return frontiers.visible;
+        }
+        let unflushed_max = self.config.borrow().flush_records.saturating_sub(1);
+        frontiers.written.min(Index(frontiers.durable.0.saturating_add_unsigned(unflushed_max)))
+    }
+
     /// Returns whether appends may be acknowledged from memory now.
     pub fn caches(&self) -> bool {
         self.write_caching().is_some()
@@ -309,8 +327,8 @@ impl Log {
     }
 
     /// Notified when the written or durable position moves, when the log is truncated, when the log
-    /// start moves and when the log fails. Not notified when an append moves
-    /// [`Frontiers::visible`]; see [`Log::append`].
+    /// start moves, when records have expired and when the log fails. Not notified when an append
+    /// moves [`Frontiers::visible`]; see [`Log::append`].
     pub fn progress(&self) -> &Notify {
         &self.progress
     }
@@ -402,6 +420,9 @@ impl Log {
         }
         let ticket = self.journal(Kind::TruncatePrefix, start.term, start.index, &[&start.offset.0.to_le_bytes()]);
         self.state.borrow_mut().on_start_journaled(ticket.0);
+        if self.config.borrow().shares_start {
+            self.shared.start_moved.set(true);
+        }
         self.progress.notify_all();
         Ok(ticket)
     }

@@ -6,7 +6,7 @@
 
 use std::rc::Rc;
 
-use ailurus_model::Index;
+use ailurus_model::{Index, Offset};
 
 use super::Log;
 use super::state::State;
@@ -26,7 +26,8 @@ impl Log {
 
     /// Moves the log start according to retention by time and size. Returns false if it did not
     /// move. The move is durable after the next flush of the journal. Then
-    /// [`Log::drop_before_start`] can delete the records.
+    /// [`Log::drop_before_start`] can delete the records. A log that shares its start only records
+    /// the result for [`Log::take_expired`].
     ///
     /// # Errors
     /// [`SegmentError`]. The log is offline if its files are uncertain afterwards.
@@ -47,8 +48,20 @@ impl Log {
         let Some(start) = expired.or(in_segments).filter(|start| start.offset > self.log_start().offset) else {
             return Ok(false);
         };
+        if self.config.borrow().shares_start {
+            self.expired.set(Some(start.offset));
+            self.progress.notify_all();
+            return Ok(false);
+        }
         // This fails only if the log has gone offline meanwhile, which was reported then.
         Ok(self.move_log_start(start).is_ok())
+    }
+
+    /// Returns the offset before which retention has found all records expired, if the log
+    /// [shares its start](LogConfig::shares_start). Each result is returned once. The next round of
+    /// retention repeats it unless the log start has moved.
+    pub fn take_expired(&self) -> Option<Offset> {
+        self.expired.take()
     }
 
     /// Returns the number of bytes that the tail will add to the segments. Entries that a drain has

@@ -184,7 +184,8 @@ fn lower_limits_apply_to_entries_that_are_already_cached() {
             let log = storage.create_log(id(1), caching(HOUR)).await.expect("it is created");
             storage.flush_all().await;
             let limits = |flush_after, flush_records| LogConfig {
-                write_caching: Some(WriteCaching { flush_after, flush_records }),
+                write_caching: Some(WriteCaching { flush_after }),
+                flush_records,
                 ..LogConfig::keeping()
             };
             for lower in [limits(WriteCaching::FLUSH_AFTER, u64::MAX), limits(HOUR, 3)] {
@@ -212,8 +213,7 @@ fn each_nth_record_is_acknowledged_after_its_flush() {
     sim(1, DiskFaults::default())
         .run(|| async {
             let (_dir, storage, _) = open_with(large()).await.expect("it opens");
-            let write_caching = Some(WriteCaching { flush_after: HOUR, flush_records: 3 });
-            let config = LogConfig { write_caching, ..LogConfig::keeping() };
+            let config = LogConfig { flush_records: 3, ..caching(HOUR) };
             let log = storage.create_log(id(1), config).await.expect("it is created");
             storage.flush_all().await;
             for _ in 0..3 {

@@ -12,11 +12,11 @@ use ailurus_model::Acks;
 use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, Run, World};
 use ailurus_rt::{Fatal, Instant, Sharded};
 
-use crate::actor::{Context, admin, member, operator, processor, producer, reader};
+use crate::actor::{Context, admin, member, operator, processor, producer, reader, trimmer};
 use crate::broker::{self, Arguments, Control};
 use crate::history::History;
 use crate::monitor::Monitor;
-use crate::scenario::{BrokerPlan, ClusterPlan};
+use crate::scenario::{BrokerPlan, ClusterPlan, TopicKind};
 use crate::timeline;
 
 /// The first Kafka port of a broker. In shard-direct mode, shard `n` has the port `n` above it.
@@ -344,6 +344,9 @@ impl Cluster {
         }
         for _ in 0..self.plan.admins {
             self.start_actor(world, "admin", admin::run);
+        }
+        if self.plan.topics.iter().any(|topic| topic.kind == TopicKind::Retained) {
+            self.start_actor(world, "trimmer", trimmer::run);
         }
     }
 

@@ -184,6 +184,8 @@ pub struct Facts {
     pub reads: Vec<Read>,
     /// The steps of committed offsets per group and partition, in the order of their recording.
     pub commits: BTreeMap<(String, TopicPartition), Vec<Commit>>,
+    /// The log starts that a client has seen, in the order of its requests.
+    pub starts: BTreeMap<TopicPartition, Vec<i64>>,
     /// The latest step of each topic that an actor manages.
     pub steps: BTreeMap<String, TopicStep>,
     /// The number of partitions of each topic that exists after the run.
@@ -329,6 +331,11 @@ impl History {
     /// Returns the number of steps recorded for a committed offset.
     pub fn commit_steps(&self, group: &str, partition: &TopicPartition) -> usize {
         self.0.borrow().commits.get(&(group.to_owned(), partition.clone())).map_or(0, Vec::len)
+    }
+
+    /// Records the log start that a broker has reported.
+    pub fn start(&self, partition: TopicPartition, start: i64) {
+        self.0.borrow_mut().starts.entry(partition).or_default().push(start);
     }
 
     /// Records a step of a topic that an actor manages.

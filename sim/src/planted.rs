@@ -11,10 +11,11 @@ pub const BUGS: [(&str, u64); 5] = [
 ];
 
 /// Like [`BUGS`], for clusters of three brokers.
-pub const CLUSTER_BUGS: [(&str, u64); 3] = [
+pub const CLUSTER_BUGS: [(&str, u64); 4] = [
     ("report appended entries as flushed", 10),
     ("keep the producers of truncated batches", 100),
     ("end a move before its members are committed", 40),
+    ("apply retention on one replica alone", 20),
 ];
 
 /// Like [`BUGS`], for a single broker with processors.

@@ -24,7 +24,7 @@ pub enum TopicKind {
     Plain,
     /// The latest record of each key is kept (`cleanup.policy=compact`).
     Compacted,
-    /// Only the latest records are kept (`retention.bytes`).
+    /// Only the latest records are kept. An actor changes the limits, and deletes records.
     Retained,
     /// Records are acknowledged from memory (`write.caching=true`). A crash can lose them.
     Cached,

@@ -13,6 +13,7 @@ mod processed;
 mod replicas;
 mod settled;
 mod stable;
+mod starts;
 mod topics;
 
 use std::collections::BTreeMap;
@@ -41,7 +42,7 @@ impl Subject<'_> {
 type Check = fn(Subject<'_>) -> Result<(), String>;
 
 /// All checks with the names of their properties.
-const CHECKS: [(&str, Check); 11] = [
+const CHECKS: [(&str, Check); 12] = [
     ("no acknowledged record is lost", acknowledged::check),
     ("records of idempotent producers are stored once and in order", once::check),
     ("offsets ascend without gaps", order::check),
@@ -53,6 +54,7 @@ const CHECKS: [(&str, Check); 11] = [
     ("no record of an open or aborted transaction is read", isolated::check),
     ("each input is processed exactly once", processed::check),
     ("no last stable offset stands still", settled::check),
+    ("deleted records stay deleted", starts::check),
 ];
 
 /// Returns a sentence for each property that does not hold.
@@ -174,6 +176,20 @@ mod tests {
                 facts.replicas.insert((partition(topic), 2), replica);
             });
         }
+    }
+
+    #[test]
+    fn a_log_start_that_falls_is_found() {
+        let seen = |facts: &mut Facts, starts: &[i64]| drop(facts.starts.insert(partition("plain"), starts.to_vec()));
+        assert_eq!(found(false, |facts| seen(facts, &[0, 0])), [""; 0]);
+        violates("fell from 2 to 0", |facts| seen(facts, &[0, 2, 0]));
+        violates("fell from 1 to 0", |facts| seen(facts, &[1]));
+        violates("but on broker 2 at 0", |facts| {
+            seen(facts, &[1]);
+            let replica = content(facts, "plain").clone();
+            facts.replicas.insert((partition("plain"), 2), replica);
+            content(facts, "plain").start = 1;
+        });
     }
 
     #[test]

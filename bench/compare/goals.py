@@ -10,8 +10,12 @@ but a latency above the limit does not miss it. The ratio to a latency of Kafka 
 with a busy client is undecided, unless it is too high even with that latency. A throughput that was
 measured with a busy client never reaches a goal. A throughput that was measured with an idle enough
 client may reach one, even if the next higher step was client-bound.
+
+A goal is not judged either if one of its values has fewer repeats than the page states, as after a
+failed attempt.
 """
 
+import collections
 import dataclasses
 import math
 import statistics
@@ -21,6 +25,9 @@ Row = dict[str, typing.Any]
 #: Share of its core above which the load generator counts as the bottleneck.
 CLIENT_BOUND = 0.85
 CLIENT_BOUND_WORD = "client-bound"
+TOO_FEW_WORD = "too few repeats"
+#: The key under which `report` notes in a row how many rows its subject, class and case must have.
+STATED = "stated_rows"
 #: The CPU time per GB of the brokers' processes, and of the machine without the load generators.
 CPU_PER_GB = ("cpu_s_per_gb", "without_load_s_per_gb")
 
@@ -52,17 +59,19 @@ class Found:
     client_bound: bool = False
     #: Whether the load generator had free CPU time when the value itself was measured.
     counts: bool = True
+    #: Whether the value rests on fewer repeats than are stated.
+    too_few: bool = False
 
     def __str__(self) -> str:
         return number(self.value) + (f" {CLIENT_BOUND_WORD}" if self.client_bound else "")
 
     def plus(self, other: "Found") -> "Found":
-        return Found(self.value + other.value, self.low + other.low, self.high + other.high, self.client_bound or other.client_bound)
+        return Found(self.value + other.value, self.low + other.low, self.high + other.high, self.client_bound or other.client_bound, too_few=self.too_few or other.too_few)
 
     def beyond(self, other: "Found") -> "Found":
         """Returns the difference to `other`, or 0 if `other` is larger."""
         ends = (self.value - other.value, self.low - other.high, self.high - other.low)
-        return Found(*(max(0.0, end) for end in ends), self.client_bound or other.client_bound)
+        return Found(*(max(0.0, end) for end in ends), self.client_bound or other.client_bound, too_few=self.too_few or other.too_few)
 
 
 def client_bound(rows: list[Row]) -> bool:
@@ -73,27 +82,46 @@ def client_bound(rows: list[Row]) -> bool:
     return bool(busy) and statistics.median(busy) >= CLIENT_BOUND
 
 
-def exact(value: float | None) -> Found | None:
+def too_few(rows: list[Row], key: str, **wanted: typing.Any) -> bool:
+    """Returns whether some subject, class and case among the matching rows has `key` less often
+    than is stated.
+    """
+    chosen = [row for row in rows if key in row and all(row.get(name) == value for name, value in wanted.items())]
+    counts = collections.Counter(series(row) for row in chosen)
+    return any(counts[series(row)] < row.get(STATED, 0) for row in chosen)
+
+
+def series(row: Row) -> tuple[object, ...]:
+    """Returns what the repeats of one measurement have in common."""
+    return tuple(row.get(key) for key in ("subject", "class", "setup", "case"))
+
+
+def exact(value: float | None, is_too_few: bool = False) -> Found | None:
     """Returns a value that does not depend on the client: CPU time per GB, counts, bytes."""
-    return None if value is None else Found(value, value, value)
+    return None if value is None else Found(value, value, value, too_few=is_too_few)
 
 
 def cost(rows: list[Row], key: str, **wanted: typing.Any) -> Found | None:
     """Returns the median of a value that does not depend on the client."""
-    return exact(median(rows, key, **wanted))
+    return exact(median(rows, key, **wanted), too_few(rows, key, **wanted))
+
+
+def worst(rows: list[Row], key: str, **wanted: typing.Any) -> Found | None:
+    """Returns the highest of the values that do not depend on the client."""
+    return exact(max(values(rows, key, **wanted), default=None), too_few(rows, key, **wanted))
 
 
 def latency(rows: list[Row], key: str, **wanted: typing.Any) -> Found | None:
     """Returns the median of a latency. With a busy client, it is an upper bound."""
     value, bound = _median(rows, key, wanted)
-    return None if value is None else Found(value, 0 if bound else value, value, bound)
+    return None if value is None else Found(value, 0 if bound else value, value, bound, too_few=too_few(rows, key, **wanted))
 
 
 def throughput(rows: list[Row], key: str, **wanted: typing.Any) -> Found | None:
     """Returns the median of a rate. With a busy client, it is a lower bound."""
     value, bound = _median(rows, key, wanted)
     counts = (median(rows, "load_busy", **wanted) or 0) < CLIENT_BOUND
-    return None if value is None else Found(value, value, math.inf if bound else value, bound, counts)
+    return None if value is None else Found(value, value, math.inf if bound else value, bound, counts, too_few(rows, key, **wanted))
 
 
 def _median(rows: list[Row], key: str, wanted: dict[str, typing.Any]) -> tuple[float | None, bool]:
@@ -148,7 +176,7 @@ def quotient(
         reached = above.low >= at_least * below.high and above.counts
         missed = above.high < at_least * below.low
     measured = f"{number(above.value / below.value)} x ({above} : {below}){remark}"
-    return _judged(what, bound, measured, reached, missed)
+    return _judged(what, bound, measured, reached, missed, above.too_few or below.too_few)
 
 
 def ratio(
@@ -175,7 +203,7 @@ def best(found: list[Found | None]) -> Found | None:
     if not found or None in found:
         return None
     lowest = min(found, key=lambda each: each.value)
-    return Found(lowest.value, min(each.low for each in found), min(each.high for each in found), lowest.client_bound)
+    return Found(lowest.value, min(each.low for each in found), min(each.high for each in found), lowest.client_bound, too_few=any(each.too_few for each in found))
 
 
 def of_best(rows: list[Row], key: str, names: typing.Iterable[str], klass: str, kind: typing.Callable[..., Found | None] = cost) -> Found | None:
@@ -195,7 +223,8 @@ def cpu_ratios(rows: list[Row], what: str, klass: str, against: typing.Iterable[
 
 def stated(what: str, above: Found | None, below: Found | None) -> Goal:
     """Returns a ratio that has no bound."""
-    return Goal(what, "stated", quotient(what, above, below, at_most=1).measured, None)
+    goal = quotient(what, above, below, at_most=1)
+    return Goal(what, "stated", goal.measured, None, TOO_FEW_WORD if goal.why == TOO_FEW_WORD else "")
 
 
 def bounded(what: str, found: Found | None, at_most: float, unit: str = "") -> Goal:
@@ -204,10 +233,12 @@ def bounded(what: str, found: Found | None, at_most: float, unit: str = "") -> G
     if found is None:
         return Goal(what, bound, "not measured", None)
     measured = f"{number(found.value)}{unit}{f', {CLIENT_BOUND_WORD}' if found.client_bound else ''}"
-    return _judged(what, bound, measured, found.high <= at_most, found.low > at_most)
+    return _judged(what, bound, measured, found.high <= at_most, found.low > at_most, found.too_few)
 
 
-def _judged(what: str, bound: str, measured: str, reached: bool, missed: bool) -> Goal:
+def _judged(what: str, bound: str, measured: str, reached: bool, missed: bool, is_too_few: bool) -> Goal:
+    if is_too_few:
+        return Goal(what, bound, measured, None, TOO_FEW_WORD)
     if reached or missed:
         return Goal(what, bound, measured, reached)
     return Goal(what, bound, measured, None, CLIENT_BOUND_WORD)

@@ -119,7 +119,7 @@ def write(folder: pathlib.Path, workloads: list[typing.Any]) -> list[goals.Goal]
     for name in known:
         file = folder / "raw" / f"{name}.json"
         if file.exists():
-            saved[name] = json.loads(file.read_text())
+            saved[name] = with_stated_rows(known[name], json.loads(file.read_text()))
     text = [HEAD]
     if not saved:
         text.append("Nothing has been measured yet.\n")
@@ -135,6 +135,14 @@ def write(folder: pathlib.Path, workloads: list[typing.Any]) -> list[goals.Goal]
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "README.md").write_text("\n".join(text))
     return all_goals
+
+
+def with_stated_rows(workload: typing.Any, data: dict[str, typing.Any]) -> dict[str, typing.Any]:
+    """Returns the raw data with a note in each row of how many such rows there must be: one for each
+    repeat that the page states, unless the workload's description and its `stated_rows` differ.
+    """
+    stated = getattr(workload, "stated_rows", lambda _, repeats: repeats)
+    return {**data, "rows": [{**row, goals.STATED: 1 if data["quick"] else stated(row, data["repeats"])} for row in data["rows"]]}
 
 
 def _goal_table(found: list[goals.Goal]) -> str:
@@ -171,6 +179,8 @@ def _table(workload: typing.Any, rows: list[Row]) -> str:
             mark = ""
             if goals.client_bound(of_subject):
                 mark, bound = " \\*", True
+            if len(of_subject) < (stated := of_subject[0][goals.STATED]):
+                mark += f" (only {len(of_subject)} of {stated})"
             lines.append(f"| {klass} | {setup} | {case} | {name}{mark} | {' | '.join(cells)} |")
     lines.append("")
     if bound:

@@ -21,7 +21,7 @@ import probe  # noqa: E402
 import report  # noqa: E402
 from driver import tools  # noqa: E402
 from goals import Found  # noqa: E402
-from workloads import memory, shared, single_client, small, three_brokers, w1_peers, w8_cost, w9_latency  # noqa: E402
+from workloads import calls, memory, shared, single_client, small, three_brokers, w0_start, w1_peers, w8_cost, w9_latency  # noqa: E402
 
 BUSY = {"load_busy": 0.9}
 IDLE = {"load_busy": 0.3}
@@ -190,6 +190,48 @@ class Counting(unittest.TestCase):
         summary = "% 10 messages produced (10240 bytes), {} delivered (offset 9, {} failed) in 1500ms: 6 msgs/s"
         self.assertEqual(clients.performance_counts([summary.format(10, 0)]), {"records": 10, "bytes": 10240, "seconds": 1.5})
         self.assertRaises(tools.Failed, clients.performance_counts, [summary.format(0, 10)])
+
+
+class Repeats(unittest.TestCase):
+    def judged(self, workload: types.ModuleType, rows: list[goals.Row], *words: str) -> list[str]:
+        """Saves rows and writes their page. Returns the verdicts of the goals with all of `words`."""
+        plain = types.SimpleNamespace(**{name: value for name, value in vars(workload).items() if name != "plot"})
+        facts = {"quick": False, "machine": "", "commit": "", "date": "", "versions": {}}
+        with tempfile.TemporaryDirectory() as folder:
+            report.save(pathlib.Path(folder), plain, [{**row, "setup": ""} for row in rows], facts)
+            found = report.write(pathlib.Path(folder), [plain])
+            self.page = (pathlib.Path(folder) / "README.md").read_text()
+        return [goal.verdict() for goal in found if all(word in goal.what for word in words)]
+
+    def repeated(self, times: int, one: goals.Row) -> list[goals.Row]:
+        return [{**one, "repeat": repeat} for repeat in range(times)]
+
+    def test_a_goal_needs_all_stated_repeats_on_both_sides(self) -> None:
+        few = goals.TOO_FEW_WORD
+        for ours, theirs, cost, verdict in ((5, 5, 1, "reached"), (5, 5, 9, "not reached"), (4, 5, 1, few), (5, 1, 1, few), (5, 1, 9, few)):
+            rows = self.repeated(ours, cpu("ailurus", "D", cost, case=w8_cost.BOTH)) + self.repeated(theirs, cpu("kafka", "D", 10, case=w8_cost.BOTH))
+            self.assertEqual(self.judged(w8_cost, rows, "class D, against Kafka"), [verdict] * 2)
+            self.assertIn("5 repeats", self.page)
+            self.assertEqual(f"(only {min(ours, theirs)} of 5)" in self.page, verdict == few)
+
+    def test_a_repeat_without_the_value_does_not_count(self) -> None:
+        rows = self.repeated(3, cpu("ailurus", "D", 1, case=w8_cost.BOTH)) + self.repeated(3, cpu("kafka", "D", 10, case=w8_cost.BOTH))
+        del rows[0]["cpu_s_per_gb"]
+        self.assertEqual(self.judged(w8_cost, rows, "class D, against Kafka"), [goals.TOO_FEW_WORD, "reached"])
+
+    def test_the_best_peer_needs_the_repeats_of_all_peers(self) -> None:
+        rows = [each for name, times, cost in (("ailurus", 3, 1), ("kafka", 3, 4), ("krabka", 2, 9)) for each in self.repeated(times, cpu(name, "R", cost))]
+        self.assertEqual(self.judged(three_brokers, rows, "class R, against"), [goals.TOO_FEW_WORD] * 2)
+
+    def test_a_workload_may_state_other_numbers(self) -> None:
+        starts = self.repeated(5, measured("ailurus", "D", "first ack", first_ack_ms=1)) * w0_start.STARTS
+        idle = self.repeated(w0_start.IDLE_REPEATS, measured("ailurus", "D", "idle", idle_resident_mib=1))
+        self.assertEqual(self.judged(w0_start, starts + idle)[:2], ["reached"] * 2)
+        self.assertEqual(self.judged(w0_start, starts[1:] + idle[1:])[:2], [goals.TOO_FEW_WORD] * 2)
+
+    def test_an_empty_trace_is_no_proof_that_shards_make_no_futex_call(self) -> None:
+        with self.assertRaises(tools.Failed):
+            calls._numbers({}, {7: "shard-0"}, records=10, requests=1, seconds=1)
 
 
 class Keeping(unittest.TestCase):

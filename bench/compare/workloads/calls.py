@@ -89,6 +89,9 @@ def _numbers(calls: dict[int, collections.Counter[str]], shards: dict[int, str],
     tables: dict[str, collections.Counter[str]] = {"shards": collections.Counter(), "others": collections.Counter()}
     for tid, table in calls.items():
         tables["shards" if tid in shards else "others"].update(table)
+    if shards and not tables["shards"]:
+        # An empty trace has no futex call either, and would reach the goal.
+        raise tools.Failed("strace has recorded no call of a shard thread")
     both = tables["shards"] + tables["others"]
     found = {
         "records": records,

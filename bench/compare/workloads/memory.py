@@ -87,6 +87,10 @@ def _load(bench: Bench, subject: Subject, klass: str) -> None:
             bench.keep(NAME, subject, klass, LOADED, repeat, loaded(bench, subject, TOPIC, shape))
 
 
+def stated_rows(row: Row, repeats: int) -> int:
+    return 1 if row["case"] == RESTED else repeats
+
+
 def goals(rows: list[Row]) -> list[Goal]:
     def peak(names: tuple[str, ...], klass: str) -> Found | None:
         return of_best(of(rows, case=LOADED), "peak_resident_mib", names, klass)

@@ -18,7 +18,7 @@ import clients
 import probe
 import subjects
 from bench import Bench, Row
-from goals import Found, Goal, bounded, exact, values
+from goals import Found, Goal, bounded, worst
 from subjects import D, TWO_SHARED, Subject
 
 NAME = "W0"
@@ -142,13 +142,17 @@ def _restart(bench: Bench, subject: Subject, started: float) -> Row:
     return {"ends_s": round(ends, 2), "restart_s": round(written, 2), "said_ends_s": round(ends, 2), "said_written_s": round(written, 2)}
 
 
+def stated_rows(row: Row, repeats: int) -> int:
+    return {"idle": min(repeats, IDLE_REPEATS), "restart": min(repeats, RESTART_REPEATS)}.get(row["case"], STARTS * repeats)
+
+
 def goals(rows: list[Row]) -> list[Goal]:
-    def worst(key: str) -> Found | None:
-        return exact(max(values(rows, key, subject="ailurus"), default=None))
+    def ours(key: str) -> Found | None:
+        return worst(rows, key, subject="ailurus")
 
     return [
-        bounded("W0 exec to first acknowledged produce, worst", worst("first_ack_ms"), 100, " ms"),
-        bounded("W0 idle with 1,000 partitions: resident", worst("idle_resident_mib"), 64, " MiB"),
-        bounded("W0 idle with 1,000 partitions: CPU", worst("idle_cpu_percent"), 0.5, " %"),
-        bounded("W0 restart after kill -9 with 1,000 partitions and 10 GB", worst("restart_s"), 5, " s"),
+        bounded("W0 exec to first acknowledged produce, worst", ours("first_ack_ms"), 100, " ms"),
+        bounded("W0 idle with 1,000 partitions: resident", ours("idle_resident_mib"), 64, " MiB"),
+        bounded("W0 idle with 1,000 partitions: CPU", ours("idle_cpu_percent"), 0.5, " %"),
+        bounded("W0 restart after kill -9 with 1,000 partitions and 10 GB", ours("restart_s"), 5, " s"),
     ]

@@ -78,6 +78,10 @@ def _measure(bench: Bench, subject: Subject, klass: str, repeat: int, case: str,
     return found
 
 
+def stated_rows(row: Row, repeats: int) -> int:
+    return 1 if row["case"].startswith(SEARCH) else repeats
+
+
 def goals(rows: list[Row]) -> list[Goal]:
     key = "e2e_p99_ms"
     cases = [row["case"] for row in rows if row["subject"] == "kafka" and not row["case"].startswith(SEARCH) and row["case"] != FULL]

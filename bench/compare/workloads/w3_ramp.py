@@ -126,6 +126,10 @@ def _rate(row: Row) -> float:
     return row["highest_mb_per_s"]
 
 
+def stated_rows(row: Row, repeats: int) -> int:
+    return repeats if row["case"] == "1 KiB" else min(repeats, REPEATS_OF_OTHERS)
+
+
 def goals(rows: list[Row]) -> list[Goal]:
     def goal(klass: str) -> Goal:
         what = f"W3 highest rate at 1 KiB, class {klass}, against Kafka"

@@ -13,7 +13,7 @@ import typing
 import probe
 from bench import COST_COLUMNS, Bench, Row, loaded, records_per_second
 from clients import Shape
-from goals import Goal, bounded, exact, latency, median, quotient
+from goals import Goal, bounded, cost, latency, quotient
 from subjects import D, ONE_AND_ONE, Subject
 
 NAME = "W9"
@@ -66,13 +66,17 @@ def shape(bench: Bench, count: int) -> Shape:
     return Shape(count // TOPICS, producers=TOPICS, rate=records_per_second(RATE_MB), warmup=bench.pick(3, 1), duration=bench.pick(8, 2), topics=TOPICS)
 
 
+def stated_rows(row: Row, repeats: int) -> int:
+    return min(repeats, KAFKA_REPEATS) if row["subject"] == "kafka" else repeats
+
+
 def goals(rows: list[Row]) -> list[Goal]:
     def wanted(count: int) -> Row:
         return {"subject": "ailurus", "case": f"{count:,} partitions"}
 
     most = max((count for count in COUNTS if latency(rows, "publish_p99_ms", **wanted(count))), default=COUNTS[-1])
-    flushes = (exact(median(rows, "flushes_per_s", **wanted(count))) for count in (most, COUNTS[0]))
-    idle = {count: exact(median(rows, "idle_kib_per_partition", **wanted(count))) for count in COUNTS[1:]}
+    flushes = (cost(rows, "flushes_per_s", **wanted(count)) for count in (most, COUNTS[0]))
+    idle = {count: cost(rows, "idle_kib_per_partition", **wanted(count)) for count in COUNTS[1:]}
     return [
         *(bounded(f"W9 resident per idle partition, {count:,} of them", found, 20, " KiB") for count, found in idle.items()),
         quotient(f"data path: flushes per second at {most:,} partitions against those at 10", *flushes, at_most=1.2),

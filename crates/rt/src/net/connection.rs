@@ -334,7 +334,7 @@ fn close_if_last(wire: &Rc<Wire>) {
 
 /// The sending half of a connection.
 pub struct ConnTx {
-    wire: Rc<Wire>,
+    pub(super) wire: Rc<Wire>,
     broken: bool,
 }
 

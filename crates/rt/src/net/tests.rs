@@ -4,7 +4,8 @@ use super::count::Counted;
 use super::frame::{Memory, SMALL_FRAME};
 use super::kernel::{driver, listen, new_socket, socket_addr};
 use super::*;
-use crate::{Abort, Backend, Config, Lane, Sharded, TaskClass, run, sleep, spawn};
+use crate::{Abort, Backend, Config, Lane, Sharded, TaskClass, run, sleep, spawn, timeout};
+use ailurus_base::sync::Watch;
 use bytes::Bytes;
 use socket2::SockAddr;
 use std::rc::Rc;
@@ -177,30 +178,36 @@ fn the_read_ahead_buffer_grows_only_for_frames_that_then_fit_into_it() {
 #[test]
 fn small_writes_keep_their_order_when_the_socket_is_full() {
     const PART: usize = 30_001;
-    let send = |conn: Conn, written: Rc<std::cell::Cell<usize>>| async move {
+    const DEADLINE: Duration = Duration::from_secs(60);
+    // Sets `full_at` to the end of the first write that stays pending while the socket is full.
+    let send = |conn: Conn, full_at: Rc<Watch<Option<usize>>>| async move {
         let (_rx, mut tx) = conn.split();
+        let wire = tx.wire.clone();
         for from in (0..).step_by(2 * PART) {
             let part = |from| (from..from + PART).map(byte).collect::<Bytes>();
-            if tx.write(vec![part(from), part(from + PART)]).await.is_err() {
-                return;
+            let mut write = std::pin::pin!(tx.write(vec![part(from), part(from + PART)]));
+            loop {
+                match timeout(Duration::from_millis(20), write.as_mut()).await {
+                    Ok(Ok(())) => break,
+                    Ok(Err(_)) => return,
+                    Err(_) if full_at.get().is_none() && !wire.is_writable() => full_at.set(Some(from + 2 * PART)),
+                    Err(_) => {}
+                }
             }
-            written.set(from + 2 * PART);
             sleep(Duration::from_micros(50)).await;
         }
     };
     let machine = run(Config { shards: 1, ..Config::small() }, move || async move {
         let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
-        let (addr, stop, written) = (listener.local_addr(), Abort::new(), Rc::new(std::cell::Cell::new(0)));
-        let counter = written.clone();
-        let serving = listener.serve_here(Lane::Kafka, stop.clone(), move |conn| send(conn, counter.clone()));
+        let (addr, stop, full_at) = (listener.local_addr(), Abort::new(), Rc::new(Watch::new(None)));
+        let of_sender = full_at.clone();
+        let serving = listener.serve_here(Lane::Kafka, stop.clone(), move |conn| send(conn, of_sender.clone()));
         let serving = spawn(TaskClass::Kafka, serving);
         let (mut rx, _tx) = Conn::connect(addr).await.expect("it listens").split();
-        let mut full = 0;
-        while full == 0 || written.get() > full {
-            full = written.get();
-            sleep(Duration::from_millis(20)).await;
-        }
-        let bytes = rx.read(full + 4 * PART).await.expect("the connection is open").expect("it has not ended");
+        timeout(DEADLINE, full_at.until(|at| at.is_some())).await.expect("a write waits for space in the socket");
+        let read = rx.read(full_at.get().expect("it was awaited") + 4 * PART);
+        let bytes = timeout(DEADLINE, read).await.expect("the writes continue");
+        let bytes = bytes.expect("the connection is open").expect("it has not ended");
         assert!(bytes.iter().copied().eq((0..bytes.len()).map(byte)));
         stop.request();
         serving.await;

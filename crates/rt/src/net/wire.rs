@@ -132,6 +132,20 @@ impl Wire {
         Ok(())
     }
 
+    /// Returns whether the kernel reports space for more bytes to send.
+    #[cfg(test)]
+    pub(super) fn is_writable(&self) -> bool {
+        use rustix::event::{PollFd, PollFlags, Timespec, poll};
+        match &self.socket {
+            Socket::Real(socket, _) => {
+                let at_once = Timespec { tv_sec: 0, tv_nsec: 0 };
+                poll(&mut [PollFd::new(socket, PollFlags::OUT)], Some(&at_once)) != Ok(0)
+            }
+            #[cfg(feature = "sim")]
+            Socket::Sim(_) => unreachable!("the test uses real sockets"),
+        }
+    }
+
     /// Sends some bytes of `parts`, which must not be empty.
     async fn send(self: &Rc<Self>, mut parts: Parts) -> (io::Result<usize>, Parts) {
         loop {

@@ -4,9 +4,10 @@
 //! and does not delay the end of the process. Redirects are not followed.
 
 use std::error::Error;
-use std::sync::Arc;
 use std::time::Duration;
 
+use ailurus_rt::TlsError;
+use ailurus_security::tls::{ClientOptions, client_config};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Empty, Limited};
 use hyper::header::{ACCEPT, HOST, USER_AGENT};
@@ -16,7 +17,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
+use tokio_rustls::rustls::RootCertStore;
 
 /// Time limit for a whole download.
 const TIME_MAX: Duration = Duration::from_secs(10);
@@ -54,24 +55,30 @@ async fn get(url: &str) -> Result<Vec<u8>, Failure> {
     let socket = TcpStream::connect((host, url.port_u16().unwrap_or(if is_plain { 80 } else { 443 }))).await?;
     match is_plain {
         true => request(socket, &url).await,
-        false => request(connector()?.connect(host.to_owned().try_into()?, socket).await?, &url).await,
+        false => request(connector()?.connect(host.to_owned().try_into()?, socket).await.map_err(explain)?, &url).await,
     }
+}
+
+/// Returns the error of a handshake with its remedy.
+fn explain(error: std::io::Error) -> TlsError {
+    error.downcast().map_or_else(TlsError::Io, TlsError::Refused)
 }
 
 /// The certificates are read for each download, so that a change needs no restart.
 fn connector() -> Result<TlsConnector, Failure> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    if roots.is_empty() {
-        return Err("this system trusts no certificate authority: set SSL_CERT_FILE".into());
+    let mut trusted = rustls_native_certs::load_native_certs().certs;
+    trusted.retain(|certificate| RootCertStore::empty().add(certificate.clone()).is_ok());
+    if trusted.is_empty() {
+        return Err("this system trusts no certificate authority: install ca-certificates, or set SSL_CERT_FILE".into());
     }
-    #[allow(deprecated, reason = "ring has no post-quantum key exchange, and these documents are public")]
-    let provider = crypto::ring::default_provider();
-    let config = ClientConfig::builder_with_provider(Arc::new(provider))
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    Ok(Arc::new(config).into())
+    let options = ClientOptions {
+        trusted,
+        identity: None,
+        verifies_host: true,
+        protocols: Vec::new(),
+        cipher_suites: Vec::new(),
+    };
+    Ok(client_config(&options, ailurus_rt::unix_ms)?.into())
 }
 
 async fn request(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, url: &Uri) -> Result<Vec<u8>, Failure> {

@@ -5,11 +5,12 @@
 //! an [`Error`] or a warning of the [`Context`], and its text says how to correct it.
 //!
 //! Reading order:
-//! - `error`; `pem`: the files; `name`, `certificate`: the fields of a certificate; `identity`: a
-//!   key with its chain.
+//! - `error`; `formats`, `pem`: the files; `name`, `certificate`: the fields of a certificate;
+//!   `identity`: a key with its chain.
 //! - `mapping`: from a subject to a principal; `brokers`: the subjects of brokers.
-//! - `algorithms`: versions and cipher suites; `trust`: the trusted certificates; `verify`: the
-//!   checks of the other end.
+//! - `algorithms`: versions and cipher suites; `signatures`: the algorithms of signatures.
+//! - `trust`: the trusted certificates, with `equivalent` for certificates that webpki cannot read
+//!   and `unsupported` for the reasons of refusals; `verify`: the checks of the other end.
 //! - `client`, `context`: the configurations; `shared`: the handle through which they are replaced.
 
 mod algorithms;
@@ -17,15 +18,19 @@ mod brokers;
 mod certificate;
 mod client;
 mod context;
+mod equivalent;
 mod error;
+mod formats;
 mod identity;
 mod mapping;
 mod name;
 mod pem;
 mod shared;
+mod signatures;
 #[cfg(test)]
 mod tests;
 mod trust;
+mod unsupported;
 mod verify;
 
 pub use algorithms::Clock;

@@ -4,12 +4,29 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use x509_cert::Version;
+use x509_cert::certificate::{CertificateInner, Profile};
+use x509_cert::der::asn1::Any;
+use x509_cert::der::oid::AssociatedOid;
 use x509_cert::der::{DateTime, Decode, Encode};
 use x509_cert::ext::pkix::name::GeneralName;
-use x509_cert::ext::pkix::{BasicConstraints, SubjectAltName};
+use x509_cert::ext::pkix::{BasicConstraints, ExtendedKeyUsage, SubjectAltName};
+use x509_cert::serial_number::SerialNumber;
 
 use super::error::Error;
 use super::name::rfc2253;
+
+/// All fields of a certificate.
+pub(super) type Fields = CertificateInner<AnySerialNumber>;
+
+/// Like Java and webpki, this profile accepts a serial number of more than 20 bytes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct AnySerialNumber;
+
+impl Profile for AnySerialNumber {
+    fn check_serial_number(_: &SerialNumber<Self>) -> x509_cert::der::Result<()> {
+        Ok(())
+    }
+}
 
 /// A decoded certificate. Decoding verifies nothing.
 #[derive(Clone, Debug)]
@@ -29,6 +46,9 @@ pub struct Certificate {
     /// Whether the holder may issue certificates. X.509 version 1 has no such field, and
     /// counts as a CA.
     pub is_authority: bool,
+    /// The extended key usages, if the certificate restricts them. They stay encoded, because the
+    /// decoder refuses OIDs with large numbers.
+    pub(super) purposes: Option<Vec<Any>>,
 }
 
 impl Certificate {
@@ -43,10 +63,11 @@ impl Certificate {
 }
 
 fn decode(der: &[u8]) -> x509_cert::der::Result<Certificate> {
-    let fields = x509_cert::Certificate::from_der(der)?.tbs_certificate;
+    let fields = Fields::from_der(der)?.tbs_certificate;
     // The hosts only appear in messages, so a kind of name that cannot be decoded is no error.
     let names = fields.get::<SubjectAltName>().ok().flatten().map(|(_, names)| names.0).unwrap_or_default();
     let is_marked_as_ca = fields.get::<BasicConstraints>().ok().flatten().is_some_and(|(_, it)| it.ca);
+    let purposes = fields.extensions.iter().flatten().find(|it| it.extn_id == ExtendedKeyUsage::OID);
     Ok(Certificate {
         subject: rfc2253(&fields.subject),
         issuer: rfc2253(&fields.issuer),
@@ -55,6 +76,8 @@ fn decode(der: &[u8]) -> x509_cert::der::Result<Certificate> {
         hosts: names.iter().filter_map(host).collect(),
         public_key: fields.subject_public_key_info.to_der()?,
         is_authority: is_marked_as_ca || fields.version == Version::V1,
+        // An extension that cannot be decoded allows nothing.
+        purposes: purposes.map(|it| Vec::from_der(it.extn_value.as_bytes()).unwrap_or_default()),
     })
 }
 

@@ -36,7 +36,6 @@ pub fn client_config(options: &ClientOptions, clock: Clock) -> Result<Arc<Client
     let algorithms = Algorithms::select(&options.protocols, &options.cipher_suites)?;
     let check = ServerCheck {
         trust: Trust::new(&options.trusted)?,
-        algorithms: algorithms.provider.signature_verification_algorithms,
         names: if options.verifies_host { ServerNames::Host } else { ServerNames::Any },
     };
     Ok(build(&algorithms, check, options.identity.as_ref(), clock))

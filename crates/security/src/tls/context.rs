@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier};
-use rustls::{ClientConfig, RootCertStore, ServerConfig, client::danger::ServerCertVerifier};
+use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use rustls::{CertificateError, ClientConfig, ServerConfig, client::danger::ServerCertVerifier};
 
 use super::algorithms::{Algorithms, Clock, Time};
 use super::brokers::BrokerSubjects;
@@ -16,7 +15,7 @@ use super::error::Error;
 use super::identity::Identity;
 use super::mapping::MappingRules;
 use super::trust::Trust;
-use super::verify::{ClientCheck, ServerCheck, ServerNames};
+use super::verify::{ClientCheck, ServerCheck, ServerNames, verify_host};
 
 /// The expiry of a certificate is announced this many seconds before, or after three quarters of
 /// its lifetime if that is later. Tools that renew certificates do so after two thirds.
@@ -139,19 +138,10 @@ impl Parts<'_> {
 
     /// Returns the check of clients that must have a certificate. `setting` asks for it.
     fn client_check(&self, setting: &'static str) -> Result<ClientCheck, Error> {
-        let provider = &self.algorithms.provider;
-        // This fails only without certificates.
-        let with = |roots: &Arc<RootCertStore>| {
-            WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build().ok()
-        };
-        Ok(ClientCheck {
-            trust: self.trust.clone(),
-            algorithms: provider.signature_verification_algorithms,
-            with_all: with(&self.trust.all).ok_or(Error::NoTruststore(setting))?,
-            with_authorities: with(&self.trust.authorities),
-            is_mandatory: true,
-            subjects: None,
-        })
+        match self.trust.subjects.is_empty() {
+            true => Err(Error::NoTruststore(setting)),
+            false => Ok(ClientCheck { trust: self.trust.clone(), is_mandatory: true, subjects: None }),
+        }
     }
 
     fn for_clients(&self, auth: ClientAuth) -> Result<Arc<ServerConfig>, Error> {
@@ -182,18 +172,17 @@ impl Parts<'_> {
         let (own, intermediates) = self.identity.certified.cert.split_first().expect("a chain is not empty");
         subjects.check(own)?;
         let of_clients = ClientCheck { subjects: Some(subjects.clone()), ..self.client_check("cluster.ssl.mode")? };
-        let of_servers = ServerCheck {
-            trust: self.trust.clone(),
-            algorithms: self.algorithms.provider.signature_verification_algorithms,
-            names: ServerNames::Brokers(subjects),
-        };
+        let of_servers = ServerCheck { trust: self.trust.clone(), names: ServerNames::Brokers(subjects) };
         let (now, any_host) = (Time(self.clock).now(), ServerName::from(std::net::Ipv4Addr::LOCALHOST));
         of_clients
             .verify_client_cert(own, intermediates, now)
             .and_then(|_| of_servers.verify_server_cert(own, intermediates, &any_host, &[], now))
             .map_err(|error| Error::UnfitForBrokers {
                 origin: self.identity.origin.clone(),
-                reason: error.to_string(),
+                reason: match error {
+                    rustls::Error::InvalidCertificate(CertificateError::Other(reason)) => reason.to_string(),
+                    other => other.to_string(),
+                },
             })?;
         let client = client::build(&self.algorithms, of_servers, Some(self.identity), self.clock);
         Ok((self.server(Arc::new(of_clients)), client))
@@ -206,8 +195,9 @@ fn authority_of(identity: &Identity, trusted: &[CertificateDer<'static>]) -> Res
     let last = identity.chain.last().expect("a chain is not empty");
     let has_issued = |ca: &Certificate| identity.chain.iter().any(|issued| issued.issuer == ca.subject);
     let decoded = trusted.iter().filter_map(|der| Certificate::decode(der, "the truststore").ok());
+    let needs_issuer = !last.is_self_issued() && !trusted.contains(&identity.certified.cert[0]);
     match decoded.filter(has_issued).max_by_key(|ca| ca.not_after) {
-        None if !trusted.is_empty() && !last.is_self_issued() => {
+        None if !trusted.is_empty() && needs_issuer => {
             Err(Error::Incomplete { origin: identity.origin.clone(), issuer: last.issuer.clone() })
         }
         found => Ok(found),
@@ -223,9 +213,7 @@ fn expiry(identity: &Identity, authority: Option<&Certificate>) -> Expiry {
 
 /// Returns a warning if a client that connects to `host` would refuse the certificate.
 fn missing_host(identity: &Identity, host: &str) -> Option<String> {
-    let parsed = ParsedCertificate::try_from(&identity.certified.cert[0]).ok();
-    let name = ServerName::try_from(host).ok();
-    if parsed.zip(name).is_some_and(|(parsed, name)| verify_server_name(&parsed, &name).is_ok()) {
+    if ServerName::try_from(host).is_ok_and(|name| verify_host(&identity.certified.cert[0], &name).is_ok()) {
         return None;
     }
     Some(format!(

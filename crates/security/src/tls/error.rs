@@ -21,6 +21,23 @@ pub enum Error {
          -in {origin} -out cert.pem`, and a key with `openssl pkey -inform DER -in {origin} -out key.pem`"
     )]
     Der { origin: String },
+    #[error(
+        "{origin} has certificates in a bundle of PKCS#7, which is not read; convert it with `openssl pkcs7 -inform \
+         {form} -in {origin} -print_certs -out certs.pem`"
+    )]
+    Pkcs7 { origin: String, form: &'static str },
+    #[error(
+        "{origin} has a TRUSTED CERTIFICATE or an X509 CERTIFICATE of OpenSSL, which is not read; convert one with \
+         `openssl x509 -in {origin} -out cert.pem`, or all with `openssl storeutl -certs -out certs.pem {origin}`"
+    )]
+    TrustedCertificate { origin: String },
+    #[error("{origin} is Base64 without BEGIN and END lines; decode it with `base64 -d -i {origin} > decoded`")]
+    Base64 { origin: String },
+    #[error(
+        "the key in {origin} has the format of OpenSSH; convert a copy of the file with `ssh-keygen -p -m PKCS8 -f \
+         COPY`"
+    )]
+    SshKey { origin: String },
     #[error("{origin} is damaged or incomplete: each BEGIN line needs an END line, with Base64 between them")]
     Damaged { origin: String },
     #[error("{origin} contains no certificate (-----BEGIN CERTIFICATE-----)")]
@@ -58,8 +75,25 @@ pub enum Error {
     )]
     Incomplete { origin: String, issuer: String },
     #[error(
-        "other brokers would refuse the certificate in {origin}: {reason}; a broker needs a certificate of X.509 \
-         version 3 that is not a CA, for both serverAuth and clientAuth"
+        "the key of `{subject}` is {kind}, which is not supported; issue that certificate again for a key of RSA with \
+         2048 to 8192 bits, ECDSA P-256, P-384 or P-521, or Ed25519"
+    )]
+    CertificateKey { subject: String, kind: String },
+    #[error(
+        "`{subject}` is signed with {algorithm}, which is not supported; issue that certificate again with RSA or \
+         ECDSA and SHA-256, SHA-384 or SHA-512 (for RSA-PSS, with `-sigopt rsa_pss_saltlen:digest`), or with Ed25519"
+    )]
+    CertificateSignature { subject: String, algorithm: String },
+    #[error(
+        "`{subject}` has the critical extension {extension}, which is not supported; issue that certificate again \
+         without the extension, or without its critical mark"
+    )]
+    CriticalExtension { subject: String, extension: String },
+    #[error("{problem}; {remedy}")]
+    Chain { problem: String, remedy: &'static str },
+    #[error(
+        "other brokers would refuse the certificate in {origin}: {reason}; a broker needs a trusted certificate for \
+         both serverAuth and clientAuth"
     )]
     UnfitForBrokers { origin: String, reason: String },
     #[error("the subject `{0}` is not that of a broker; see cluster.ssl.principals")]

@@ -40,10 +40,11 @@ impl MappingRules {
             .map_err(|reason| Error::Setting { setting: "ssl.principal.mapping.rules", reason })
     }
 
-    /// Returns the name of the user with this subject. An empty name is refused.
+    /// Returns the name of the user with this subject. Only an empty subject may have an empty
+    /// name.
     pub fn apply(&self, subject: &str) -> Result<String, Error> {
         let name = self.0.iter().find_map(|rule| rule.apply(subject));
-        name.filter(|name| !name.is_empty()).ok_or_else(|| Error::Unmapped(subject.to_owned()))
+        name.filter(|name| !name.is_empty() || subject.is_empty()).ok_or_else(|| Error::Unmapped(subject.to_owned()))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Keys and certificates in PEM, and the recognition of other formats.
+//! Keys and certificates in PEM.
 
 use std::fmt;
 
@@ -7,9 +7,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use zeroize::Zeroizing;
 
 use super::error::Error;
+use super::formats;
 
-/// The first bytes of a JKS and of a JCEKS keystore.
-const JAVA_MAGICS: [[u8; 4]; 2] = [[0xfe, 0xed, 0xfe, 0xed], [0xce; 4]];
 const DASHES: &str = "-----";
 
 /// The content of a file or of a setting that should be PEM. It is erased when it is dropped.
@@ -29,11 +28,15 @@ impl Pem {
         self.origin.clone()
     }
 
+    /// Returns the reason why [`certificates`] leaves out some of the certificates, if it does.
+    pub fn left_out(&self) -> Option<Error> {
+        formats::other_certificates(&self.lines().ok()?, self.origin())
+    }
+
     /// Returns the text with each BEGIN and END marker on its own line. A value from a properties
     /// file has lost its line breaks.
     fn lines(&self) -> Result<Zeroizing<String>, Error> {
-        self.refuse_binary()?;
-        let text = Zeroizing::new(String::from_utf8_lossy(&self.bytes).into_owned());
+        let text = formats::text(&self.bytes, self.origin())?;
         let mut lines = Zeroizing::new(String::with_capacity(2 * text.len() + 1));
         for piece in text.split(DASHES) {
             if piece.starts_with("BEGIN ") || piece.starts_with("END ") {
@@ -49,19 +52,6 @@ impl Pem {
             false => Ok(lines),
         }
     }
-
-    fn refuse_binary(&self) -> Result<(), Error> {
-        let origin = self.origin();
-        match &self.bytes[..] {
-            bytes if JAVA_MAGICS.iter().any(|magic| bytes.starts_with(magic)) => Err(Error::Jks { origin }),
-            // A sequence that begins with the version number 3.
-            [0x30, 0x82, _, _, 2, 1, 3, ..] | [0x30, 0x83, _, _, _, 2, 1, 3, ..] | [0x30, 0x80, 2, 1, 3, ..] => {
-                Err(Error::Pkcs12 { origin })
-            }
-            [0x30, 0x81..=0x83, ..] => Err(Error::Der { origin }),
-            _ => Ok(()),
-        }
-    }
 }
 
 impl fmt::Debug for Pem {
@@ -75,7 +65,7 @@ pub fn certificates(pem: &Pem) -> Result<Vec<CertificateDer<'static>>, Error> {
     let lines = pem.lines()?;
     // The errors of the parser quote their line, which may be part of a key.
     match CertificateDer::pem_slice_iter(lines.as_bytes()).collect::<Result<Vec<_>, _>>() {
-        Ok(found) if found.is_empty() => Err(Error::NoCertificate { origin: pem.origin() }),
+        Ok(found) if found.is_empty() => Err(pem.left_out().unwrap_or(Error::NoCertificate { origin: pem.origin() })),
         Ok(found) => Ok(found),
         Err(_) => Err(Error::Damaged { origin: pem.origin() }),
     }
@@ -87,7 +77,11 @@ pub(super) fn private_key(pem: &Pem) -> Result<PrivateKeyDer<'static>, Error> {
     if lines.contains("BEGIN ENCRYPTED PRIVATE KEY") || lines.contains("Proc-Type:4,ENCRYPTED") {
         return Err(Error::EncryptedKey { origin });
     }
+    if lines.contains("BEGIN OPENSSH PRIVATE KEY") {
+        return Err(Error::SshKey { origin });
+    }
     PrivateKeyDer::from_pem_slice(lines.as_bytes()).map_err(|error| match error {
+        pem::Error::NoItemsFound if lines.contains("BEGIN DSA PRIVATE KEY") => Error::UnsupportedKey { origin },
         pem::Error::NoItemsFound => Error::NoKey { origin },
         _ => Error::Damaged { origin },
     })

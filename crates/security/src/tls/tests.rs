@@ -8,6 +8,9 @@ use rustls::{ClientConfig, ClientConnection, Connection, ServerConnection};
 
 use super::*;
 
+mod files;
+mod kinds;
+
 /// 2030-01-01, while the certificates of the tests are valid.
 const NOW_MS: i64 = 1_893_456_000_000;
 const DAY: i64 = 24 * 3600;

@@ -1,24 +1,24 @@
-//! The checks of the other end's certificate. rustls verifies chains and signatures. The types here
-//! only choose the possible issuers of a certificate, and the name that it must have.
-
-use std::sync::Arc;
+//! The checks of the other end, as rustls calls them: its certificate, its name, and its signature
+//! of the handshake.
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::client::verify_server_name;
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, OtherError, SignatureScheme};
+use rustls::{DigitallySignedStruct, DistinguishedName, SignatureScheme};
 
 use super::brokers::BrokerSubjects;
-use super::error::Error;
-use super::trust::Trust;
+use super::equivalent::Equivalents;
+use super::signatures::supported;
+use super::trust::{Role, Trust, refusal};
+use super::unsupported;
 
 type Verdict<T> = Result<T, rustls::Error>;
 
-/// Defines the methods for handshake signatures, for a type with the field `algorithms`. Both
-/// verifier traits of rustls require these methods, and they have no common supertrait for them.
+/// Defines the methods for handshake signatures. Both verifier traits of rustls require these
+/// methods, and they have no common supertrait for them.
 macro_rules! signature_methods {
     () => {
         fn verify_tls12_signature(
@@ -27,7 +27,7 @@ macro_rules! signature_methods {
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
         ) -> Verdict<HandshakeSignatureValid> {
-            verify_tls12_signature(message, certificate, signature, &self.algorithms)
+            with_readable(certificate, |it, algorithms| verify_tls12_signature(message, it, signature, algorithms))
         }
 
         fn verify_tls13_signature(
@@ -36,13 +36,27 @@ macro_rules! signature_methods {
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
         ) -> Verdict<HandshakeSignatureValid> {
-            verify_tls13_signature(message, certificate, signature, &self.algorithms)
+            with_readable(certificate, |it, algorithms| verify_tls13_signature(message, it, signature, algorithms))
         }
 
         fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-            self.algorithms.supported_schemes()
+            supported().supported_schemes()
         }
     };
+}
+
+/// Calls `verify` with a form of `certificate` that rustls can read.
+fn with_readable<T>(
+    certificate: &CertificateDer<'_>,
+    verify: impl FnOnce(&CertificateDer<'_>, &WebPkiSupportedAlgorithms) -> Verdict<T>,
+) -> Verdict<T> {
+    let verified = verify(&Equivalents::default().of(certificate), &supported());
+    verified.map_err(|error| unsupported::in_certificate(certificate).map_or(error, refusal))
+}
+
+/// Checks that `host` is among the subject alternative names of `certificate`.
+pub(super) fn verify_host(certificate: &CertificateDer<'_>, host: &ServerName<'_>) -> Verdict<()> {
+    with_readable(certificate, |it, _| verify_server_name(&ParsedCertificate::try_from(it)?, host))
 }
 
 /// The name that the certificate of a server must have.
@@ -60,7 +74,6 @@ pub(super) enum ServerNames {
 #[derive(Debug)]
 pub(super) struct ServerCheck {
     pub(super) trust: Trust,
-    pub(super) algorithms: WebPkiSupportedAlgorithms,
     pub(super) names: ServerNames,
 }
 
@@ -73,11 +86,9 @@ impl ServerCertVerifier for ServerCheck {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Verdict<ServerCertVerified> {
-        let parsed = ParsedCertificate::try_from(own)?;
-        let roots = if self.trust.is_pinned(own) { &self.trust.all } else { &self.trust.authorities };
-        verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, self.algorithms.all)?;
+        self.trust.verify(Role::Server, own, intermediates, now)?;
         match &self.names {
-            ServerNames::Host => verify_server_name(&parsed, host)?,
+            ServerNames::Host => verify_host(own, host)?,
             ServerNames::Any => {}
             ServerNames::Brokers(subjects) => subjects.check(own).map_err(refusal)?,
         }
@@ -91,11 +102,6 @@ impl ServerCertVerifier for ServerCheck {
 #[derive(Debug)]
 pub(super) struct ClientCheck {
     pub(super) trust: Trust,
-    pub(super) algorithms: WebPkiSupportedAlgorithms,
-    /// The check of rustls with all trusted certificates.
-    pub(super) with_all: Arc<dyn ClientCertVerifier>,
-    /// The check of rustls with the trusted CAs, if there are any.
-    pub(super) with_authorities: Option<Arc<dyn ClientCertVerifier>>,
     pub(super) is_mandatory: bool,
     /// The admitted subjects, on the port for brokers.
     pub(super) subjects: Option<BrokerSubjects>,
@@ -108,7 +114,7 @@ impl ClientCertVerifier for ClientCheck {
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         // A broker has one certificate, so it needs no help to choose.
-        if self.subjects.is_some() { &[] } else { self.with_all.root_hint_subjects() }
+        if self.subjects.is_some() { &[] } else { &self.trust.subjects }
     }
 
     fn verify_client_cert(
@@ -117,15 +123,10 @@ impl ClientCertVerifier for ClientCheck {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Verdict<ClientCertVerified> {
-        let chains = if self.trust.is_pinned(own) { Some(&self.with_all) } else { self.with_authorities.as_ref() };
-        let verified = chains.ok_or(CertificateError::UnknownIssuer)?.verify_client_cert(own, intermediates, now)?;
+        self.trust.verify(Role::Client, own, intermediates, now)?;
         self.subjects.iter().try_for_each(|subjects| subjects.check(own)).map_err(refusal)?;
-        Ok(verified)
+        Ok(ClientCertVerified::assertion())
     }
 
     signature_methods!();
-}
-
-fn refusal(error: Error) -> rustls::Error {
-    CertificateError::Other(OtherError(Arc::new(error))).into()
 }

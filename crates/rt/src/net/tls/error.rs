@@ -59,7 +59,8 @@ fn explain(error: &Error) -> String {
     match error {
         Error::InvalidCertificate(error) => format!("the certificate of the other end {}", of_certificate(error)),
         Error::NoCertificatesPresented => {
-            "the client sent no certificate, but one is required; it needs a key and a certificate of a trusted CA"
+            "the client sent no certificate, but one is required; it needs a certificate of a trusted CA, with a \
+             key of RSA, ECDSA P-256, P-384 or P-521, or Ed25519"
                 .into()
         }
         Error::AlertReceived(alert) => format!("{} (TLS alert {alert:?})", of_alert(*alert)),
@@ -77,14 +78,13 @@ fn of_certificate(error: &CertificateError) -> String {
         }
         Expired | ExpiredContext { .. } => "has expired".into(),
         NotValidYet | NotValidYetContext { .. } => "is not valid yet; check the clocks of both ends".into(),
-        NotValidForName | NotValidForNameContext { .. } => format!("is for another host: {error}"),
-        InvalidPurpose | InvalidPurposeContext { .. } => format!("has the wrong extended key usage: {error}"),
-        // rustls does not name these two errors of its verifier.
-        Other(other) if format!("{other:?}").contains("UnsupportedCertVersion") => {
-            "is of X.509 version 1; issue it with an extension, such as extendedKeyUsage, to get version 3".into()
+        NotValidForName | NotValidForNameContext { .. } => {
+            format!("is for another host: {error}; the host must be a subject alternative name, not only the CN")
         }
-        Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
-            "is that of a CA (CA:TRUE); issue a separate certificate with it".into()
+        InvalidPurpose | InvalidPurposeContext { .. } => {
+            "has the wrong extended key usage; a client needs clientAuth and a server serverAuth, also in each \
+             intermediate certificate that has this extension"
+                .into()
         }
         Other(other) => format!("is refused: {other}"),
         other => format!("is not valid: {other}"),
@@ -119,6 +119,9 @@ fn of_incompatibility(why: &PeerIncompatible) -> &'static str {
         | Tls12NotOffered
         | Tls12NotOfferedOrEnabled => NO_VERSION,
         NoCipherSuitesInCommon => "the two ends have no cipher suite in common; see ssl.cipher.suites",
-        _ => "the two ends have no algorithm for keys or signatures in common",
+        _ => {
+            "the two ends have no algorithm for keys or signatures in common; keys of RSA and ECDSA P-256 work with \
+             all clients"
+        }
     }
 }

@@ -194,10 +194,7 @@ fn backend() -> Finding {
 }
 
 fn cpus() -> Finding {
-    match std::thread::available_parallelism() {
-        Ok(cpus) => finding("CPUs", Verdict::Good, format!("{cpus} usable; a broker runs one shard on each")),
-        Err(error) => finding("CPUs", Verdict::Warn, format!("unknown: {error}")),
-    }
+    finding("CPUs", Verdict::Good, format!("{} usable; a broker runs one shard on each", cpus_usable()))
 }
 
 async fn text(path: &str) -> String {

@@ -365,7 +365,7 @@ async fn serve(plan: Plan, output: Output) -> Result<ExitCode, Broken> {
     let signal = rt::shutdown_signal().await;
     notify(rt::Service::Stopping);
     tracing::info!(?signal, "stopping; a second signal ends the process at once");
-    match race(broker.down(), second_signal()).await {
+    match race(broker.down(), second_signal(signal)).await {
         Some(()) => {
             tracing::info!("stopped");
             Ok(ExitCode::SUCCESS)
@@ -386,7 +386,7 @@ fn notify(service: rt::Service) {
 /// Returns the number of CPUs that this process may use at the same time, given its affinity and
 /// the quota of its cgroup.
 pub(crate) fn cpus_usable() -> u64 {
-    std::thread::available_parallelism().map_or(1, |cpus| cpus.get() as u64)
+    rt::cgroup::cpus() as u64
 }
 
 /// Returns the number of CPUs on which this process may run, whatever its quota is.
@@ -413,12 +413,13 @@ fn warn_of_memory(plan: &MemoryPlan, available: Option<u64>) {
 
 /// Waits for a signal that is not a duplicate of the first one. Duplicates are common: `timeout`
 /// sends a signal to its child and then to the child's process group, and Ctrl-C reaches a broker
-/// both from the terminal and from a parent process that forwards it.
-async fn second_signal() -> rt::Signal {
-    let first = rt::now();
+/// both from the terminal and from a parent process that forwards it. SIGHUP counts neither as
+/// the first nor as the second one, because a closed terminal does not ask for haste.
+async fn second_signal(begun_by: rt::Signal) -> rt::Signal {
+    let mut first = (begun_by != rt::Signal::Hangup).then(rt::now);
     loop {
         let signal = rt::shutdown_signal().await;
-        if rt::now() - first >= ECHO {
+        if signal != rt::Signal::Hangup && first.get_or_insert_with(rt::now).elapsed() >= ECHO {
             return signal;
         }
     }
@@ -501,13 +502,18 @@ mod tests {
             let send = || kill_process(getpid(), Signal::TERM).unwrap();
             send();
             assert_eq!(rt::shutdown_signal().await, rt::Signal::Terminate);
-            let mut second = std::pin::pin!(second_signal());
+            let mut second = std::pin::pin!(second_signal(rt::Signal::Terminate));
             assert!(rt::timeout(Duration::ZERO, second.as_mut()).await.is_err());
             send();
             assert!(rt::timeout(ECHO / 2, second.as_mut()).await.is_err(), "it is the first one again");
             rt::sleep(ECHO).await;
             send();
             assert_eq!(second.await, rt::Signal::Terminate);
+
+            let mut after_hangup = std::pin::pin!(second_signal(rt::Signal::Hangup));
+            assert!(rt::timeout(ECHO, after_hangup.as_mut()).await.is_err());
+            send();
+            assert!(rt::timeout(ECHO / 2, after_hangup).await.is_err(), "it is the first one that counts");
             Ok(())
         });
         assert_eq!(outcome, Ok(()));

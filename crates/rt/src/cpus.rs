@@ -32,7 +32,7 @@ pub async fn usable_cpus() -> usize {
     match Shard::with(|shard| shard.is_simulated().then(|| shard.hub.shards())) {
         Some(shards) => shards.into(),
         // A shard may be bound to one CPU. The threads of the pool are not.
-        None => run_blocking(|| std::thread::available_parallelism().map_or(1, usize::from)).await,
+        None => run_blocking(crate::cgroup::cpus).await,
     }
 }
 

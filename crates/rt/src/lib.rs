@@ -40,6 +40,7 @@
 //! - [`dma`], `chunk`, `parts`, [`file`], [`fs`], `disk_queue`, `space`, `blocking`: I/O buffers,
 //!   shared buffers, lists of buffers, files, directories, the queue for disk access, the limit of
 //!   disk space, and the thread pool.
+//! - [`cgroup`]: the memory and the CPUs that the kernel allows.
 //! - [`allocator`]: the return of free heap memory to the operating system.
 //! - [`net`]: listeners and connections, with or without TLS.
 //! - [`stats`], `log_limit`, [`fatal`]: metrics, a limit for repeated log lines, and errors that
@@ -50,6 +51,7 @@
 pub mod allocator;
 pub mod backend;
 mod blocking;
+pub mod cgroup;
 mod chunk;
 pub mod config;
 pub mod cpus;

@@ -42,8 +42,7 @@ pub(crate) struct Cpus {
 
 impl Cpus {
     pub(crate) fn of_process() -> Cpus {
-        // This respects the CPU affinity and the quotas of cgroup v1 and v2.
-        let usable = std::thread::available_parallelism().map_or(1, usize::from);
+        let usable = crate::cgroup::cpus();
         let set = rustix::thread::sched_getaffinity(None).ok();
         let ids = match &set {
             Some(set) => (0..CpuSet::MAX_CPU).filter(|cpu| set.is_set(*cpu)).collect(),

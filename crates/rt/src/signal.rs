@@ -1,16 +1,26 @@
-//! SIGTERM and SIGINT as a future.
+//! The signals of the process.
+//!
+//! SIGTERM, SIGINT and SIGHUP request a shutdown, which a task awaits. The signals in `HARMLESS`
+//! have no effect. The runtime of Rust ignores SIGPIPE. All others keep their default action.
 
 use crate::driver::Driver;
 use crate::shard::Shard;
 use compio::driver::op::{Interest, PollOnce};
+use libc::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGXFSZ, c_int};
 use rustix::event::{EventfdFlags, eventfd};
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-const SIGINT: i32 = 2;
-const SIGTERM: i32 = 15;
+/// Signals that would end the process at once, although their senders do not ask for that.
+/// Operators send SIGQUIT to a JVM for a dump of its threads, and tools that rotate logs send
+/// SIGUSR1 or SIGUSR2. The write that causes SIGXFSZ also fails with an error that names the cause.
+const HARMLESS: [c_int; 4] = [SIGQUIT, SIGUSR1, SIGUSR2, SIGXFSZ];
+
+/// The signals that request a shutdown. If several have arrived, the first of them is reported.
+const REQUESTS: [(c_int, Signal); 3] =
+    [(SIGTERM, Signal::Terminate), (SIGINT, Signal::Interrupt), (SIGHUP, Signal::Hangup)];
 
 /// The signal that requested the shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,10 +29,12 @@ pub enum Signal {
     Interrupt,
     /// SIGTERM, sent by service managers.
     Terminate,
+    /// SIGHUP, sent when the terminal is closed.
+    Hangup,
 }
 
-/// The eventfd to which the signal handlers write, and the number of signals received: SIGINT in
-/// the low half, SIGTERM in the high half.
+/// The eventfd to which the signal handlers write, and the signals received, as one bit for each
+/// number.
 struct Signals {
     fd: OwnedFd,
     arrived: AtomicU64,
@@ -30,8 +42,8 @@ struct Signals {
 
 static SIGNALS: OnceLock<Arc<Signals>> = OnceLock::new();
 
-/// Installs handlers for SIGTERM and SIGINT in this process. May be called on any thread. From then
-/// on, these signals no longer end the process but are kept for [`shutdown_signal`].
+/// Installs handlers for signals in this process. May be called on any thread. From then on, a
+/// [`Signal`] does not end the process but is kept for [`shutdown_signal`].
 ///
 /// # Errors
 /// Returns the error of the operating system.
@@ -44,7 +56,7 @@ pub fn catch_shutdown_signals() -> std::io::Result<()> {
     Ok(())
 }
 
-/// Waits for the next SIGTERM or SIGINT that was not returned before. Installs the signal handlers
+/// Waits for the next [`Signal`] that was not returned before. Installs the signal handlers
 /// if [`catch_shutdown_signals`] was not called. Only one task may wait at a time. In simulation,
 /// this future never completes.
 ///
@@ -61,8 +73,8 @@ pub async fn shutdown_signal() -> Signal {
 async fn wait(signals: &Arc<Signals>, driver: &Rc<Driver>) -> Signal {
     loop {
         let arrived = signals.arrived.swap(0, Ordering::SeqCst);
-        if arrived != 0 {
-            return if arrived >> 32 != 0 { Signal::Terminate } else { Signal::Interrupt };
+        if let Some((_, signal)) = REQUESTS.into_iter().find(|(number, _)| arrived & (1 << number) != 0) {
+            return signal;
         }
         _ = driver.submit(PollOnce::new(driver.hold(Fd(signals.clone())), Interest::Readable)).await;
         let mut count = [0u8; 8];
@@ -75,20 +87,57 @@ async fn wait(signals: &Arc<Signals>, driver: &Rc<Driver>) -> Signal {
 fn install() -> std::io::Result<Arc<Signals>> {
     let fd = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
     let signals = Arc::new(Signals { fd, arrived: AtomicU64::new(0) });
-    for (signal, one) in [(SIGINT, 1u64), (SIGTERM, 1 << 32)] {
+    for (signal, _) in REQUESTS {
+        // `nohup` asks in this way that the process outlives its terminal.
+        if signal == SIGHUP && is_ignored(signal)? {
+            continue;
+        }
         let signals = signals.clone();
         let handler = move || {
-            signals.arrived.fetch_add(one, Ordering::SeqCst);
+            signals.arrived.fetch_or(1 << signal, Ordering::SeqCst);
             _ = rustix::io::write(&signals.fd, &1u64.to_ne_bytes());
         };
-        // SAFETY: the handler performs only an atomic addition and a write(2), which are both
+        // SAFETY: the handler performs only an atomic operation and a write(2), which are both
         // async-signal-safe. It does not allocate, lock or panic.
         #[allow(unsafe_code, reason = "see SAFETY")]
         unsafe {
             signal_hook_registry::register(signal, handler)?;
         }
+        unblock(signal)?;
+    }
+    for signal in HARMLESS {
+        // SAFETY: the handler does nothing.
+        #[allow(unsafe_code, reason = "see SAFETY")]
+        unsafe {
+            signal_hook_registry::register(signal, || ())?;
+        }
     }
     Ok(signals)
+}
+
+fn is_ignored(signal: c_int) -> std::io::Result<bool> {
+    // SAFETY: all fields of `sigaction` are valid as zeros. Without a new action, the call only
+    // writes the current one to `action`, which outlives it.
+    #[allow(unsafe_code, reason = "see SAFETY")]
+    let (result, action) = unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        (libc::sigaction(signal, std::ptr::null(), &mut action), action)
+    };
+    if result == 0 { Ok(action.sa_sigaction == libc::SIG_IGN) } else { Err(std::io::Error::last_os_error()) }
+}
+
+/// Lets the calling thread receive `signal`. A process inherits the blocked signals of its parent.
+fn unblock(signal: c_int) -> std::io::Result<()> {
+    // SAFETY: `sigset_t` is an array of integers, so zeros are valid. The calls access only `set`,
+    // which outlives them.
+    #[allow(unsafe_code, reason = "see SAFETY")]
+    let error = unsafe {
+        let mut set: libc::sigset_t = std::mem::zeroed();
+        libc::sigemptyset(&mut set);
+        libc::sigaddset(&mut set, signal);
+        libc::pthread_sigmask(libc::SIG_UNBLOCK, &set, std::ptr::null_mut())
+    };
+    if error == 0 { Ok(()) } else { Err(std::io::Error::from_raw_os_error(error)) }
 }
 
 /// Keeps the eventfd open while an operation uses it.

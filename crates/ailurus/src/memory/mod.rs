@@ -6,8 +6,6 @@
 
 pub(crate) mod plan;
 
-use std::path::Path;
-
 use ailurus_settings::{BrokerSettings, Layer};
 
 use plan::{Chosen, JOURNAL_COMMITS, TooLittle, partition_bytes, requests_part};
@@ -41,9 +39,7 @@ const UNKNOWN_LIMIT: u64 = 1 << 30;
 /// is the memory of the machine, or the smallest limit of the cgroups that contain the process.
 /// Returns `None` if it cannot be determined.
 pub(crate) fn available() -> Option<u64> {
-    let groups = read("/proc/self/cgroup".as_ref());
-    let limits = limit_files(&groups).into_iter().map(|file| read(file.as_ref()));
-    smallest(&read("/proc/meminfo".as_ref()), limits)
+    ailurus_rt::cgroup::memory_bytes()
 }
 
 /// Returns the default of `memory.bytes`.
@@ -159,65 +155,9 @@ fn telemetry_part(settings: &BrokerSettings, limit: u64) -> Option<u64> {
     config.telemetry_enable.then(|| kept.saturating_mul(TELEMETRY_COPIES))
 }
 
-/// Returns the paths of the files with the memory limits of the groups in `/proc/self/cgroup` and
-/// of their parent groups. In a container, the path in that file is that of the host, while the
-/// container's own group is at the root of the visible hierarchy.
-fn limit_files(groups: &str) -> Vec<String> {
-    let mut files = Vec::new();
-    for line in groups.lines() {
-        let mut fields = line.splitn(3, ':').skip(1);
-        let (Some(controllers), Some(path)) = (fields.next(), fields.next()) else { continue };
-        let (root, name) = match controllers {
-            "" => ("/sys/fs/cgroup", "memory.max"),
-            _ if controllers.split(',').any(|one| one == "memory") => {
-                ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
-            }
-            _ => continue,
-        };
-        for above in Path::new(path).ancestors() {
-            let above = above.to_string_lossy();
-            files.push(format!("{root}{}/{name}", above.trim_end_matches('/')));
-        }
-    }
-    files
-}
-
-fn smallest(meminfo: &str, limits: impl Iterator<Item = String>) -> Option<u64> {
-    let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"));
-    let total = total.and_then(|rest| rest.split_whitespace().next()?.parse::<u64>().ok()).map(|kib| kib << 10);
-    // "max" means that there is no limit. It is not a number and is skipped.
-    limits.filter_map(|text| text.trim().parse().ok()).chain(total).min()
-}
-
-fn read(path: &Path) -> String {
-    #[allow(clippy::disallowed_methods, reason = "a look at /proc and /sys, before there is a reactor")]
-    let bytes = std::fs::read(path).unwrap_or_default();
-    String::from_utf8_lossy(&bytes).into_owned()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_smallest_limit_applies() {
-        let total = "MemTotal:       16777216 kB\nMemFree: 1 kB\n";
-        let smallest = |limits: &[&str]| smallest(total, limits.iter().map(|text| (*text).to_owned()));
-        assert_eq!(smallest(&[]), Some(16 << 30));
-        assert_eq!(smallest(&["max\n", "536870912\n", ""]), Some(512 << 20));
-        // cgroups version 1 reports this number if there is no limit.
-        assert_eq!(smallest(&["9223372036854771712\n"]), Some(16 << 30));
-        assert_eq!(super::smallest("", std::iter::empty()), None);
-    }
-
-    #[test]
-    fn limits_of_parent_groups_apply_too() {
-        let two = ["/sys/fs/cgroup/system.slice/a.service/memory.max", "/sys/fs/cgroup/system.slice/memory.max"];
-        assert_eq!(limit_files("0::/system.slice/a.service\n"), [&two[..], &["/sys/fs/cgroup/memory.max"]].concat());
-        assert_eq!(limit_files("0::/\n"), ["/sys/fs/cgroup/memory.max"]);
-        let one = ["/sys/fs/cgroup/memory/a/memory.limit_in_bytes", "/sys/fs/cgroup/memory/memory.limit_in_bytes"];
-        assert_eq!(limit_files("5:cpu,cpuacct:/a\n4:memory:/a\n"), one);
-    }
 
     #[test]
     fn every_division_is_within_the_bounds_of_the_settings() {

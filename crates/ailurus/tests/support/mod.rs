@@ -41,8 +41,14 @@ impl Broker {
 
     /// Like [`Broker::start`], with a limit of open files.
     pub(crate) fn with_files(files: u32, dir: &Path, more: &[&str]) -> Broker {
-        let mut command = Command::new("sh");
-        command.args(["-c", &format!("ulimit -n {files} && exec \"$@\""), "sh", BINARY]);
+        Broker::of(&mut Broker::through(&["sh", "-c", &format!("ulimit -n {files} && exec \"$@\""), "sh"], dir, more))
+    }
+
+    /// Returns the command that starts a broker through `launcher`, a program that executes the
+    /// rest of its arguments.
+    pub(crate) fn through(launcher: &[&str], dir: &Path, more: &[&str]) -> Command {
+        let mut command = Command::new(launcher[0]);
+        command.args(&launcher[1..]).arg(BINARY);
         let start = start_command("64MiB", dir);
         command.args(start.get_args()).args(more);
         for (name, value) in start.get_envs() {
@@ -51,7 +57,7 @@ impl Broker {
                 None => command.env_remove(name),
             };
         }
-        Broker::of(&mut command)
+        command
     }
 
     /// Like [`Broker::start`], with the log written to `file` according to `filter`.
@@ -95,7 +101,8 @@ impl Broker {
         Broker { child: command.stdout(Stdio::piped()).spawn().unwrap(), banner: Value::Null }
     }
 
-    fn of(command: &mut Command) -> Broker {
+    /// Runs the command of a broker, and waits until it is ready.
+    pub(crate) fn of(command: &mut Command) -> Broker {
         Broker::spawn(command).ready()
     }
 

@@ -85,7 +85,7 @@ Version: {version}
 Architecture: {architecture}
 Maintainer: The Ailurus authors <ailurus@localhost>
 Installed-Size: {size_kib}
-Depends: {libc}adduser
+Depends: {libc}adduser, ca-certificates
 Section: database
 Priority: optional
 Description: event-streaming broker that speaks the Kafka protocol
@@ -160,6 +160,14 @@ mod tests {
             .expect("the file as it is installed, uncommented");
         settings.check().expect("the examples agree with each other");
         assert!(text.iter().filter(|line| line.contains(" = ")).count() > 8, "the examples were not found");
+    }
+
+    #[test]
+    fn the_package_and_the_image_can_verify_servers_of_the_web() {
+        let control = control("1", "amd64", b"");
+        assert!(control.lines().any(|line| line.starts_with("Depends:") && line.contains("ca-certificates")));
+        let last_stage = include_str!("../../packaging/Containerfile").rsplit("\nFROM ").next().unwrap_or_default();
+        assert!(last_stage.lines().any(|line| line.contains("apt-get install") && line.contains("ca-certificates")));
     }
 
     #[test]

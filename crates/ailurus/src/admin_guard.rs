@@ -4,7 +4,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use ailurus_admin::{Admission, Anonymous, Credentials, Guard, Protection, Visit};
+use ailurus_admin::{Admission, Anonymous, Credentials, Guard, Protection, Unanswered, Visit};
 use ailurus_kafka::KafkaShard;
 use ailurus_kafka::sasl::verify;
 use ailurus_rt::{Outside, Sharded};
@@ -36,16 +36,21 @@ pub(crate) fn guard(kafka: Sharded<KafkaShard>) -> Guard {
     let outside = Outside::get();
     Box::new(move |visit| {
         let visit = Arc::new(visit);
-        ask_first(outside.clone(), kafka, async move |shard: Rc<KafkaShard>| admit(&shard, &visit).await)
+        let asked = ask_first(outside.clone(), kafka, async move |shard: Rc<KafkaShard>| admit(&shard, &visit).await);
+        Box::pin(async { asked.await? })
     })
 }
 
-async fn admit(shard: &KafkaShard, visit: &Visit) -> Admission {
+async fn admit(shard: &KafkaShard, visit: &Visit) -> Result<Admission, Unanswered> {
     let (principal, verdict) = match &visit.credentials {
         Credentials::None if visit.may_be_anonymous => (Principal::ANONYMOUS, Verdict::Allowed),
         Credentials::None => (Principal::ANONYMOUS, Verdict::Denied),
         _ => {
-            let Some(principal) = authenticate(shard, visit).await else { return Admission::Unauthenticated };
+            let principal = match authenticate(shard, visit).await {
+                Ok(principal) => principal,
+                Err(failure @ Failure::NoKeys) => return Err(Unanswered(failure.to_string())),
+                Err(_) => return Ok(Admission::Unauthenticated),
+            };
             let verdict =
                 authorize(shard, Caller { principal: principal.as_str(), host: visit.address.to_canonical() });
             (principal, verdict)
@@ -53,14 +58,14 @@ async fn admit(shard: &KafkaShard, visit: &Visit) -> Admission {
     };
     let action = Action::Authorization(Operation::Describe, ResourceType::Cluster, CLUSTER_NAME, verdict);
     record(shard, visit, &principal, action);
-    match verdict {
+    Ok(match verdict {
         Verdict::Allowed | Verdict::WouldDeny => Admission::Granted,
         Verdict::Denied if principal.is_anonymous() => Admission::Unauthenticated,
         Verdict::Denied => Admission::Forbidden,
-    }
+    })
 }
 
-async fn authenticate(shard: &KafkaShard, visit: &Visit) -> Option<Principal> {
+async fn authenticate(shard: &KafkaShard, visit: &Visit) -> Result<Principal, Failure> {
     let (mechanism, claimed, outcome) = match &visit.credentials {
         Credentials::Basic(user, password) => {
             let checked = verify::stored_password(shard, visit.address, user, password).await;
@@ -79,7 +84,7 @@ async fn authenticate(shard: &KafkaShard, visit: &Visit) -> Option<Principal> {
     let failure = outcome.as_ref().err().map(ToString::to_string);
     let action = Action::Authentication { mechanism, user, failure: failure.as_deref() };
     record(shard, visit, outcome.as_ref().unwrap_or(&Principal::ANONYMOUS), action);
-    outcome.ok()
+    outcome
 }
 
 fn authorize(shard: &KafkaShard, caller: Caller<'_>) -> Verdict {

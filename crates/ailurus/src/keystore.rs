@@ -4,9 +4,10 @@
 use std::path::Path;
 
 use ailurus_client::error::plain;
+use ailurus_kafka::ClientListener;
 use ailurus_rt as rt;
 use ailurus_security::tls::{self, ClientAuth, Context, Identity, MappingRules, Peers, Pem, ServerOptions};
-use ailurus_settings::{BrokerConfig, Secret};
+use ailurus_settings::{BrokerConfig, BrokerSettings, Secret};
 
 /// The place of a PEM text, with the setting that names it.
 #[derive(Clone)]
@@ -71,7 +72,10 @@ impl Texts {
     pub(crate) fn context(&self, options: &ServerOptions) -> Result<Context, tls::Error> {
         let identity = Identity::parse(&self.chain, &self.key)?;
         let trusted = self.trusted.as_ref().map(tls::certificates).transpose()?;
-        Context::new(options, &identity, &trusted.unwrap_or_default(), rt::unix_ms)
+        let mut context = Context::new(options, &identity, &trusted.unwrap_or_default(), rt::unix_ms)?;
+        let left_out = self.trusted.iter().chain([&self.chain]).filter_map(Pem::left_out);
+        context.warnings.extend(left_out.map(|reason| reason.to_string()));
+        Ok(context)
     }
 }
 
@@ -93,6 +97,24 @@ impl Place {
             },
         }
     }
+}
+
+/// Returns the settings of a listener's TLS. As in Kafka (KIP-684), a listener with SASL asks for
+/// certificates only if `ssl.client.auth` has the listener's prefix.
+pub(crate) fn tls_settings(settings: &BrokerSettings, listener: &ClientListener) -> BrokerConfig {
+    let (mut config, name) = (listener.config.clone(), &listener.name);
+    if listener.protocol.has_sasl() && settings.listener_value(name, "ssl.client.auth").is_none() {
+        let auth = std::mem::replace(&mut config.ssl_client_auth, "none".to_owned());
+        if !auth.eq_ignore_ascii_case("none") {
+            tracing::warn!(
+                "listener {name} does NOT ask clients for certificates: as in Kafka, ssl.client.auth={auth} applies \
+                 to SSL, but not to SASL_SSL. To ask for them, set listener.name.{}.ssl.client.auth={auth}; to \
+                 silence this warning, set it to none",
+                name.to_ascii_lowercase()
+            );
+        }
+    }
+    config
 }
 
 /// Returns the options of a listener whose clients connect to `hosts`.

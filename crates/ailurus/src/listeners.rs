@@ -14,6 +14,7 @@ use crate::addresses::{
 use crate::banner::Mode;
 use crate::broken::{Broken, cannot_listen};
 use crate::certificates::Certificates;
+use crate::keystore::tls_settings;
 
 /// Binds all listeners, which accept no connections yet. Together they will have at most
 /// `connections_max` connections.
@@ -32,7 +33,8 @@ pub(crate) async fn open(
         let sockets = bind_sockets(&config, &setting.endpoint, count).await?;
         let advertised = advertised(setting, mode, &sockets)?;
         if listener.protocol.has_tls() {
-            let tls = certificates.open(&listener.name, &listener.config, &[&advertised[0].host]).await;
+            let tls =
+                certificates.open(&listener.name, &tls_settings(settings, &listener), &[&advertised[0].host]).await;
             listener.tls = Some(tls.map_err(Broken::settings)?);
         }
         let sockets = sockets.into_iter().map(|socket| socket.at_most(connections_max)).collect();

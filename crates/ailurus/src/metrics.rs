@@ -126,9 +126,9 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, cer
             ("audit", audit_metrics::source(kafka)),
             ("kafka", Box::new(move || gather(faces.clone(), kafka, async |part| ask_face(&part), face_families))),
         ],
-        health: probes::serving(cluster),
+        health: probes::serving(cluster, kafka),
         liveness: probes::liveness(cluster),
-        restart: probes::restart(cluster),
+        restart: probes::restart(cluster, kafka),
         guard: admin_guard::guard(kafka),
     }
 }

@@ -2,10 +2,12 @@
 
 use std::rc::Rc;
 
-use ailurus_admin::{Health, Probe, Unanswered, Verdict};
+use ailurus_admin::{Gather, Health, Probe, Unanswered, Verdict};
 use ailurus_cluster::health::Finding;
 use ailurus_cluster::status::Presence;
 use ailurus_cluster::{Cluster, survey};
+use ailurus_kafka::KafkaShard;
+use ailurus_kafka::sasl::verify::listener_without_keys;
 use ailurus_rt::{Outside, Sharded};
 use serde_json::{Value, json};
 
@@ -17,26 +19,41 @@ pub(crate) fn liveness(cluster: Sharded<Cluster>) -> Health {
     Box::new(move || gather(outside.clone(), cluster, async |_| (), |answers| answers.len() as u16))
 }
 
-/// Like [`liveness`], but the probe fails once the broker stops. It does not depend on other
-/// brokers, because their failure must not take this one out of service.
-pub(crate) fn serving(cluster: Sharded<Cluster>) -> Health {
+/// Like [`liveness`], but the probe also fails while the broker turns clients away: it stops,
+/// reaches no majority, or cannot verify tokens. The failure of a minority of the brokers does not
+/// take this one out of service.
+pub(crate) fn serving(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> Health {
     let outside = Outside::get();
-    let stops = async |local: Rc<Cluster>| {
-        local.broker_status(local.node()).is_some_and(|status| status.presence == Presence::Stopping)
+    let ask = async |local: Rc<Cluster>| match local.broker_status(local.node()) {
+        Some(status) if status.presence == Presence::Stopping => Err(stopping()),
+        _ if local.is_cut_off() => Err(Unanswered("the broker reaches no majority of the brokers".to_owned())),
+        _ => Ok(()),
     };
     Box::new(move || {
-        let shards = gather(outside.clone(), cluster, stops, |all| (!all.contains(&true)).then_some(all.len() as u16));
-        Box::pin(async { shards.await?.ok_or_else(stopping) })
+        let shards = gather(outside.clone(), cluster, ask, |all| all.into_iter().collect::<Result<Vec<()>, _>>());
+        let keys = missing_keys(outside.clone(), kafka);
+        Box::pin(async {
+            let shards = shards.await??.len() as u16;
+            keys.await?.map_or(Ok(shards), |what| Err(Unanswered(what)))
+        })
     })
 }
 
-/// Returns the probe that succeeds unless a later restart would interrupt less than one now.
-pub(crate) fn restart(cluster: Sharded<Cluster>) -> Probe {
+/// Returns the probe that succeeds unless a later restart would interrupt less than one now. It
+/// also fails while this broker cannot verify tokens, so that a rolling restart does not continue.
+pub(crate) fn restart(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> Probe {
     let outside = Outside::get();
     let ask = async |local: Rc<Cluster>| survey::health(&local).await.map(|health| health.against_restart());
     Box::new(move || {
-        let findings = ask_first(outside.clone(), cluster, ask);
-        Box::pin(async { Ok(verdict(&findings.await?.map_err(|_| stopping())?)) })
+        let (findings, keys) = (ask_first(outside.clone(), cluster, ask), missing_keys(outside.clone(), kafka));
+        Box::pin(async { Ok(verdict(&findings.await?.map_err(|_| stopping())?, keys.await?)) })
+    })
+}
+
+/// Returns a sentence about a listener that cannot verify tokens, if there is one.
+fn missing_keys(outside: Outside, kafka: Sharded<KafkaShard>) -> Gather<Option<String>> {
+    ask_first(outside, kafka, async |shard: Rc<KafkaShard>| {
+        listener_without_keys(&shard).map(|name| format!("listener {name} has no keys to verify tokens with"))
     })
 }
 
@@ -45,7 +62,7 @@ pub(crate) fn stopping() -> Unanswered {
     Unanswered("the broker is stopping".to_owned())
 }
 
-fn verdict(findings: &[Finding]) -> Verdict {
+fn verdict(findings: &[Finding], missing_keys: Option<String>) -> Verdict {
     let value = |Finding { diagnosis, count, partitions, .. }: &Finding| {
         json!({
             "what": diagnosis.what, "why": diagnosis.why, "next": diagnosis.next, "count": count, "partitions": partitions,
@@ -54,7 +71,13 @@ fn verdict(findings: &[Finding]) -> Verdict {
     let list = |is_problem| -> Vec<Value> {
         findings.iter().filter(|finding| finding.diagnosis.is_problem == is_problem).map(value).collect()
     };
-    let (against, unavoidable) = (list(true), list(false));
+    let (mut against, unavoidable) = (list(true), list(false));
+    against.extend(missing_keys.map(|what| {
+        let why = "no usable key was loaded from sasl.oauthbearer.jwks.endpoint.url; other brokers would have none \
+                   after a restart either";
+        let next = "find the reason in this broker's log, and wait until the keys are loaded";
+        json!({ "what": what, "why": why, "next": next, "count": 0, "partitions": [] })
+    }));
     let is_ok = against.is_empty();
     let json = json!({ "status": if is_ok { "ok" } else { "wait" }, "against": against, "unavoidable": unavoidable });
     Verdict { is_ok, json: format!("{json}\n") }

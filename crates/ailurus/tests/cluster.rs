@@ -90,10 +90,15 @@ fn an_operator_moves_a_leader_and_restarts_a_broker() {
     let counts = |broker: &Broker| broker.get("/metrics").contains("underreplicatedpartitions 1");
     until("only the leader counts the partition", || counts(&one) != counts(&two));
 
-    let _three = site.start([3]);
+    let three = site.start([3]);
     until_page(&one, "/safe-to-restart", "200 OK");
     one.out(&words("topic create pair -r 2"));
     until_health(&one, "note: one failure stops writes in 1 partition: pair:0");
+
+    assert!(one.get("/healthz").starts_with("HTTP/1.1 200"));
+    drop((two, three));
+    until("the last broker is not ready", || one.get("/healthz").contains("reaches no majority"));
+    assert!(one.get("/healthz").starts_with("HTTP/1.1 503") && one.get("/livez").starts_with("HTTP/1.1 200"));
 }
 
 #[test]

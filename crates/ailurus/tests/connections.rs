@@ -4,6 +4,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests look at the broker from outside")]
 
 mod admin_access;
+mod listener_rules;
 mod support;
 
 use std::io::{Read, Write};

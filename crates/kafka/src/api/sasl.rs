@@ -12,6 +12,10 @@ use ailurus_wire::{ErrorCode, Str};
 use crate::request::Request;
 use crate::sasl::exchange;
 
+/// After a closed connection, the command line sends this mechanism to learn whether the listener
+/// requires SASL. Such a client does not use SASL.
+const PROBE: &str = "NONE";
+
 pub(crate) async fn sasl_handshake(request: &mut Request, body: SaslHandshakeRequest) -> SaslHandshakeResponse {
     let reason = if !request.origin().has_sasl() {
         "the client uses SASL, and this listener does not"
@@ -20,7 +24,9 @@ pub(crate) async fn sasl_handshake(request: &mut Request, body: SaslHandshakeReq
     } else {
         return exchange::handshake(request.shard(), request.origin(), &body.mechanism).await;
     };
-    request.log_refusal(reason);
+    if &*body.mechanism != PROBE {
+        request.log_refusal(reason);
+    }
     SaslHandshakeResponse { error_code: ErrorCode::IllegalSaslState, mechanisms: Vec::new() }
 }
 

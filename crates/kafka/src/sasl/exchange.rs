@@ -51,8 +51,29 @@ pub(crate) async fn handshake(shard: &KafkaShard, origin: &Origin, mechanism: &s
 pub(crate) async fn step(shard: &KafkaShard, origin: &Origin, message: &[u8]) -> SaslAuthenticateResponse {
     match try_step(shard, origin, message).await {
         Ok(response) => response,
-        Err(failure) => fail(shard, origin, failure).await.map_or_else(|| refusal(failure), challenge),
+        Err(failure) => refuse(shard, origin, failure).await,
     }
+}
+
+/// Like [`step`], for the first authentication of a connection. Returns `None` if the connection
+/// must be closed without an answer: clients try again after that, while any error is final.
+pub(super) async fn opening_step(
+    shard: &KafkaShard,
+    origin: &Origin,
+    message: &[u8],
+) -> Option<SaslAuthenticateResponse> {
+    match try_step(shard, origin, message).await {
+        Ok(response) => Some(response),
+        Err(Failure::NoKeys) => {
+            fail(shard, origin, Failure::NoKeys).await;
+            None
+        }
+        Err(failure) => Some(refuse(shard, origin, failure).await),
+    }
+}
+
+async fn refuse(shard: &KafkaShard, origin: &Origin, failure: Failure) -> SaslAuthenticateResponse {
+    fail(shard, origin, failure).await.map_or_else(|| refusal(failure), challenge)
 }
 
 async fn try_step(shard: &KafkaShard, origin: &Origin, message: &[u8]) -> Result<SaslAuthenticateResponse, Failure> {

@@ -18,8 +18,8 @@ const DEMAND_INTERVAL_MIN: Duration = Duration::from_secs(5);
 
 /// The keys of one listener on one shard.
 pub(super) struct Keys {
-    /// Empty until the first load has succeeded.
-    set: RefCell<Arc<KeySet>>,
+    /// `None` until the first load has succeeded.
+    set: RefCell<Option<Arc<KeySet>>>,
     /// The number of loads that have ended, with or without success.
     pub(super) loads: Watch<u64>,
     /// On [`LOADER`]: whether a load is due or running.
@@ -38,13 +38,13 @@ impl Keys {
         }
     }
 
-    pub(super) fn set(&self) -> Arc<KeySet> {
+    pub(super) fn set(&self) -> Option<Arc<KeySet>> {
         self.set.borrow().clone()
     }
 
     /// Records the end of a load. After a failure, the earlier keys stay in use.
     pub(super) fn on_loaded(&self, set: Option<Arc<KeySet>>) {
-        if let Some(set) = set {
+        if set.is_some() {
             self.set.replace(set);
         }
         self.loads.set(self.loads.get() + 1);

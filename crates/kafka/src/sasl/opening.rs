@@ -105,7 +105,8 @@ impl Opening<'_> {
             }
             Some(ApiKey::SaslAuthenticate) => {
                 let body = SaslAuthenticateRequest::decode(&mut frame, version)?;
-                encode_response(id, version, &exchange::step(shard, origin, &body.auth_bytes).await)?
+                let response = exchange::opening_step(shard, origin, &body.auth_bytes).await;
+                encode_response(id, version, &response.ok_or(End::Closed)?)?
             }
             _ if header.api() == Some(ApiKey::ApiVersions) => {
                 encode_response(id, 0, &api_versions::unsupported_version(shard))?
@@ -116,7 +117,7 @@ impl Opening<'_> {
 
     /// Answers a bare message. This form cannot carry an error, so a failure closes the connection.
     async fn answer_raw(&self, message: Bytes) -> Result<Vec<Bytes>, End> {
-        let response = exchange::step(self.shard, self.origin, &message).await;
+        let response = exchange::opening_step(self.shard, self.origin, &message).await.ok_or(End::Closed)?;
         if response.error_code != ErrorCode::None {
             return Err(End::Closed);
         }

@@ -28,7 +28,7 @@ pub(crate) fn start(shard: &Rc<KafkaShard>, download: Download) {
 
 async fn keep_fresh(shard: Rc<KafkaShard>, listener: usize, issuer: Issuer, download: Download) {
     let is_loading = &shard.sasl().keys(listener).is_loading;
-    let mut backoff = None;
+    let (mut backoff, mut is_empty) = (None, false);
     loop {
         is_loading.set(true);
         let loaded = load(&issuer.keys, download).await;
@@ -37,17 +37,24 @@ async fn keep_fresh(shard: Rc<KafkaShard>, listener: usize, issuer: Issuer, down
         let location = &issuer.keys;
         match (&loaded, backoff) {
             (Err(error), None) => tracing::warn!(%location, error, "cannot load the keys for tokens; trying again"),
-            (Ok(set), _) if set.count() == 0 => tracing::warn!(%location, "the key set has no usable key for tokens"),
-            (Ok(set), Some(_)) => tracing::info!(%location, keys = set.count(), "loaded the keys for tokens"),
+            (Ok(set), _) if set.count() == 0 && !is_empty => {
+                tracing::warn!(%location, "the key set has no usable key for tokens; trying again");
+            }
+            (Ok(set), _) if set.count() > 0 && (backoff.is_some() || is_empty) => {
+                tracing::info!(%location, keys = set.count(), "loaded the keys for tokens");
+            }
             _ => {}
         }
         let longer = backoff.map_or(issuer.backoff_first, |before| before * 2);
         backoff = loaded.is_err().then_some(longer.min(issuer.backoff_max));
         shard.sasl().count(listener, Counted::KeyLoad { succeeded: loaded.is_ok() });
+        // The broker is not ready without a key, so no token arrives that would cause a load.
+        is_empty = loaded.as_ref().is_ok_and(|set| set.count() == 0);
+        let interval = if is_empty { issuer.backoff_max.min(issuer.refresh_interval) } else { issuer.refresh_interval };
         let set = loaded.ok().map(Arc::new);
         let publish = move |shard: &Rc<KafkaShard>| shard.sasl().keys(listener).on_loaded(set.clone());
         shard.sharded().map(Lane::Kafka, publish).await;
-        let pause = backoff.unwrap_or(issuer.refresh_interval);
+        let pause = backoff.unwrap_or(interval);
         let _both_lead_to_a_load = rt::timeout(pause, is_loading.until(|is_demanded| is_demanded)).await;
     }
 }

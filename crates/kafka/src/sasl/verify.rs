@@ -55,12 +55,19 @@ pub async fn token(shard: &KafkaShard, token: &str) -> Result<Grant, Failure> {
     token_of_listener(shard, listener.ok_or(Failure::MechanismNotEnabled)?, token).await
 }
 
+/// Returns the name of the first listener with OAUTHBEARER that has no key to verify tokens with.
+pub fn listener_without_keys(shard: &KafkaShard) -> Option<String> {
+    let has_keys = |index| shard.sasl().keys(index).set().is_some_and(|set| set.count() > 0);
+    let mut with_tokens = shard.listeners().iter().filter(|it| shard.sasl().config(it.index).issuer.is_some());
+    with_tokens.find(|it| !has_keys(it.index)).map(|it| it.name.clone())
+}
+
 async fn token_of_listener(shard: &KafkaShard, listener: usize, token: &str) -> Result<Grant, Failure> {
     let rules = &shard.sasl().config(listener).issuer.as_ref().expect("the listener has OAUTHBEARER").rules;
     let keys = shard.sasl().keys(listener);
-    let verify = || rules.verify(token, &keys.set(), rt::unix_ms());
+    let verify = || rules.verify(token, &*keys.set().ok_or(Failure::NoKeys)?, rt::unix_ms());
     let (user, valid_for) = match verify() {
-        Err(Failure::UnknownKey) => {
+        Err(Failure::UnknownKey | Failure::NoKeys) => {
             let loads = keys.loads.get();
             let demand = move |loader: &Rc<KafkaShard>| loader.sasl().keys(listener).demand_load(rt::now());
             if shard.sharded().on(LOADER, Lane::Kafka, demand).await {

@@ -22,6 +22,7 @@ use bytes::Bytes;
 
 use super::share_member::{Member, shown};
 use super::{Broker, PORT, on_shards_with};
+use crate::sasl::verify::listener_without_keys;
 use crate::sasl::{Counted, refresh};
 
 const KEYS: &str = include_str!("../../../security/testdata/jwks.json");
@@ -317,6 +318,33 @@ fn an_unknown_key_causes_a_load_at_a_limited_rate() {
         publish(r#"{"keys":[]}"#).await;
         rt::sleep(Duration::from_secs(11)).await;
         assert_eq!(attempt(Login::token(TOKEN)).await, Err(FAILED));
+    });
+}
+
+#[test]
+fn a_broker_without_keys_lets_clients_try_again() {
+    on_shards_with(2, SETTINGS, |broker| async move {
+        let publish = async |keys: &str| rt::fs::write("/keys".as_ref(), keys.as_bytes()).await.unwrap();
+        let is_unready = || listener_without_keys(&broker.shards.local()).is_some();
+        refresh::start(&broker.shards.local(), |_| unreachable!("the keys are in a file"));
+        for version in [0, 1] {
+            let (mut wire, message) = (Wire::open().await, ClientExchange::start(&Login::token(TOKEN), [0; 24]).1);
+            assert_eq!(wire.handshake(version, "OAUTHBEARER").await, ErrorCode::None);
+            match version {
+                0 => assert_eq!(wire.call_raw(&message).await, None),
+                _ => assert_eq!(wire.call(2, &SaslAuthenticateRequest { auth_bytes: message.into() }).await, None),
+            }
+        }
+        assert!(is_unready());
+        assert!(attempt(plain("admin", "secret")).await.is_ok(), "passwords need no keys");
+
+        // No token arrives at a broker that is not ready, so it must load again by itself.
+        for (keys, stays_unready) in [(r#"{"keys":[]}"#, true), (KEYS, false), ("damaged", false)] {
+            publish(keys).await;
+            rt::sleep(Duration::from_secs(11)).await;
+            assert_eq!(is_unready(), stays_unready, "{keys}");
+        }
+        assert!(attempt(Login::token(TOKEN)).await.is_ok());
     });
 }
 

@@ -25,6 +25,9 @@ pub enum Failure {
     /// The token names a key that the broker does not have.
     #[error("the token is signed with an unknown key")]
     UnknownKey,
+    /// The token cannot be verified yet. It may be valid, so its client should try again.
+    #[error("no keys for tokens have been loaded from sasl.oauthbearer.jwks.endpoint.url yet")]
+    NoKeys,
     /// The token is invalid for another reason.
     #[error("{0}")]
     Token(&'static str),

@@ -136,7 +136,7 @@ settings! {
     ssl_truststore_certificates: Option<Secret> = "ssl.truststore.certificates" {}
     "Has no effect, because a PEM file has no password."
     ssl_truststore_password: Option<Secret> = "ssl.truststore.password" {}
-    "Whether clients of a listener with TLS are asked for a certificate. With `requested`, a client without one is `User:ANONYMOUS`."
+    "Whether clients of a listener with TLS are asked for a certificate. With `requested`, a client without one is `User:ANONYMOUS`. For a listener with `SASL_SSL`, only `listener.name.NAME.ssl.client.auth` applies."
     ssl_client_auth: String = "ssl.client.auth" { default: Some("none"), valid: OneOfAnyCase(&["none", "requested", "required"]), example: "required" }
     "Versions of TLS that clients may use. `TLSv1.2` and `TLSv1.3` are available."
     ssl_enabled_protocols: Vec<String> = "ssl.enabled.protocols" { default: Some("TLSv1.2,TLSv1.3"), example: "TLSv1.3" }

@@ -5,6 +5,8 @@
 
 use std::fmt::{self, Write};
 
+use ailurus_base::text::needs_escape;
+
 use crate::metric::{Family, Histogram, Kind, Number, Sample, merge};
 
 /// A text format for metrics.
@@ -108,12 +110,29 @@ fn write_sample(
     let labels = sample.labels.iter().map(|(name, value)| (&**name, value.as_str())).chain(bound.map(|b| ("le", b)));
     let mut separator = '{';
     for (label, value) in labels {
-        let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-        write!(out, "{separator}{label}=\"{value}\"")?;
+        write!(out, "{separator}{label}=\"")?;
+        write_label_value(out, value)?;
+        out.push('"');
         separator = ',';
     }
     let end = if separator == ',' { "}" } else { "" };
     writeln!(out, "{end} {number}")
+}
+
+/// Writes the value of a label. The formats have no escape for control characters other than the
+/// line feed, so such a character becomes a text like `\u{1b}` within the value.
+fn write_label_value(out: &mut String, value: &str) -> fmt::Result {
+    for (at, c) in value.char_indices() {
+        match c {
+            '\n' => out.push_str("\\n"),
+            '"' => out.push_str("\\\""),
+            // A name that contains such a text itself must not get the series of another name.
+            c if needs_escape(c) || value[at..].starts_with("\\u{") => write!(out, "\\{}", c.escape_unicode())?,
+            '\\' => out.push_str("\\\\"),
+            c => out.push(c),
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -173,6 +192,9 @@ process_cpu_seconds_total 1.25
         let family = Family::counter("x_total", "X").count(&[("topic", &"a\"b\\c\nd")], 1);
         let out = encode(vec![family], Format::Prometheus);
         assert!(out.contains(r#"x_total{topic="a\"b\\c\nd"} 1"#), "{out}");
+        let family = Family::counter("x_total", "X").count(&[("group", &"\r\u{202e}\\u{d}")], 1);
+        let out = encode(vec![family], Format::Prometheus);
+        assert!(out.contains(r#"x_total{group="\\u{d}\\u{202e}\\u{5c}u{d}"} 1"#), "{out}");
     }
 
     #[test]

@@ -9,9 +9,11 @@
 //!   cause hash collisions in production.
 //! - [`sync`]: waiting for a change on the same shard: [`sync::Notify`], [`sync::Watch`],
 //!   [`sync::oneshot`], [`sync::Semaphore`].
+//! - [`text`]: escapes for the texts of clients in terminals and logs.
 
 pub mod crc;
 pub mod hash;
 pub mod sync;
+pub mod text;
 
 pub use hash::{HashMap, HashSet};

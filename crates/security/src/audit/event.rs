@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::net::IpAddr;
 
+use ailurus_base::text::escaped_json;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -192,7 +193,12 @@ impl Fields<'_> {
         for part in [",\"", name, "\":"] {
             self.0.extend_from_slice(part.as_bytes());
         }
+        let start = self.0.len();
         serde_json::to_writer(&mut *self.0, value).expect("plain data is written to memory");
+        if let Ok(Cow::Owned(safe)) = str::from_utf8(&self.0[start..]).map(escaped_json) {
+            self.0.truncate(start);
+            self.0.extend_from_slice(safe.as_bytes());
+        }
         self
     }
 
@@ -208,7 +214,7 @@ impl Fields<'_> {
         if details.is_null() {
             return;
         }
-        let text = details.to_string();
+        let text = escaped_json(&details.to_string()).into_owned();
         match text.len() <= DETAILS_BYTES_MAX {
             true => self.value("details", details),
             false => self.value("details_cut", &text[..text.floor_char_boundary(DETAILS_BYTES_MAX)]),

@@ -106,14 +106,15 @@ fn varying_client_ids_do_not_hide_a_later_event_of_the_same_source() {
 
 #[test]
 fn texts_of_clients_are_escaped_and_cut() {
-    let (mut backlog, user) = (backlog(1 << 20), format!("\"}}\n{}", "é".repeat(10_000)));
+    let (mut backlog, user) = (backlog(1 << 20), format!("\"}}\n\u{9b}\u{2066}\u{7f}{}", "é".repeat(10_000)));
     let action = Action::Authentication { mechanism: "PLAIN", user: Some(&user), failure: Some("wrong password") };
     backlog.add(&event(&Principal::ANONYMOUS, action), at(0));
     let details = json!({ "value": "\"".repeat(100_000) });
     let change = Alteration { operation: "Alter", resource_type: "Topic", resource: "t".into(), details };
     backlog.add(&event(&Principal::ANONYMOUS, Action::Change(1, &change, Progress::Requested)), at(0)).unwrap();
     let batch = backlog.take(at(0)).unwrap();
-    assert!(batch.records.iter().all(|record| !record.json.contains(&b'\n')));
+    let is_safe = |json: &[u8]| !str::from_utf8(json).unwrap().contains(ailurus_base::text::needs_escape);
+    assert!(batch.records.iter().all(|record| is_safe(&record.json)));
     let records: Vec<_> = parsed(&batch).collect();
     assert_eq!((&records[0]["user"], &records[0]["principal"]), (&json!(user[..511]), &Value::Null));
     assert_eq!(records[1]["details_cut"].as_str().unwrap().len(), 16 << 10);

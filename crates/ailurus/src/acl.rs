@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use crate::consent::Consent;
 use crate::fault::Fault;
+use crate::names::remarks;
 use crate::report::Section;
 use crate::session::Session;
 
@@ -79,7 +80,8 @@ struct Rules {
 pub(crate) struct Add {
     #[command(flatten)]
     rules: Rules,
-    /// The operations of a producer: write on the topics and transactional ids.
+    /// The operations of a producer: write and create on the topics, and write on the
+    /// transactional ids.
     #[arg(long, requires = "topic")]
     producer: bool,
     /// The operations of a consumer: read on the topics and groups.
@@ -206,6 +208,12 @@ impl Rules {
 impl Add {
     async fn run(self, session: &Session) -> Result<(), Fault> {
         let acls = self.acls()?;
+        remarks::warn(
+            self.rules.principals().into_iter().filter_map(|(principal, _)| remarks::on_principal(principal)),
+        );
+        remarks::warn(
+            self.rules.resources.all().into_iter().filter_map(|(kind, name)| remarks::on_resource(kind, name)),
+        );
         session.client.create_acls(&acls).await?;
         session.output.show(&to_json(&acls), &[table(&acls)])
     }
@@ -250,6 +258,8 @@ impl Add {
         operations.retain(|operation| *operation == Operation::All || resource_type.operations().contains(*operation));
         operations
             .extend((self.producer && matches!(resource_type, Topic | TransactionalId)).then_some(Operation::Write));
+        // As in Kafka's tool, so that a producer can have its topic created automatically.
+        operations.extend((self.producer && resource_type == Topic).then_some(Operation::Create));
         operations.extend((self.consumer && matches!(resource_type, Topic | Group)).then_some(Operation::Read));
         operations.sort();
         operations.dedup();
@@ -388,6 +398,7 @@ mod tests {
         let expected = [
             "allow User:a from * to Read on Topic:PREFIXED:t",
             "allow User:a from * to Write on Topic:PREFIXED:t",
+            "allow User:a from * to Create on Topic:PREFIXED:t",
             "allow User:a from * to Read on Group:PREFIXED:g",
             "allow User:a from * to Write on TransactionalId:PREFIXED:x",
         ];

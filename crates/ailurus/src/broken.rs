@@ -39,6 +39,10 @@ impl Broken {
     }
 }
 
+impl crate::report::Notice for Broken {
+    const HAS_LINES: bool = true;
+}
+
 impl fmt::Display for Broken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "error: {}", self.sentence)?;

@@ -1,5 +1,6 @@
 //! The command line as clap parses it. Each family of commands has its own module.
 
+use ailurus_base::text::{escaped, needs_escape};
 use clap::{Parser, Subcommand};
 
 use crate::flags::Global;
@@ -27,6 +28,22 @@ pub(crate) struct Cli {
     pub(crate) global: Global,
     #[command(subcommand)]
     pub(crate) command: Command,
+}
+
+impl Cli {
+    /// Parses the arguments of the process, or ends it with the help or an error.
+    pub(crate) fn from_arguments() -> Cli {
+        Cli::try_parse().unwrap_or_else(|error| {
+            let words: Vec<String> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+            if !error.use_stderr() || !words.iter().any(|word| word.contains(needs_escape)) {
+                error.exit();
+            }
+            // clap quotes arguments as they are, so its message is made from escaped arguments.
+            let again = Cli::try_parse_from(words.iter().map(|word| escaped(word).into_owned())).err();
+            let brief = || clap::Error::raw(error.kind(), "an argument contains a control character\n");
+            again.filter(|again| again.kind() == error.kind()).unwrap_or_else(brief).exit()
+        })
+    }
 }
 
 /// The commands.
@@ -177,6 +194,14 @@ mod tests {
         let cli = Cli::try_parse_from(["ailurus", "topic", "list", "-b", "a:1,b:2", "--format", "json"]).unwrap();
         assert_eq!(cli.global.bootstrap(None), ["a:1", "b:2"]);
         assert_eq!(cli.global.format, Format::Json);
+    }
+
+    #[test]
+    fn commands_without_a_connection_accept_the_flags_for_one() {
+        for line in ["doctor --brokers a:1", "config reference --bootstrap-server a:1", "start --bootstrap-server a:1"]
+        {
+            assert!(Cli::try_parse_from(words(&format!("ailurus {line} --timeout 5"))).is_ok(), "{line}");
+        }
     }
 
     #[test]

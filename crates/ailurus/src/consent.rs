@@ -2,11 +2,12 @@
 
 use std::io::{self, BufRead, IsTerminal, Write};
 
+use ailurus_base::text::escaped;
 use ailurus_rt as rt;
 use clap::Args;
 
 use crate::fault::Fault;
-use crate::report::{Section, render, tell};
+use crate::report::{Section, tell_report};
 
 /// The flags of every command that deletes or moves something.
 #[derive(Clone, Copy, Debug, Args)]
@@ -23,6 +24,12 @@ impl Consent {
     /// Returns whether [`Consent::ask`] will ask on the terminal.
     pub(crate) fn asks(self) -> bool {
         !self.yes && io::stdin().is_terminal() && io::stderr().is_terminal()
+    }
+
+    /// Returns the consent for a command that names its topics or groups one by one. In a script,
+    /// the names are the confirmation. On a terminal the command still asks.
+    pub(crate) fn for_explicit_names(self) -> Consent {
+        Consent { yes: !self.asks(), ..self }
     }
 
     /// Returns once the user has agreed, with `--yes` or on the terminal. `action` continues the
@@ -42,9 +49,9 @@ impl Consent {
         let tables: Vec<Section> =
             preview.iter().filter(|section| !matches!(section, Section::Line(_))).cloned().collect();
         if !tables.is_empty() {
-            tell(&render(&tables));
+            tell_report(&tables);
         }
-        let question = format!("{}{}? [y/N] ", action[..1].to_uppercase(), &action[1..]);
+        let question = format!("{}{}? [y/N] ", action[..1].to_uppercase(), escaped(&action[1..]));
         match rt::run_blocking(move || answer(&question)).await {
             true => Ok(()),
             false => Err(Fault::refused("nothing was changed")),

@@ -7,6 +7,7 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
+use ailurus_base::text::escaped_json;
 use ailurus_client::error::plain;
 use ailurus_client::{
     ClientError, ConnectionChange, Fetched, Fetcher, FetcherConfig, Isolation, Member, MemberConfig, Sign, When,
@@ -24,6 +25,7 @@ use crate::report::{Output, Progress, tell};
 use crate::resolve::{Offsets, TopicPartition, bounds, partitions_of, resolve, tell_replaced};
 use crate::session::Session;
 use crate::template::Template;
+use crate::units::show_time_beside;
 
 /// Interval at which a member of a group commits the offsets of printed records.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
@@ -105,7 +107,9 @@ impl IsolationArg {
 
 impl Consume {
     pub(crate) async fn run(mut self, session: &Session) -> Result<(), Fault> {
-        let range = Range::parse(&self.offset, rt::unix_ms()).map_err(Fault::usage)?;
+        let now = rt::unix_ms();
+        let range = Range::parse(&self.offset, now).map_err(Fault::usage)?;
+        self.tell_times(range, now);
         self.topics = names::expand(&session.client, &self.topics, false).await?;
         let printer = Printer::new(&self, session)?;
         let config = FetcherConfig {
@@ -125,6 +129,17 @@ impl Consume {
             Some(group) => self.in_group(&mut reading, range, group).await,
         };
         outcome.and(reading.printer.finish())
+    }
+
+    /// Shows how times were interpreted, also in a script: a wrong zone may select no records.
+    fn tell_times(&self, range: Range, now: i64) {
+        if let Position::Time(time) = range.from {
+            let scope = if self.group.is_some() { " where the group has no committed offset" } else { "" };
+            tell(&format!("starting at the first record from {} on{scope}", show_time_beside(time, now)));
+        }
+        if let Some(Position::Time(time)) = range.until {
+            tell(&format!("stopping before the first record from {} on", show_time_beside(time, now)));
+        }
     }
 
     async fn alone(&self, reading: &mut Reading<'_>, range: Range) -> Result<(), Fault> {
@@ -430,6 +445,8 @@ struct Printer {
 enum Shape {
     Json,
     Template(Template),
+    /// A format whose output goes to a terminal.
+    Escaped(Template),
 }
 
 impl Printer {
@@ -439,7 +456,8 @@ impl Printer {
             None if session.output.is_json() => Shape::Json,
             format => {
                 let bad = |why| Fault::usage(format!("the format is wrong: {why}"));
-                Shape::Template(Template::parse(format.unwrap_or("%s\\n")).map_err(bad)?)
+                let template = Template::parse(format.unwrap_or("%s\\n")).map_err(bad)?;
+                if io::stdout().is_terminal() { Shape::Escaped(template) } else { Shape::Template(template) }
             }
         };
         // On a terminal, the records themselves show the progress.
@@ -465,8 +483,9 @@ impl Printer {
         self.line.clear();
         match &self.shape {
             Shape::Template(template) => template.render(message, &self.null, &mut self.line),
+            Shape::Escaped(template) => template.render_escaped(message, &self.null, &mut self.line),
             Shape::Json => {
-                self.line.extend_from_slice(to_json(message).to_string().as_bytes());
+                self.line.extend_from_slice(escaped_json(&to_json(message).to_string()).as_bytes());
                 self.line.push(b'\n');
             }
         }

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::process::ExitCode;
 
+use ailurus_base::text::escaped;
 use ailurus_client::ClientError;
 use ailurus_wire::ErrorCode;
 
@@ -112,9 +113,9 @@ impl Fault {
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "error: {}", self.sentence)?;
+        write!(f, "error: {}", escaped(&self.sentence))?;
         match &self.hint {
-            Some(hint) => write!(f, "\n hint: {hint}"),
+            Some(hint) => write!(f, "\n hint: {}", escaped(hint)),
             None => Ok(()),
         }
     }
@@ -187,7 +188,8 @@ fn hint(error: &ClientError) -> Option<&'static str> {
             ErrorCode::ListenerNotFound => "the partition's leader lacks the listener that this client uses",
             ErrorCode::BrokerNotAvailable => "`ailurus cluster info` shows the brokers with their ids",
             ErrorCode::InvalidReplicationFactor => {
-                "a partition cannot have more replicas than there are brokers; without -r, the broker's default is used"
+                "a partition cannot have more replicas than there are brokers; a new topic gets the broker's \
+                 default.replication.factor, unless `ailurus topic create --replicas N` creates it"
             }
             ErrorCode::InvalidTopicException => {
                 "a topic name has 1 to 249 characters: letters, digits, `.`, `_` and `-`"

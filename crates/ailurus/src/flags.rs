@@ -25,11 +25,11 @@ pub(crate) struct Global {
         help_heading = CONNECTION
     )]
     bootstrap: Vec<String>,
-    /// Time limit for one operation, with all attempts: 500ms, 30s, 2m.
+    /// Time limit for one operation, with all attempts: 500ms, 30s, 2m; a plain number is seconds.
     #[arg(
         long,
         default_value = "30s",
-        value_parser = units::parse_duration,
+        value_parser = units::parse_timeout,
         value_name = "TIME",
         global = true,
         help_heading = CONNECTION
@@ -67,8 +67,7 @@ pub(crate) fn hidden_connection() -> Vec<clap::Arg> {
     let global = Global::augment_args(clap::Command::new("global"));
     let connection =
         global.get_arguments().filter(|flag| matches!(flag.get_help_heading(), Some(CONNECTION | SECURITY)));
-    // Without the aliases, because `start` has a flag `--brokers` of its own.
-    connection.map(|flag| flag.clone().hide(true).alias(None)).collect()
+    connection.map(|flag| flag.clone().hide(true)).collect()
 }
 
 /// Parses `NAME=VALUE`, as in `--set retention.ms=7d`.

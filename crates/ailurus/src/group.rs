@@ -275,6 +275,7 @@ fn describe_report(
             "topic": place.0, "partition": place.1, "committed": committed.get(place).map(|c| c.offset),
             "metadata": committed.get(place).map(|c| c.metadata.clone()),
             "end": ends.get(place), "lag": lag(place), "member": reader(place).map(|member| member.id.clone()),
+            "beyond_end": is_beyond_end(place, committed, bounds),
         })).collect::<Vec<_>>(),
     });
     let number = |number: Option<i64>| number.map_or("-".to_owned(), |number| number.to_string());
@@ -304,12 +305,31 @@ fn describe_report(
         let headings = vec!["TOPIC", "#PARTITION", "#COMMITTED", "#END", "#LAG", "MEMBER", "HOST"];
         sections.push(Section::Table { headings, rows });
     }
+    sections.extend(beyond_end_note(committed, bounds));
     if members && !group.members.is_empty() {
         let headings = vec!["MEMBER", "INSTANCE", "CLIENT", "HOST", "READS"];
         let rows = group.members.iter().map(member_row).collect();
         sections.push(Section::Table { headings, rows });
     }
     (json, sections)
+}
+
+fn is_beyond_end(place: &TopicPartition, committed: &BTreeMap<TopicPartition, Committed>, bounds: &Bounds) -> bool {
+    committed.get(place).zip(bounds.end.get(place)).is_some_and(|(committed, end)| committed.offset > *end)
+}
+
+/// Returns a note on the partitions whose lag is 0 only because the committed offset is too large.
+fn beyond_end_note(committed: &BTreeMap<TopicPartition, Committed>, bounds: &Bounds) -> Vec<Section> {
+    let beyond = committed.keys().filter(|place| is_beyond_end(place, committed, bounds));
+    let names: Vec<String> = beyond.map(|(topic, partition)| format!("{topic}:{partition}")).collect();
+    if names.is_empty() {
+        return Vec::new();
+    }
+    let meaning = "Records were lost, or the offset was committed by mistake. A consumer that starts now follows its \
+        auto.offset.reset. One that starts after the partition has grown past the offset skips the records before \
+        it. `ailurus group reset` moves the offset.";
+    let note = format!("note: the committed offset is beyond the end of {}", names.join(", "));
+    vec![Section::line(note), Section::Text(meaning.to_owned())]
 }
 
 fn member_json(member: &GroupMember) -> Value {
@@ -335,29 +355,51 @@ fn member_row(member: &GroupMember) -> Vec<String> {
 
 impl Names {
     async fn delete(self, session: &Session) -> Result<(), Fault> {
-        let mut rows = Vec::new();
+        // A group that is missing or active fails by itself, and the other groups are deleted.
+        let (mut names, mut rows, mut outcomes) = (Vec::new(), Vec::new(), Vec::new());
         for name in &self.groups {
-            let (group, committed, _) = inspect(session, name).await?;
-            check_inactive(group.members.len(), "deleting the group")?;
-            rows.push(vec![name.clone(), group.state, committed.len().to_string()]);
+            match deletable(session, name).await? {
+                Ok(row) => {
+                    names.push(name.clone());
+                    rows.push(row);
+                }
+                Err(fault) => outcomes.push((json!({ "group": name }), Err(fault))),
+            }
         }
-        let json = self.groups.iter().map(|name| json!({ "group": name, "dry_run": true })).collect();
-        let line = Section::line(format!("would delete {}", counted(rows.len() as i64, "group")));
-        let preview = [line, Section::Table { headings: vec!["GROUP", "STATE", "#OFFSETS"], rows }];
+        let mut preview = vec![Section::line(format!("would delete {}", counted(rows.len() as i64, "group")))];
+        if !rows.is_empty() {
+            preview.push(Section::Table { headings: vec!["GROUP", "STATE", "#OFFSETS"], rows });
+        }
         if self.consent.dry_run {
-            return session.output.show(&json, &preview);
+            let values = names.iter().map(|name| json!({ "group": name, "dry_run": true })).collect();
+            return session.show_preview(values, &preview, outcomes).await;
         }
-        let action = match &self.groups[..] {
-            [one] => format!("delete group `{one}` with its offsets"),
-            several => format!("delete {} groups with their offsets", several.len()),
-        };
-        self.consent.ask(&action, &preview).await?;
-        let outcomes = session.client.delete_groups(&self.groups).await?;
-        let outcomes = outcomes.into_iter().map(|(name, outcome)| {
-            let line = format!("deleted group {name}");
-            (json!({ "group": name }), outcome.map(|()| line).map_err(Fault::from))
-        });
-        session.show_outcomes(outcomes.collect()).await
+        if !names.is_empty() {
+            let action = match &names[..] {
+                [one] => format!("delete group `{one}` with its offsets"),
+                several => format!("delete {} groups with their offsets", several.len()),
+            };
+            self.consent.for_explicit_names().ask(&action, &preview).await?;
+            outcomes.extend(session.client.delete_groups(&names).await?.into_iter().map(|(name, outcome)| {
+                let line = format!("deleted group {name}");
+                (json!({ "group": name }), outcome.map(|()| line).map_err(Fault::from))
+            }));
+        }
+        outcomes.sort_by_cached_key(|(value, _)| self.groups.iter().position(|name| value["group"] == *name));
+        session.show_outcomes(outcomes).await
+    }
+}
+
+/// Returns the row of a group in the preview of its deletion. The inner error is the reason why
+/// this group cannot be deleted; the outer one concerns all groups.
+async fn deletable(session: &Session, name: &str) -> Result<Result<Vec<String>, Fault>, Fault> {
+    match inspect(session, name).await {
+        Ok((group, committed, _)) => {
+            let row = vec![name.to_owned(), group.state, committed.len().to_string()];
+            Ok(check_inactive(group.members.len(), "deleting the group").map(|()| row))
+        }
+        Err(error @ ClientError::Refused { .. }) => Ok(Err(error.into())),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -394,7 +436,7 @@ impl Reset {
         if self.consent.dry_run {
             return session.output.show(&json, &preview);
         }
-        self.consent.ask(&format!("move the offsets of group `{}`", self.group), &preview).await?;
+        self.consent.for_explicit_names().ask(&format!("move the offsets of group `{}`", self.group), &preview).await?;
         session.client.commit(&self.group, &goals).await?;
         let (json, sections) = reset_report(&self.group, &committed, &goals, false);
         // If the user was asked for confirmation, the table has already been shown.
@@ -496,7 +538,7 @@ impl DeleteOffsets {
             return session.output.show(&json.collect(), &partitions.iter().map(line).collect::<Vec<_>>());
         }
         let count = counted(partitions.len() as i64, "offset");
-        self.consent.ask(&format!("delete {count} of group `{}`", self.group), &[]).await?;
+        self.consent.for_explicit_names().ask(&format!("delete {count} of group `{}`", self.group), &[]).await?;
         let outcomes = session.client.delete_offsets(&self.group, &partitions).await?;
         let outcomes = outcomes.into_iter().map(|((topic, partition), outcome)| {
             let line = format!("deleted the offset of topic {topic}, partition {partition}");
@@ -571,6 +613,24 @@ m-1               c       /127.0.0.1  t:0,1
         let (json, sections) = describe_report(&group, 1, &BTreeMap::new(), &Offsets::new(), &Bounds::default(), false);
         assert_eq!(json["lag"], Value::Null);
         assert!(render(&sections).contains("lag          -"), "{}", render(&sections));
+    }
+
+    #[test]
+    fn an_offset_beyond_the_end_has_a_note() {
+        let places = [0, 1].map(|partition| ("t".to_owned(), partition));
+        let committed = BTreeMap::from([(places[0].clone(), committed(100)), (places[1].clone(), committed(5))]);
+        let [start, end] = [0, 5].map(|offset| places.iter().map(|place| (place.clone(), offset)).collect());
+        let group = DescribedGroup {
+            id: "g".into(),
+            group_type: "classic",
+            state: "Empty".into(),
+            protocol_type: String::new(),
+            protocol: String::new(),
+            members: vec![],
+        };
+        let (json, sections) = describe_report(&group, 1, &committed, &Offsets::new(), &Bounds { start, end }, false);
+        assert_eq!([0, 1].map(|at| json["partitions"][at]["beyond_end"].as_bool()), [Some(true), Some(false)]);
+        assert!(render(&sections).contains("\nnote: the committed offset is beyond the end of t:0\n"));
     }
 
     #[test]

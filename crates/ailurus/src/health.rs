@@ -46,7 +46,7 @@ pub(crate) async fn run(session: &Session) -> Result<(), Fault> {
     };
     json["findings"] = findings.iter().map(value).collect();
     let risks = findings.iter().filter(|finding| !finding.is_problem);
-    sections.extend(risks.map(|risk| Section::line(format!("note: {}", explain(risk)))));
+    sections.extend(risks.map(|risk| Section::Lines(format!("note: {}", explain(risk)))));
     session.output.show(&json, &sections)?;
     if reasons.is_empty() { Ok(()) } else { Err(Fault::reported()) }
 }
@@ -97,7 +97,7 @@ fn report(metadata: &Metadata, reasons: &[String]) -> (Value, Vec<Section>) {
 
 fn unhealthy(reasons: &[String]) -> Vec<Section> {
     let lines = std::iter::once("unhealthy:".to_owned()).chain(reasons.iter().map(|reason| format!("  {reason}")));
-    lines.map(Section::Line).collect()
+    lines.map(Section::Lines).collect()
 }
 
 /// Returns the reasons that concern partitions without a leader or with too few replicas.

@@ -51,6 +51,8 @@ mod flags;
 mod gather;
 mod group;
 mod health;
+#[cfg(test)]
+mod interface;
 mod keystore;
 mod lag;
 mod listener_metrics;
@@ -86,7 +88,7 @@ mod user;
 use std::io::IsTerminal;
 use std::process::ExitCode;
 
-use clap::{CommandFactory, Parser};
+use clap::CommandFactory;
 use tracing_subscriber::EnvFilter;
 
 use cli::{Cli, Command};
@@ -98,7 +100,7 @@ use report::tell;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let Cli { global, command } = Cli::parse();
+    let Cli { global, command } = Cli::from_arguments();
     log_to_stderr(global.verbose, matches!(command, Command::Start(_)));
     match command {
         Command::Start(start) => start::run(&global, &start),
@@ -142,7 +144,7 @@ fn log_to_stderr(verbose: u8, broker: bool) {
     // Internal errors are not logged: without this, a failed write to standard error would be
     // reported by a panic. A log that cannot be written is no reason to end.
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).with_ansi(ansi);
-    log.log_internal_errors(false).init();
+    log.log_internal_errors(false).fmt_fields(report::log::EscapedFields).init();
 }
 
 /// Returns a word of a log filter that is a misspelt level. The filter would take it for the name

@@ -1,9 +1,12 @@
 //! Records as the command line handles them, and their JSON form, which `consume -f json` writes
 //! and `produce -f json` reads.
 
+use std::collections::BTreeMap;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
+use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
 /// A header of a record. Its value may be null.
@@ -64,15 +67,15 @@ fn put_bytes(object: &mut Map<String, Value>, name: &str, bytes: Option<&Bytes>)
 
 /// Parses a line in the form of [`to_json`]. `offset` is ignored, and every field except the value
 /// may be absent. A value that is neither text nor null is stored as its JSON text: `{"value":
-/// {"a": 1}}`.
+/// {"a": 1}}`. Its numbers keep their digits.
 ///
 /// # Errors
 /// The line is an object of another form. Without this check, a line that is itself the value would
 /// be written as a null value, which deletes the key on a compacted topic.
 pub(crate) fn from_json(line: &str) -> Result<Draft, String> {
     const AS_TEXT: &str = "to write whole lines as values, leave out -f json";
-    let object: Map<String, Value> =
-        serde_json::from_str(line).map_err(|error| format!("this is not a JSON object: {error}"))?;
+    let object: Object =
+        serde_json::from_str(line).map_err(|error| format!("this is not a JSON object on one line: {error}"))?;
     if let Some(unknown) = object.keys().find(|name| !FIELDS.contains(&&name[..])) {
         return Err(format!("`{unknown}` is not a field of a record; {AS_TEXT}"));
     }
@@ -80,16 +83,17 @@ pub(crate) fn from_json(line: &str) -> Result<Draft, String> {
         return Err("there is no value: write \"value\": null for a null value".to_owned());
     }
     let mut headers = Vec::new();
-    for header in take_array(&object, "headers")? {
-        let header = header.as_object().ok_or("a header is an object with name and value")?;
-        let name =
-            header.get("name").or_else(|| header.get("key")).and_then(Value::as_str).ok_or("a header has no name")?;
-        headers.push((name.to_owned(), take_bytes(header, "value")?));
+    for header in take(&object, "headers", "a list", serde_json::from_str::<Vec<&RawValue>>)?.unwrap_or_default() {
+        let header: Object =
+            serde_json::from_str(header.get()).map_err(|_| "a header is an object with name and value")?;
+        let name = header.get("name").or_else(|| header.get("key"));
+        let name = name.and_then(|name| serde_json::from_str(name.get()).ok()).ok_or("a header has no name")?;
+        headers.push((name, take_bytes(&header, "value")?));
     }
     Ok(Draft {
-        topic: take_text(&object, "topic")?,
-        partition: take_number(&object, "partition")?,
-        timestamp: take_number(&object, "timestamp")?,
+        topic: take(&object, "topic", "a text", serde_json::from_str)?,
+        partition: take(&object, "partition", "a number that fits", serde_json::from_str)?,
+        timestamp: take(&object, "timestamp", "a number that fits", serde_json::from_str)?,
         key: take_bytes(&object, "key")?,
         value: take_bytes(&object, "value")?,
         headers,
@@ -100,43 +104,41 @@ pub(crate) fn from_json(line: &str) -> Result<Draft, String> {
 const FIELDS: [&str; 9] =
     ["topic", "partition", "offset", "timestamp", "key", "key_base64", "value", "value_base64", "headers"];
 
-fn take_array<'a>(object: &'a Map<String, Value>, name: &str) -> Result<&'a [Value], String> {
-    match object.get(name) {
-        None | Some(Value::Null) => Ok(&[]),
-        Some(Value::Array(items)) => Ok(items),
-        Some(other) => Err(format!("{name} is not a list: {other}")),
-    }
+/// An object whose values are still text. Parsing them would round their numbers.
+type Object<'a> = BTreeMap<String, &'a RawValue>;
+
+/// Returns a field, or `None` if it is absent or null.
+fn take<'a, T>(
+    object: &Object<'a>,
+    name: &str,
+    expected: &str,
+    parse: fn(&'a str) -> serde_json::Result<T>,
+) -> Result<Option<T>, String> {
+    let json = object.get(name).map(|value| (*value).get()).filter(|json| *json != "null");
+    json.map(|json| parse(json).map_err(|_| format!("{name} is not {expected}: {json}"))).transpose()
 }
 
-fn take_text(object: &Map<String, Value>, name: &str) -> Result<Option<String>, String> {
-    match object.get(name) {
-        None | Some(Value::Null) => Ok(None),
-        Some(Value::String(text)) => Ok(Some(text.clone())),
-        Some(other) => Err(format!("{name} is not a text: {other}")),
-    }
-}
-
-fn take_number<N: TryFrom<i64>>(object: &Map<String, Value>, name: &str) -> Result<Option<N>, String> {
-    match object.get(name) {
-        None | Some(Value::Null) => Ok(None),
-        Some(value) => {
-            let number = value.as_i64().and_then(|number| N::try_from(number).ok());
-            number.map(Some).ok_or_else(|| format!("{name} is not a number that fits: {value}"))
-        }
-    }
-}
-
-fn take_bytes(object: &Map<String, Value>, name: &str) -> Result<Option<Bytes>, String> {
+fn take_bytes(object: &Object, name: &str) -> Result<Option<Bytes>, String> {
     if let Some(encoded) = object.get(&format!("{name}_base64")) {
-        let text = encoded.as_str().ok_or_else(|| format!("{name}_base64 is not a string"))?;
+        let text: String = serde_json::from_str(encoded.get()).map_err(|_| format!("{name}_base64 is not a string"))?;
         let bytes = BASE64.decode(text).map_err(|error| format!("{name}_base64: {error}"))?;
         return Ok(Some(bytes.into()));
     }
-    Ok(match object.get(name) {
-        None | Some(Value::Null) => None,
-        Some(Value::String(text)) => Some(text.clone().into()),
-        Some(other) => Some(other.to_string().into()),
-    })
+    let parse = |json: &str| if json.starts_with('"') { serde_json::from_str(json) } else { compact(json) };
+    Ok(take(object, name, "valid Unicode", parse)?.map(Bytes::from))
+}
+
+/// Returns valid JSON without spaces and without needless escapes. Numbers stay as they are.
+fn compact(mut json: &str) -> serde_json::Result<String> {
+    let mut out = String::with_capacity(json.len());
+    loop {
+        let (before, rest) = json.split_at(json.find('"').unwrap_or(json.len()));
+        out.extend(before.split_ascii_whitespace());
+        let mut strings = serde_json::Deserializer::from_str(rest).into_iter::<String>();
+        let Some(string) = strings.next() else { return Ok(out) };
+        out += &serde_json::to_string(&string?)?;
+        json = &rest[strings.byte_offset()..];
+    }
 }
 
 #[cfg(test)]
@@ -163,6 +165,18 @@ mod tests {
         assert_eq!(draft.partition, Some(3));
         assert_eq!(draft.value, message.value);
         assert_eq!(draft.headers, message.headers);
+    }
+
+    #[test]
+    fn numbers_keep_their_digits() {
+        for number in ["12345678901234567890123", "1234567890.123456789", "1.10", "1e400", "1E+2", "-0", "-0.0"] {
+            let value = format!(r#"{{ "z \u00e9\" " : [ {number} ], "a": {number} }}"#);
+            let line =
+                format!(r#"{{"key": {number} , "value": {value}, "headers": [{{"name":"h","value":{number}}}]}}"#);
+            let draft = from_json(&line).unwrap();
+            assert_eq!(draft.value.unwrap(), format!(r#"{{"z é\" ":[{number}],"a":{number}}}"#));
+            assert_eq!([draft.key, draft.headers[0].1.clone()], [Some(number.into()), Some(number.into())]);
+        }
     }
 
     #[test]

@@ -223,15 +223,6 @@ fn face_families(faces: Vec<Face>) -> Vec<Family> {
         count = count.count(&[("request", api)], times.count);
         time = time.spread(&[("request", api)], seconds(times));
     }
-    let mut memory_free = Family::gauge(
-        "ailurus_memory_free_bytes",
-        "Unused memory for requests, by the kind of request for which it is reserved.",
-    );
-    for (shard, face) in faces.iter().enumerate() {
-        for (part, bytes) in face.memory_free {
-            memory_free = memory_free.level(&[("shard", &shard), ("part", &part)], bytes as f64);
-        }
-    }
     let bytes_in = sum(|face| face.bytes_in);
     let bytes_out = sum(|face| face.bytes_fetched);
     let connections = Family::gauge("kafka_server_socket_server_metrics_connections", "Connections of Kafka clients.");
@@ -258,10 +249,35 @@ fn face_families(faces: Vec<Face>) -> Vec<Family> {
         Family::counter("ailurus_connections_moved_total", "Client connections that have moved to another shard.")
             .count(&[], sum(|face| face.moved)),
         connections.level(&[], sum(|face| face.connections) as f64),
+        connection_count(sum(|face| face.connections)),
         loaded.level(&[], sum(|face| face.group_loaded_bytes) as f64),
-        memory_free,
+        memory_free(&faces),
         transactional_ids(&faces),
     ]
+}
+
+/// Returns the second name of the connections. It has no type, because Prometheus reserves the
+/// ending `_count` for histograms, and `promtool` refuses a gauge that has it.
+fn connection_count(count: u64) -> Family {
+    let help = "Another name of `kafka_server_socket_server_metrics_connections`.";
+    let gauge = Family::gauge("kafka_server_socket_server_metrics_connection_count", help).level(&[], count as f64);
+    Family { kind: ailurus_admin::Kind::Untyped, ..gauge }
+}
+
+fn memory_free(faces: &[Face]) -> Family {
+    let mut family = Family::gauge(
+        "ailurus_memory_free_bytes",
+        "Unused memory for requests, by the kind of request for which it is reserved. The series without `part` is the \
+         sum for its shard.",
+    );
+    for (shard, face) in faces.iter().enumerate() {
+        for (part, bytes) in face.memory_free {
+            family = family.level(&[("shard", &shard), ("part", &part)], bytes as f64);
+        }
+        let total: u64 = face.memory_free.iter().map(|(_, bytes)| bytes).sum();
+        family = family.level(&[("shard", &shard)], total as f64);
+    }
+    family
 }
 
 fn transactional_ids(faces: &[Face]) -> Family {
@@ -619,7 +635,7 @@ fn seconds(times: &rt::Histogram) -> Histogram {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use ailurus_kafka::sasl::Counted;
 
     use ailurus_admin::Kind;
@@ -640,7 +656,7 @@ mod tests {
     }
 
     /// Returns every family, with a sample for each kind of label.
-    fn all_families() -> Vec<Family> {
+    pub(crate) fn all_families() -> Vec<Family> {
         let api = (ApiKey::Produce, rt::Histogram::default());
         let face = Face {
             requests: [api].into(),

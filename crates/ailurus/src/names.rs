@@ -4,6 +4,8 @@
 //! neither, so a name is never mistaken for a pattern. Regular expressions are not supported,
 //! because the name `orders.eu` would also match `orders-eu`.
 
+pub(crate) mod remarks;
+
 use std::time::Duration;
 
 use ailurus_client::{Client, TopicMetadata};
@@ -44,7 +46,8 @@ pub(crate) async fn expand(client: &Client, words: &[String], may_match_none: bo
     Ok(names)
 }
 
-fn is_pattern(word: &str) -> bool {
+/// Returns whether a word is a pattern and not a name.
+pub(crate) fn is_pattern(word: &str) -> bool {
     word.contains(['*', '?'])
 }
 

@@ -1,15 +1,21 @@
 //! `ailurus produce`: writes records from standard input or a file to a topic.
 
+mod text;
+
 use std::cell::RefCell;
-use std::io::{BufRead, BufReader, IsTerminal, Read};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, IsTerminal, Read, Seek};
+use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::rc::Rc;
 
 use ailurus_client::error::plain;
-use ailurus_client::{Delivered, Producer, ProducerConfig, ProducerRecord};
+use ailurus_client::{ClientError, Delivered, Producer, ProducerConfig, ProducerRecord, no_partition};
 use ailurus_model::Acks;
 use ailurus_record::Codec;
 use ailurus_rt as rt;
+use ailurus_wire::ErrorCode;
 use bytes::Bytes;
 use clap::Args;
 use indicatif::ProgressBar;
@@ -21,9 +27,13 @@ use crate::report::{Output, Progress, Section, print, tell};
 use crate::session::Session;
 use crate::template::{InputTemplate, ReadError, parse_header, unescape};
 use crate::units::counted;
+use text::{ForeignEncoding, MARK, Text};
 
 /// The maximum number of records that are read before they are sent.
 const READ_RECORDS_MAX: usize = 1000;
+
+/// Size of the buffers for the input.
+const BUFFER_BYTES: usize = 256 << 10;
 
 /// Write records to a topic, from standard input or a file.
 #[derive(Debug, Args)]
@@ -62,7 +72,13 @@ pub(crate) struct Produce {
     /// Read this file instead of standard input.
     #[arg(long, value_name = "PATH", value_hint = clap::ValueHint::FilePath)]
     file: Option<PathBuf>,
-    /// Write the whole input as one record.
+    /// Keep a byte order mark and carriage returns, and accept any encoding.
+    #[arg(long)]
+    binary: bool,
+    /// Choose partitions by key or in turn, even if the input names them.
+    #[arg(long, conflicts_with = "partition")]
+    ignore_partitions: bool,
+    /// Write the whole input as one record, byte for byte.
     #[arg(long, conflicts_with_all = ["input", "key_delimiter"])]
     whole: bool,
     /// Write empty values as null, which deletes the key on a compacted topic.
@@ -97,7 +113,7 @@ fn parse_acks(text: &str) -> Result<Acks, String> {
 }
 
 /// The rule by which the input is split into records.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Cutter {
     Json,
     Whole,
@@ -117,13 +133,35 @@ impl Cutter {
             Cutter::Lines(delimiter) => Ok(read_line(input)?.map(|line| split_key(line, delimiter))),
             Cutter::Json => {
                 while let Some(line) = read_line(input)? {
-                    let text = String::from_utf8_lossy(&line);
+                    // Files that were joined have a mark in the middle.
+                    let text = str::from_utf8(line.strip_prefix(MARK).unwrap_or(&line)).map_err(|_| {
+                        ReadError::Malformed("it is not UTF-8, as JSON must be; value_base64 takes any bytes".into())
+                    })?;
                     if !text.trim().is_empty() {
-                        return from_json(&text).map(Some).map_err(ReadError::Malformed);
+                        return from_json(text).map(Some).map_err(ReadError::Malformed);
                     }
                 }
                 Ok(None)
             }
+        }
+    }
+
+    /// Returns the bytes that separate fields and records, or `None` if there is only one record.
+    fn delimiters(&self) -> Option<Vec<u8>> {
+        match self {
+            Cutter::Whole => None,
+            Cutter::Json => Some(b"\n".to_vec()),
+            Cutter::Lines(delimiter) => Some([&delimiter[..], b"\n"].concat()),
+            Cutter::Template(template) => Some(template.delimiters()),
+        }
+    }
+
+    /// Returns whether the records may name their partitions.
+    fn has_partitions(&self) -> bool {
+        match self {
+            Cutter::Json => true,
+            Cutter::Template(template) => template.has_partition(),
+            Cutter::Whole | Cutter::Lines(_) => false,
         }
     }
 }
@@ -151,7 +189,7 @@ fn split_key(line: Vec<u8>, delimiter: &[u8]) -> Draft {
 
 /// The input with the rule for splitting it.
 struct Source {
-    reader: BufReader<Box<dyn Read + Send>>,
+    reader: BufReader<Text<BufReader<Box<dyn Read + Send>>>>,
     cutter: Cutter,
     records: u64,
 }
@@ -163,6 +201,28 @@ struct Haul {
 }
 
 impl Source {
+    fn new(input: impl Read + Send + 'static, cutter: Cutter, is_binary: bool) -> Source {
+        let input = BufReader::with_capacity(BUFFER_BYTES, Box::new(input) as Box<dyn Read + Send>);
+        let text = match cutter.delimiters().filter(|_| !is_binary) {
+            Some(delimiters) => Text::new(input, delimiters),
+            None => Text::exact(input),
+        };
+        Source { reader: BufReader::with_capacity(BUFFER_BYTES, text), cutter, records: 0 }
+    }
+
+    /// Reads the input up to its end or its first fault, and returns the highest partition that it
+    /// names for each topic. `topic` replaces the topics of the input.
+    fn highest_partitions(mut self, topic: Option<&str>) -> BTreeMap<String, i32> {
+        let mut highest = BTreeMap::new();
+        while let Ok(Some(draft)) = self.cutter.read(&mut self.reader) {
+            if let Some((topic, partition)) = topic.map(str::to_owned).or(draft.topic).zip(draft.partition) {
+                let known = highest.entry(topic).or_insert(partition);
+                *known = partition.max(*known);
+            }
+        }
+        highest
+    }
+
     /// Blocks until there is at least one record, then also returns the records that are already
     /// buffered.
     fn haul(&mut self) -> Haul {
@@ -187,7 +247,12 @@ impl Source {
     fn fault(&self, error: ReadError, read: usize) -> Fault {
         let number = self.records + read as u64 + 1;
         match error {
-            ReadError::Input(error) => Fault::local(format!("cannot read record {number}: {}", plain(&error))),
+            ReadError::Input(error) => match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+                Some(foreign @ ForeignEncoding(name)) => Fault::usage(foreign).hint(format!(
+                    "save it as UTF-8, or convert it with `iconv -f {name} -t UTF-8`; --binary sends it as it is"
+                )),
+                None => Fault::local(format!("cannot read record {number}: {}", plain(&error))),
+            },
             ReadError::Malformed(why) => {
                 let fault = Fault::usage(format!("record {number} of the input is malformed: {why}"));
                 if number > 1 { fault.hint("the records before it were sent") } else { fault }
@@ -198,7 +263,14 @@ impl Source {
 
 impl Produce {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
-        let (source, bar) = self.source(session.output)?;
+        let (cutter, input) = (self.cutter()?, self.open()?);
+        let size = file_size(&input);
+        if size.is_some() && cutter.has_partitions() && self.partition.is_none() && !self.ignore_partitions {
+            self.check_partitions(session, &input, cutter.clone()).await?;
+        }
+        let progress = Progress::Bytes { total: size };
+        let bar = if self.is_typed() { ProgressBar::hidden() } else { session.output.progress(progress) };
+        let source = Source::new(bar.wrap_read(input), cutter, self.binary);
         let tally = Rc::new(RefCell::new(Tally::default()));
         let delivered = {
             let (tally, bar, output, loud) = (tally.clone(), bar.clone(), session.output, self.report);
@@ -234,42 +306,55 @@ impl Produce {
 
     /// Returns whether the records are typed on a terminal.
     fn is_typed(&self) -> bool {
-        self.file.is_none() && std::io::stdin().is_terminal()
+        self.file.is_none() && io::stdin().is_terminal()
     }
 
-    /// Opens the input, with a progress bar that counts the bytes read from it.
-    fn source(&self, output: Output) -> Result<(Source, ProgressBar), Fault> {
+    fn cutter(&self) -> Result<Cutter, Fault> {
         if self.topic.is_none() && self.input != "json" && !self.input.contains("%t") {
             return Err(missing_topic());
         }
-        let cutter = match (&self.key_delimiter, &self.input[..]) {
+        Ok(match (&self.key_delimiter, &self.input[..]) {
             _ if self.whole => Cutter::Whole,
             (Some(delimiter), _) if delimiter.is_empty() => return Err(Fault::usage("the key delimiter is empty")),
-            (Some(delimiter), _) => {
-                let bad = |why| Fault::usage(format!("the key delimiter is wrong: {why}"));
-                Cutter::Lines(unescape(delimiter).map_err(bad)?)
-            }
+            (Some(delimiter), _) => Cutter::Lines(unescape(delimiter).unwrap_or_else(|why| {
+                tell(&format!("warning: the key delimiter is used as it is typed, because {why}"));
+                delimiter.clone().into_bytes()
+            })),
             (None, "json") => Cutter::Json,
             (None, format) => {
                 let bad = |why| Fault::usage(format!("the input format is wrong: {why}"));
                 Cutter::Template(InputTemplate::parse(format).map_err(bad)?)
             }
+        })
+    }
+
+    fn open(&self) -> Result<File, Fault> {
+        #[allow(clippy::disallowed_methods, reason = "a file of the user's, not of the broker's")]
+        let (opened, name) = match &self.file {
+            Some(path) => (File::open(path), path.display().to_string()),
+            None => (io::stdin().as_fd().try_clone_to_owned().map(File::from), "standard input".to_owned()),
         };
-        let (input, size): (Box<dyn Read + Send>, _) = match &self.file {
-            None => (Box::new(std::io::stdin()), file_size(&std::io::stdin())),
-            Some(path) => {
-                #[allow(clippy::disallowed_methods, reason = "a file of the user's, not of the broker's")]
-                let opened = std::fs::File::open(path);
-                let file = opened
-                    .map_err(|error| Fault::local(format!("cannot open {}: {}", path.display(), plain(&error))))?;
-                let size = file_size(&file);
-                (Box::new(file), size)
+        opened.map_err(|error| Fault::local(format!("cannot open {name}: {}", plain(&error))))
+    }
+
+    /// Fails if a regular file names a partition that its topic does not have, so that a copy does
+    /// not end halfway. Afterwards the file is at its former position.
+    async fn check_partitions(&self, session: &Session, mut input: &File, cutter: Cutter) -> Result<(), Fault> {
+        let unreadable = |error: io::Error| Fault::local(format!("cannot read the input: {}", plain(&error)));
+        let start = input.stream_position().map_err(unreadable)?;
+        let source = Source::new(input.try_clone().map_err(unreadable)?, cutter, self.binary);
+        let topic = self.topic.clone();
+        let highest = rt::run_blocking(move || source.highest_partitions(topic.as_deref())).await;
+        input.seek(io::SeekFrom::Start(start)).map_err(unreadable)?;
+        for (topic, partition) in highest {
+            let count = session.client.topic(&topic, !self.no_create).await?.partitions.len() as i32;
+            if partition >= count {
+                let fault = Fault::from(no_partition(&topic, partition, count));
+                let add = format!("ailurus topic add-partitions {topic} --partitions {}", i64::from(partition) + 1);
+                return Err(fault.hint(format!("nothing was written; run `{add}`, or add --ignore-partitions")));
             }
-        };
-        let bar =
-            if self.is_typed() { ProgressBar::hidden() } else { output.progress(Progress::Bytes { total: size }) };
-        let input: Box<dyn Read + Send> = Box::new(bar.wrap_read(input));
-        Ok((Source { reader: BufReader::with_capacity(256 << 10, input), cutter, records: 0 }, bar))
+        }
+        Ok(())
     }
 
     /// Reads the input in a blocking thread and sends the records. Records read before the end of
@@ -284,6 +369,7 @@ impl Produce {
 
     /// Passes the records to the producer until the end of the input or a fault.
     async fn take_all(&self, mut source: Source, producer: &mut Producer) -> Result<(), Fault> {
+        let mut has_warned = false;
         loop {
             let (back, haul) = rt::run_blocking(move || {
                 let haul = source.haul();
@@ -291,15 +377,30 @@ impl Produce {
             })
             .await;
             source = back;
+            if source.reader.get_ref().has_kept_return() && !std::mem::replace(&mut has_warned, true) {
+                tell(&"warning: the input contains binary data, so its carriage returns are kept, as with --binary");
+            }
             for draft in haul.drafts {
                 let (topic, record) = self.record(draft)?;
-                producer.send(&topic, record).await?;
+                producer.send(&topic, record).await.map_err(|error| self.refusal(error))?;
                 rt::yield_if_needed().await;
             }
             if haul.end? {
                 return Ok(());
             }
             producer.kick();
+        }
+    }
+
+    /// Adds advice to the error for a partition that the input names and the topic does not have.
+    fn refusal(&self, error: ClientError) -> Fault {
+        let is_partition = error.code() == Some(ErrorCode::UnknownTopicOrPartition) && error.missing_topic().is_none();
+        match is_partition && self.partition.is_none() {
+            true => Fault::from(error).hint(
+                "the records before it were sent; `ailurus topic add-partitions` adds partitions, and \
+                 --ignore-partitions chooses them anew",
+            ),
+            false => error.into(),
         }
     }
 
@@ -310,7 +411,7 @@ impl Produce {
         let key = draft.key.or_else(|| self.key.clone().map(Bytes::from));
         let value = draft.value.filter(|value| !(self.empty_is_null && value.is_empty()));
         let headers = self.headers.iter().cloned().chain(draft.headers).collect();
-        let partition = self.partition.or(draft.partition);
+        let partition = self.partition.or(draft.partition.filter(|_| !self.ignore_partitions));
         Ok((topic, ProducerRecord { partition, timestamp: draft.timestamp, key, value, headers }))
     }
 }
@@ -320,7 +421,7 @@ fn missing_topic() -> Fault {
 }
 
 /// Returns the size of a regular file, or `None` for a pipe or a terminal.
-fn file_size(file: &impl std::os::fd::AsFd) -> Option<u64> {
+fn file_size(file: &File) -> Option<u64> {
     let stat = rustix::fs::fstat(file).ok()?;
     let is_file = rustix::fs::FileType::from_raw_mode(stat.st_mode).is_file();
     is_file.then(|| u64::try_from(stat.st_size).unwrap_or(0))
@@ -370,7 +471,7 @@ mod tests {
     use super::*;
 
     fn source(cutter: Cutter, input: &'static [u8]) -> Source {
-        Source { reader: BufReader::new(Box::new(input)), cutter, records: 0 }
+        Source::new(input, cutter, false)
     }
 
     fn values(haul: &Haul) -> Vec<String> {

@@ -11,6 +11,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use crate::fault::Fault;
+use crate::names::remarks;
 use crate::report::{Section, tell};
 use crate::session::Session;
 use crate::units::{show_age, show_bytes};
@@ -119,6 +120,10 @@ impl Quota {
         match self {
             Quota::Set(Set { entity, quotas }) => {
                 let values: Vec<_> = quotas.iter().map(|(key, value)| (key.name(), Some(*value))).collect();
+                let names = [("user", &entity.user), ("client-id", &entity.client_id)];
+                remarks::warn(
+                    names.into_iter().filter_map(|(flag, name)| remarks::on_quota_name(flag, name.as_ref()?)),
+                );
                 let entity = entity.components();
                 session.client.alter_quotas(&entity, &values).await?;
                 let set = [(entity, quotas.iter().map(|(key, value)| (key.name().to_owned(), *value)).collect())];
@@ -215,8 +220,7 @@ fn throttled_section(throttled: &[(i32, ThrottledClient)], now: i64) -> Section 
         return Section::line("no client was throttled within the last 30 seconds");
     }
     let row = |(broker, it): &(i32, ThrottledClient)| {
-        // Clients choose their ids, so these may contain control characters.
-        let client = if it.client.is_empty() { "all".to_owned() } else { it.client.escape_debug().to_string() };
+        let client = if it.client.is_empty() { "all".to_owned() } else { it.client.to_string() };
         vec![
             broker.to_string(),
             if it.is_for_new_connections { format!("{client} (new connections)") } else { client },

@@ -3,9 +3,16 @@
 //! Rendering is pure; only [`Output::show`], `print` and `tell` write. Tables are plain columns
 //! without borders, both on a terminal and in a pipe, so that they stay short and work with `awk`
 //! and `cut`.
+//!
+//! Invariant: names come from other clients and may contain any character, so all text is escaped
+//! here. JSON keeps the true value.
 
+pub(crate) mod log;
+
+use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 
+use ailurus_base::text::{escaped, escaped_except, escaped_json};
 use ailurus_client::error::plain;
 use comfy_table::{CellAlignment, Table as Drawn, presets};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -27,6 +34,8 @@ pub(crate) enum Format {
 pub(crate) enum Section {
     /// A sentence on its own line.
     Line(String),
+    /// Like [`Section::Line`], but its line breaks are kept. It must not contain unchecked names.
+    Lines(String),
     /// A paragraph, wrapped and indented below the previous line.
     Text(String),
     /// Names and values, one pair per line.
@@ -60,7 +69,7 @@ impl Output {
     /// Writes the JSON value or the sections, depending on the format.
     pub(crate) fn show(self, json: &Value, sections: &[Section]) -> Result<(), Fault> {
         let text = match self.format {
-            Format::Json => format!("{json:#}\n"),
+            Format::Json => escaped_json(&format!("{json:#}\n")).into_owned(),
             Format::Table => render(sections),
         };
         print(text.as_bytes())
@@ -108,10 +117,30 @@ pub(crate) fn print(bytes: &[u8]) -> Result<(), Fault> {
     }
 }
 
-/// Writes a line to standard error. A failure is ignored, because there is no other place to report
-/// it.
-pub(crate) fn tell(line: &dyn std::fmt::Display) {
-    let _ = writeln!(io::stderr(), "{line}");
+/// A message for standard error.
+pub(crate) trait Notice: Display {
+    /// Whether the line breaks are layout. Otherwise they come from names, and are escaped.
+    const HAS_LINES: bool = false;
+}
+
+impl Notice for String {}
+
+impl Notice for &str {}
+
+impl Notice for Fault {
+    const HAS_LINES: bool = true;
+}
+
+/// Writes a message to standard error. A failure is ignored, because there is no other place to
+/// report it.
+pub(crate) fn tell<N: Notice>(notice: &N) {
+    let kept: &[char] = if N::HAS_LINES { &['\n'] } else { &[] };
+    let _ = writeln!(io::stderr(), "{}", escaped_except(&notice.to_string(), kept));
+}
+
+/// Writes a report and an empty line to standard error, like [`tell`].
+pub(crate) fn tell_report(sections: &[Section]) {
+    let _ = writeln!(io::stderr(), "{}", render(sections));
 }
 
 /// Returns the text of a report. Empty lines separate the sections, except between lines of text.
@@ -119,13 +148,15 @@ pub(crate) fn render(sections: &[Section]) -> String {
     let mut out = String::new();
     for (place, section) in sections.iter().enumerate() {
         let before = place.checked_sub(1).map(|before| &sections[before]);
-        let is_close =
-            matches!((before, section), (None, _) | (Some(Section::Line(_)), Section::Line(_) | Section::Text(_)));
+        let is_line = |section: &Section| matches!(section, Section::Line(_) | Section::Lines(_));
+        let continues = is_line(section) || matches!(section, Section::Text(_));
+        let is_close = before.is_none_or(|before| is_line(before) && continues);
         if !is_close {
             out.push('\n');
         }
         match section {
-            Section::Line(line) => out.push_str(line),
+            Section::Line(line) => out.push_str(&escaped(line)),
+            Section::Lines(lines) => out.push_str(&escaped_except(lines, &['\n'])),
             Section::Text(text) => out.push_str(&wrapped(text)),
             Section::Facts(facts) => out.push_str(&render_facts(facts)),
             Section::Table { headings, rows } => out.push_str(&render_table(headings, rows)),
@@ -140,21 +171,21 @@ const TEXT_COLUMNS: usize = 100;
 
 fn wrapped(text: &str) -> String {
     let mut lines = vec![String::new()];
-    for word in text.split_whitespace() {
+    for word in text.split_whitespace().map(escaped) {
         let line = lines.last_mut().expect("there is a first line");
         if !line.is_empty() && line.len() + 1 + word.len() > TEXT_COLUMNS {
             lines.push(String::new());
         }
         let line = lines.last_mut().expect("there is a first line");
         line.push_str(if line.is_empty() { "    " } else { " " });
-        line.push_str(word);
+        line.push_str(&word);
     }
     lines.join("\n")
 }
 
 fn render_facts(facts: &[(&'static str, String)]) -> String {
     let width = facts.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
-    let lines: Vec<String> = facts.iter().map(|(name, value)| format!("{name:width$}  {value}")).collect();
+    let lines: Vec<String> = facts.iter().map(|(name, value)| format!("{name:width$}  {}", escaped(value))).collect();
     lines.join("\n")
 }
 
@@ -164,7 +195,7 @@ fn render_table(headings: &[&'static str], rows: &[Vec<String>]) -> String {
     table.set_header(headings.iter().map(|heading| heading.trim_start_matches('#')));
     for row in rows {
         assert_eq!(row.len(), headings.len(), "a row has a cell for each heading");
-        table.add_row(row.iter().map(|cell| printable(cell)));
+        table.add_row(row.iter().map(|cell| escaped(cell)));
     }
     for (place, heading) in headings.iter().enumerate() {
         let column = table.column_mut(place).expect("there is a column for each heading");
@@ -175,12 +206,6 @@ fn render_table(headings: &[&'static str], rows: &[Vec<String>]) -> String {
     }
     let text = table.to_string();
     text.lines().map(str::trim_end).collect::<Vec<_>>().join("\n")
-}
-
-/// Escapes control characters, which must not reach the terminal. Names come from the network and
-/// may contain them.
-fn printable(text: &str) -> String {
-    text.chars().flat_map(|c| if c.is_control() { c.escape_default().collect::<Vec<_>>() } else { vec![c] }).collect()
 }
 
 #[cfg(test)]
@@ -213,5 +238,19 @@ orders               12
 a\\u{1b}[31m           3
 ";
         assert_eq!(render(&sections()), expected);
+    }
+
+    #[test]
+    fn every_kind_of_section_escapes_its_text() {
+        let name = || "a\n\u{9b}\u{202e}".to_owned();
+        for (section, expected) in [
+            (Section::Line(name()), "a\\n\\u{9b}\\u{202e}\n"),
+            (Section::Lines(name()), "a\n\\u{9b}\\u{202e}\n"),
+            (Section::Text(name()), "    a \\u{9b}\\u{202e}\n"),
+            (Section::Facts(vec![("id", name())]), "id  a\\n\\u{9b}\\u{202e}\n"),
+            (Section::Table { headings: vec!["ID"], rows: vec![vec![name()]] }, "ID\na\\n\\u{9b}\\u{202e}\n"),
+        ] {
+            assert_eq!(render(&[section]), expected);
+        }
     }
 }

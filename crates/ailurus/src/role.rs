@@ -6,6 +6,7 @@ use serde_json::json;
 use crate::acl::parse_principal;
 use crate::consent::Consent;
 use crate::fault::Fault;
+use crate::names::remarks;
 use crate::report::Section;
 use crate::session::Session;
 
@@ -48,6 +49,7 @@ impl Role {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
         match self {
             Role::Add(Members { role, members }) => {
+                remarks::warn(members.iter().filter_map(|member| remarks::on_principal(member)));
                 session.client.alter_role(&role, &members, true).await?;
                 list(session, Some(&role)).await
             }

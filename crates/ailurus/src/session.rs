@@ -77,6 +77,22 @@ pub(crate) fn finish(outcome: Result<(), Fault>) -> ExitCode {
 }
 
 impl Session {
+    /// Reports what a command would do, and then fails as the command would for the `others`.
+    pub(crate) async fn show_preview(
+        &self,
+        values: Vec<Value>,
+        sections: &[Section],
+        others: Vec<(Value, Result<String, Fault>)>,
+    ) -> Result<(), Fault> {
+        let mut outcomes = Vec::new();
+        match self.output.is_json() {
+            true => outcomes.extend(values.into_iter().map(|value| (value, Ok(String::new())))),
+            false => self.output.show(&Value::Null, sections)?,
+        }
+        outcomes.extend(others.into_iter().filter(|(_, outcome)| outcome.is_err()));
+        self.show_outcomes(outcomes).await
+    }
+
     /// Reports the outcome for several objects: one line for each success, then the faults.
     pub(crate) async fn show_outcomes(&self, outcomes: Vec<(Value, Result<String, Fault>)>) -> Result<(), Fault> {
         let mut lines = Vec::new();
@@ -99,7 +115,7 @@ impl Session {
         }
         // The caller prints the last fault when the program ends.
         let last = faults.pop();
-        faults.iter().for_each(|fault| tell(fault));
+        faults.iter().for_each(tell);
         last.map_or(Ok(()), Err)
     }
 }

@@ -25,7 +25,7 @@ use crate::units::show_bytes;
 use crate::{client_options, dev_cluster, rescue, secrets, session, user};
 
 /// Environment variables with the prefix `AILURUS_` that are not settings.
-const NOT_SETTINGS: &[&str] =
+pub(crate) const NOT_SETTINGS: &[&str] =
     &["AILURUS_BOOTSTRAP", "AILURUS_CONFIG", "AILURUS_LOG", "AILURUS_MODE", user::PASSWORD_VARIABLE];
 
 /// Further signals within this time after the first one count as the same signal.
@@ -37,6 +37,8 @@ const CLUSTER: &str = "Cluster";
 /// Run a broker.
 #[derive(Clone, Debug, Args)]
 #[command(args(hidden_connection()))]
+// `--brokers` is a flag of this command, so it cannot also be another name of `--bootstrap`.
+#[command(mut_arg("bootstrap", |flag| flag.alias(None).alias("bootstrap-server")))]
 #[command(mut_arg("yes", only_for_rescue), mut_arg("dry_run", only_for_rescue))]
 #[allow(clippy::duplicated_attributes, reason = "two flags are changed by the same function")]
 #[command(after_help = "Examples:\n  \

@@ -15,6 +15,7 @@ use std::io::{self, BufRead};
 use std::iter::Peekable;
 use std::str::Chars;
 
+use ailurus_base::text::escaped_except;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
@@ -86,6 +87,25 @@ impl Template {
             match piece {
                 Piece::Text(text) => out.extend_from_slice(text),
                 Piece::Part(part, form) => part.render(*form, message, null, out),
+            }
+        }
+    }
+
+    /// Like [`Template::render`], for a terminal: the control characters of the record are escaped,
+    /// and so are bytes that are not UTF-8. A value keeps its line breaks and tabs.
+    pub(crate) fn render_escaped(&self, message: &Message, null: &str, out: &mut Vec<u8>) {
+        for piece in &self.0 {
+            match piece {
+                Piece::Text(text) => out.extend_from_slice(text),
+                Piece::Part(part, form) => {
+                    let mut raw = Vec::new();
+                    part.render(*form, message, null, &mut raw);
+                    let kept: &[char] = if *part == Part::Value { &['\n', '\t'] } else { &[] };
+                    for chunk in raw.utf8_chunks() {
+                        out.extend_from_slice(escaped_except(chunk.valid(), kept).as_bytes());
+                        out.extend(chunk.invalid().escape_ascii());
+                    }
+                }
             }
         }
     }
@@ -262,6 +282,16 @@ impl InputTemplate {
         }
     }
 
+    /// Returns the bytes of all texts between the parts.
+    pub(crate) fn delimiters(&self) -> Vec<u8> {
+        self.0.iter().flat_map(|piece| if let Piece::Text(text) = piece { &text[..] } else { &[] }).copied().collect()
+    }
+
+    /// Returns whether the records name their partitions.
+    pub(crate) fn has_partition(&self) -> bool {
+        self.0.iter().any(|piece| matches!(piece, Piece::Part(Part::Partition, _)))
+    }
+
     /// Reads the next record, or returns `None` at the end of the input. The text that ends the
     /// last record may be missing. Errors name what was expected. After an error, the position in
     /// the input is undefined and reading must stop.
@@ -412,6 +442,16 @@ mod tests {
         let mut out = Vec::new();
         Template::parse("%k").unwrap().render(&message, "NULL", &mut out);
         assert_eq!(out, b"NULL");
+    }
+
+    #[test]
+    fn a_terminal_gets_no_control_characters_of_a_record() {
+        let headers = vec![("\u{202e}".into(), Some("\r".into()))];
+        let message =
+            Message { key: Some("k\n".into()), value: Some(b"\x1b\x9b\t\n"[..].into()), headers, ..message() };
+        let mut out = Vec::new();
+        Template::parse("\\x1b%k %h %S %s{hex} %s").unwrap().render_escaped(&message, "", &mut out);
+        assert_eq!(String::from_utf8(out).unwrap(), "\x1bk\\n \\u{202e}=\\r 4 1b9b090a \\u{1b}\\x9b\t\n");
     }
 
     #[test]

@@ -179,7 +179,19 @@ impl Topic {
 }
 
 impl Create {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    /// Keeps the last value of each setting, so that a script can override its own defaults.
+    fn drop_overridden(&mut self) {
+        for (name, value) in std::mem::take(&mut self.configs) {
+            if let Some(at) = self.configs.iter().position(|(known, _)| *known == name) {
+                tell(&format!("warning: {name} is specified twice; the last value applies"));
+                self.configs.remove(at);
+            }
+            self.configs.push((name, value));
+        }
+    }
+
+    async fn run(mut self, session: &Session) -> Result<(), Fault> {
+        self.drop_overridden();
         let configs = in_units(ailurus_settings::registry::topic, &self.configs)?;
         let new = |name: &String| NewTopic {
             name: name.clone(),
@@ -361,45 +373,56 @@ fn list(ids: &[i32]) -> String {
 
 impl Delete {
     async fn run(self, session: &Session) -> Result<(), Fault> {
-        let mut wanted = names::expand(&session.client, &self.topics, self.if_exists).await?;
-        let found = match wanted.is_empty() {
+        let wanted = names::expand(&session.client, &self.topics, self.if_exists).await?;
+        let described = match wanted.is_empty() {
             true => Vec::new(),
             false => session.client.metadata(Some(&wanted), false).await?.topics,
         };
-        // Nothing is deleted if one of the names is wrong, because the others may be wrong too.
-        let (found, missing): (Vec<_>, Vec<_>) = found.into_iter().partition(|topic| topic.error.is_none());
-        if !self.if_exists {
-            missing.iter().try_for_each(|topic| existing(topic).map(drop))?;
-        }
-        wanted.retain(|name| found.iter().any(|topic| topic.name == *name));
-        let mut outcomes: Vec<_> = missing.iter().map(|topic| absent(&topic.name)).collect();
+        // A name that is wrong fails by itself, and the other topics are deleted.
+        let (found, missing): (Vec<_>, Vec<_>) = described.into_iter().partition(|topic| topic.error.is_none());
+        let mut results: Vec<_> = missing.iter().map(|topic| (topic.name.clone(), existing(topic).map(drop))).collect();
         if self.consent.dry_run {
             let (json, sections) = self.preview(session, &found).await?;
-            return session.output.show(&json, &sections);
+            let failed = results.into_iter().map(|result| self.outcome(result));
+            return session.show_preview(json, &sections, failed.collect()).await;
         }
-        if !wanted.is_empty() {
-            let action = match &wanted[..] {
-                [one] => format!("delete topic `{one}` with all its records"),
-                several => format!("delete {} topics with all their records", several.len()),
-            };
-            if wanted.iter().any(|name| name == OFFSETS_TOPIC) {
-                tell(&format!("{OFFSETS_TOPIC} holds the committed offsets of all consumer groups"));
-            }
-            let preview = if self.consent.asks() { self.preview(session, &found).await?.1 } else { Vec::new() };
-            self.consent.ask(&action, &preview).await?;
-            let deleted = session.client.delete_topics(&wanted).await?;
-            outcomes.extend(deleted.into_iter().map(|(name, outcome)| match outcome {
-                Err(error) if self.if_exists && error.missing_topic().is_some() => absent(&name),
-                outcome => {
-                    (json!({ "topic": name }), outcome.map(|()| format!("deleted topic {name}")).map_err(Fault::from))
-                }
-            }));
+        if !found.is_empty() {
+            self.confirm(session, &found).await?;
+            let names: Vec<String> = found.into_iter().map(|topic| topic.name).collect();
+            results.extend(session.client.delete_topics(&names).await?);
         }
-        session.show_outcomes(outcomes).await
+        results.sort_by_cached_key(|(name, _)| wanted.iter().position(|wanted| wanted == name));
+        session.show_outcomes(results.into_iter().map(|result| self.outcome(result)).collect()).await
+    }
+
+    async fn confirm(&self, session: &Session, topics: &[TopicMetadata]) -> Result<(), Fault> {
+        let action = match topics {
+            [one] => format!("delete topic `{}` with all its records", one.name),
+            several => format!("delete {} topics with all their records", several.len()),
+        };
+        if topics.iter().any(|topic| topic.name == OFFSETS_TOPIC) {
+            tell(&format!("{OFFSETS_TOPIC} holds the committed offsets of all consumer groups"));
+        }
+        let has_pattern = self.topics.iter().any(|word| names::is_pattern(word));
+        let consent = if has_pattern { self.consent } else { self.consent.for_explicit_names() };
+        let preview = if consent.asks() { self.preview(session, topics).await?.1 } else { Vec::new() };
+        consent.ask(&action, &preview).await
+    }
+
+    fn outcome(&self, (name, result): (String, Result<(), ClientError>)) -> (Value, Result<String, Fault>) {
+        let is_absent = |error: &ClientError| {
+            error.missing_topic().is_some() || error.code() == Some(ErrorCode::InvalidTopicException)
+        };
+        let line = match result {
+            Ok(()) => Ok(format!("deleted topic {name}")),
+            Err(error) if self.if_exists && is_absent(&error) => Ok(format!("topic {name} does not exist")),
+            Err(error) => Err(error.into()),
+        };
+        (json!({ "topic": name }), line)
     }
 
     /// Returns the report on what would be deleted: the topics with their number of records.
-    async fn preview(&self, session: &Session, topics: &[TopicMetadata]) -> Result<(Value, Vec<Section>), Fault> {
+    async fn preview(&self, session: &Session, topics: &[TopicMetadata]) -> Result<(Vec<Value>, Vec<Section>), Fault> {
         let mut counts = Vec::new();
         for topic in topics {
             let bounds = bounds(&session.client, &led_partitions(topic), Isolation::ReadUncommitted).await?;
@@ -421,17 +444,15 @@ impl Delete {
     }
 }
 
-fn absent(name: &str) -> (Value, Result<String, Fault>) {
-    (json!({ "topic": name }), Ok(format!("topic {name} does not exist")))
-}
-
 impl AddPartitions {
     async fn run(self, session: &Session) -> Result<(), Fault> {
         let now = session.client.topic(&self.topic, false).await?.partitions.len() as i32;
         let total = self.partitions.unwrap_or_else(|| now.saturating_add(self.add.unwrap_or(0)));
         if total <= now {
             let sentence = format!("topic `{}` already has {}", self.topic, counted(now.into(), "partition"));
-            return Err(Fault::refused(sentence).hint("the number of partitions can only grow"));
+            let fault = Fault::refused(sentence).hint("the number of partitions can only grow");
+            let value = json!({ "topic": self.topic, "before": now, "partitions": total });
+            return session.show_outcomes(vec![(value, Err(fault))]).await;
         }
         let outcomes = session.client.create_partitions(&[(self.topic.clone(), total)], self.dry_run).await?;
         let verb = if self.dry_run { "could have" } else { "now has" };
@@ -468,16 +489,17 @@ impl Trim {
                 goals.into_iter().map(|(place, offset)| (place.clone(), would_begin(&bounds, &place, offset))).collect()
             }
             false => {
-                let gone = |(place, goal): (&TopicPartition, &i64)| (goal - bounds.start[place]).max(0);
-                let count: i64 = goals.iter().map(gone).sum();
-                for (place, offset) in &goals {
-                    would_begin(&bounds, place, *offset)?;
-                }
+                // A partition that ends before the offset fails, and the others are trimmed.
+                let checked = goals.iter().map(|(place, goal)| (place.clone(), would_begin(&bounds, place, *goal)));
+                let mut outcomes: BTreeMap<_, _> = checked.collect();
+                let goals: BTreeMap<_, _> = goals.into_iter().filter(|(place, _)| outcomes[place].is_ok()).collect();
+                let count: i64 = goals.iter().map(|(place, goal)| (goal - bounds.start[place]).max(0)).sum();
                 if count > 0 {
                     let action = format!("delete {} of topic `{}`", counted(count, "record"), self.topic);
-                    self.consent.ask(&action, &[]).await?;
+                    self.consent.for_explicit_names().ask(&action, &[]).await?;
                 }
-                session.client.delete_records(&goals).await?
+                outcomes.extend(session.client.delete_records(&goals).await?);
+                outcomes
             }
         };
         let outcomes = outcomes.into_iter().map(|((topic, partition), outcome)| {

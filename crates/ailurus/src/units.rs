@@ -28,15 +28,24 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     total.map(Duration::from_millis).ok_or_else(too_long)
 }
 
+/// Parses a time limit. It is a duration with a unit in either case, or a number of seconds.
+pub(crate) fn parse_timeout(text: &str) -> Result<Duration, String> {
+    let is_plain = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
+    parse_duration(&if is_plain { format!("{text}s") } else { text.to_ascii_lowercase() })
+}
+
 /// Parses a point in time and returns it in milliseconds since 1970.
 ///
 /// Accepts RFC 3339 (`2026-01-31T12:00:00Z`, `2026-01-31 12:00+01:00`), a date with or without a
 /// time in UTC (`2026-01-31T12:00`, `2026-01-31`), `-15m` for 15 minutes before `now`, and the Unix
-/// time in seconds (10 digits) or milliseconds (13 digits).
+/// time in seconds (up to 10 digits) or milliseconds.
 pub(crate) fn parse_time(text: &str, now: i64) -> Result<i64, String> {
     if let Some(ago) = text.strip_prefix('-') {
-        let ago = parse_duration(ago)?.as_millis() as i64;
-        return now.checked_sub(ago).filter(|time| *time >= 0).ok_or_else(|| format!("`{text}` is before 1970"));
+        if ago.ends_with('M') {
+            return Err(format!("`{text}` could be minutes or months: write m for minutes, or d for days"));
+        }
+        // No record is older than 1970, and brokers give negative times other meanings.
+        return Ok(now.saturating_sub(parse_timeout(ago)?.as_millis() as i64).max(0));
     }
     if !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()) {
         return parse_unix_time(text);
@@ -48,13 +57,14 @@ pub(crate) fn parse_time(text: &str, now: i64) -> Result<i64, String> {
     })
 }
 
-/// Parses a Unix time. Numbers of other lengths are refused, because `2026` and `20260131` would be
-/// times in 1970.
+/// Parses a Unix time. Numbers that look like dates are refused, because `2026` and `20260131`
+/// would be times in 1970.
 fn parse_unix_time(digits: &str) -> Result<i64, String> {
-    let number = digits.parse::<i64>().ok();
-    match (digits.len(), number) {
-        (10, Some(seconds)) => Ok(seconds * 1000),
-        (13, Some(milliseconds)) => Ok(milliseconds),
+    let is_like_date = matches!(digits.len(), 4 | 6 | 8 | 12) && ["19", "20"].contains(&&digits[..2]);
+    match digits.parse::<i64>().ok().filter(|_| !is_like_date) {
+        Some(seconds) if digits.len() <= 10 => Ok(seconds * 1000),
+        // Microseconds would be a time after all records.
+        Some(milliseconds) if digits.len() <= 13 => Ok(milliseconds),
         _ => Err(format!(
             "`{digits}` is not a time: Unix time has 10 digits in seconds or 13 in milliseconds; write a date as 2026-01-31"
         )),
@@ -150,6 +160,14 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_time_limit_without_a_unit_is_in_seconds() {
+        for (text, ms) in [("5", 5000), ("5S", 5000), ("500MS", 500), ("2M", 120_000), ("2m", 120_000)] {
+            assert_eq!(parse_timeout(text), Ok(Duration::from_millis(ms)), "{text}");
+        }
+        assert!(["", "-1", "1.5", "99999999999999999999"].iter().all(|bad| parse_timeout(bad).is_err()));
+    }
+
     const NOW: i64 = 1_700_000_100_000;
 
     #[test]
@@ -165,6 +183,12 @@ mod tests {
             ("2023-11-14T22:13", 1_699_999_980_000),
             ("2023-11-14", 1_699_920_000_000),
             ("-100s", 1_700_000_000_000),
+            ("-100", 1_700_000_000_000),
+            ("-100S", 1_700_000_000_000),
+            ("-36500d", 0),
+            ("0", 0),
+            ("999999999", 999_999_999_000),
+            ("999999999999", 999_999_999_999),
         ];
         for (text, ms) in cases {
             assert_eq!(parse_time(text, NOW), Ok(ms), "{text}");
@@ -187,8 +211,8 @@ mod tests {
             ("2023-11-14T25:00", "is not a time"),
             ("2023-11", "is not a time"),
             ("14.11.2023", "is not a time"),
-            ("-15", "unit missing"),
-            ("-99999999999d", "before 1970"),
+            ("-15M", "minutes or months"),
+            ("1700000000000000", "13 in milliseconds"),
         ];
         for (text, part) in cases {
             let why = parse_time(text, NOW).unwrap_err();

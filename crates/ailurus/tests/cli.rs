@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 #![allow(clippy::disallowed_methods, reason = "tests look at the broker from outside")]
 
+mod commands;
 mod support;
 
 use std::io::{BufRead, BufReader, Write};
@@ -81,7 +82,7 @@ fn records_keep_keys_headers_and_timestamps() {
 }
 
 #[test]
-fn nothing_is_deleted_or_moved_without_consent() {
+fn a_pattern_needs_consent_and_a_dry_run_changes_nothing() {
     let broker = Broker::start(&fresh("consent"), &[]);
     for topic in ["test-1", "test-2", "orders"] {
         broker.feed(&["produce", topic], "a\nb\n");
@@ -95,19 +96,18 @@ fn nothing_is_deleted_or_moved_without_consent() {
         &["group", "reset", "g", "--to-earliest"],
         &["group", "delete-offsets", "g", "-t", "orders"],
     ] {
-        let (code, fault) = broker.fault(words);
-        assert!(code == 2 && fault.contains("add --yes to"), "{words:?}: {fault}");
         broker.out(&[words, &["--dry-run"]].concat());
     }
+    let (code, fault) = broker.fault(&["topic", "delete", "orders", "test-*"]);
+    assert!(code == 2 && fault.contains("add --yes to"), "{fault}");
     assert_eq!(topics(), 3, "hidden from a pattern: __consumer_offsets");
-    let (_, said) = broker.fault(&["topic", "delete", "__consumer_offsets"]);
+    let (_, said) = broker.fault(&["topic", "delete", "__consumer_*"]);
     assert!(said.contains("holds the committed offsets of all consumer groups"), "{said}");
     assert_eq!(broker.json(&["group", "describe", "g"])[0]["lag"], 0);
     assert_eq!(broker.out(&["consume", "orders", "-e"]), "a\nb\n");
 
-    let (code, fault) = broker.fault(&["topic", "delete", "test-1", "order", "--yes"]);
+    let (code, fault) = broker.fault(&["topic", "delete", "order", "--yes"]);
     assert!(code == 1 && fault.contains("topic `order` does not exist; did you mean `orders`?"), "{fault}");
-    assert_eq!(topics(), 3, "nothing is deleted if one of the names is wrong");
     assert_eq!(broker.out(&["consume", "test-?", "-e"]), "a\nb\na\nb\n");
     assert_eq!(broker.json(&["topic", "describe", "test-*"]).as_array().unwrap().len(), 2);
     assert_eq!(broker.out(&["topic", "delete", "test-*", "--yes"]), "deleted topic test-1\ndeleted topic test-2\n");

@@ -94,6 +94,8 @@ fn an_operator_moves_a_leader_and_restarts_a_broker() {
     until_page(&one, "/safe-to-restart", "200 OK");
     one.out(&words("topic create pair -r 2"));
     until_health(&one, "note: one failure stops writes in 1 partition: pair:0");
+    let health = one.run(&words("cluster health --format json"), "").stdout;
+    support::interface::check_json("cluster health", &[&serde_json::from_slice(&health).unwrap()]);
 
     assert!(one.get("/healthz").starts_with("HTTP/1.1 200"));
     drop((two, three));
@@ -117,6 +119,7 @@ fn a_partition_is_recovered_with_consent() {
     assert_eq!(broker.fault(&words("partition recover")).0, 2);
     let done = &broker.json(&words("partition recover --yes"))[0];
     assert_eq!((&done["survivor"], &done["lost_from"]), (&placed["leader"], &json!(2)));
+    support::interface::check_json("partition recover", &[&json!([done])]);
     broker.feed(&words("produce t"), "c\n");
     assert_eq!(broker.out(&words("consume t --exit-at-end")), "a\nb\nc\n");
 }
@@ -129,6 +132,10 @@ fn the_last_broker_rescues_the_cluster() {
     brokers[0].out(&words("partition transfer-leadership t --to 1"));
     drop(brokers);
     site.ends(1, &format!("{} --rescue", site.flags(1, 1)), 2, "not confirmed");
+    let preview = "start --rescue --dry-run --format json --kafka-addr 127.0.0.1:0 --admin-addr off --data-dir";
+    let mut command = Command::new(support::BINARY);
+    let plan = command.args(words(preview)).arg(site.dir(1)).args(words(&site.flags(1, 1))).output().unwrap().stdout;
+    support::interface::check_json("start --rescue", &[&serde_json::from_slice(&plan).unwrap()]);
     site.ends(1, &format!("{} --rescue --yes", site.flags(1, 1)), 0, "rescued");
     let [one] = site.start([1]);
     site.ends(2, &site.flags(2, 2), 64, "has replaced this data directory");
@@ -155,6 +162,10 @@ fn brokers_that_do_not_belong_are_refused() {
     site.ends(6, "--rescue", 64, "not the data directory");
     site.ends(6, "--dry-run", 2, "--rescue");
     until_health(&one, "\nhealthy: 2 brokers");
+    let mut drained = one.json(&words("cluster drain 2"));
+    // The load of another broker may not have arrived. `cluster shards` has the same fields.
+    drained["shards"].as_array_mut().unwrap().clear();
+    support::interface::check_json("cluster drain", &[&drained]);
 }
 
 #[test]
@@ -174,6 +185,7 @@ fn a_start_that_waits_is_alive_and_can_be_stopped() {
 #[test]
 fn three_brokers_for_developers_survive_a_kill_and_end_with_their_parent() {
     let parent = Broker::start(&fresh("cluster-dev"), &words(&format!("{QUICK} --brokers 3")));
+    support::interface::check_json("start --brokers", &[&parent.banner]);
     let brokers = parent.banner["brokers"].as_array().unwrap().clone();
     parent.feed(&words("produce t"), "a\n");
     let leader = &parent.json(&words("partition list t"))[0]["leader"];

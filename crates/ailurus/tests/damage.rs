@@ -59,6 +59,7 @@ fn a_damaged_batch_is_reported_and_can_be_removed() {
 
     let shown = broker.json(&["topic", "skip-damage", "t", "--dry-run"]);
     assert_eq!((&shown[0]["from"], &shown[0]["to"]), (&2.into(), &2.into()), "{shown}");
+    support::interface::check_json("topic skip-damage", &[&shown]);
     let (code, refused) = broker.fault(&["topic", "skip-damage", "t"]);
     assert!(code == 2 && refused.contains("--yes"), "there is no terminal: {refused}");
     assert!(broker.fault(&["consume", "t", "-e"]).1.contains("CORRUPT_MESSAGE"), "nothing was changed");

@@ -5,6 +5,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests look at the broker from outside")]
 
 pub(crate) mod client;
+pub(crate) mod interface;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;

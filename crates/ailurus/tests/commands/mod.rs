@@ -1,0 +1,28 @@
+//! Tests of what holds for all commands: their interface, their input, and the names they show.
+
+mod input;
+mod interface;
+mod names;
+mod scripts;
+
+use crate::support::{Broker, fresh};
+
+/// The settings of a broker that stores ACLs, and lets the tests do everything.
+const WITH_ACLS: [&str; 4] = [
+    "--set=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "--set=super.users=User:ANONYMOUS",
+    "--set=offsets.topic.num.partitions=1",
+    "--set=transaction.state.log.num.partitions=1",
+];
+
+fn start(name: &str) -> Broker {
+    Broker::start(&fresh(name), &WITH_ACLS)
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+fn text(bytes: &[u8]) -> &str {
+    str::from_utf8(bytes).unwrap()
+}

@@ -267,15 +267,12 @@ fn connection_count(count: u64) -> Family {
 fn memory_free(faces: &[Face]) -> Family {
     let mut family = Family::gauge(
         "ailurus_memory_free_bytes",
-        "Unused memory for requests, by the kind of request for which it is reserved. The series without `part` is the \
-         sum for its shard.",
+        "Unused memory for requests, by the kind of request for which it is reserved.",
     );
     for (shard, face) in faces.iter().enumerate() {
         for (part, bytes) in face.memory_free {
             family = family.level(&[("shard", &shard), ("part", &part)], bytes as f64);
         }
-        let total: u64 = face.memory_free.iter().map(|(_, bytes)| bytes).sum();
-        family = family.level(&[("shard", &shard)], total as f64);
     }
     family
 }

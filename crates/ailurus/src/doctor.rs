@@ -11,6 +11,7 @@ use std::time::Duration;
 use ailurus_client::error::plain;
 use ailurus_client::{Broker, Client, ClientConfig, address};
 use ailurus_rt as rt;
+use ailurus_rt::fs::{FileSystem, Medium};
 use ailurus_settings::BrokerSettings;
 use clap::Args;
 use serde_json::json;
@@ -139,7 +140,7 @@ impl Doctor {
                 },
             )];
         }
-        let mut findings = vec![free_space(dir, rt::fs::free_space(dir).await)];
+        let mut findings = vec![file_system(FileSystem::of(dir).await), free_space(dir, rt::fs::free_space(dir).await)];
         let path = dir.join("doctor.tmp");
         let bar = output.progress(Progress::Steps {
             total: Some(TEST_BYTES / PIECE_BYTES as u64 + FLUSHES as u64),
@@ -276,6 +277,24 @@ fn memory(available: Option<u64>, meminfo: &str, cpus: u64) -> Finding {
         }
         _ => finding(NAME, Verdict::Good, format!("{seen}: {plan}")),
     }
+}
+
+fn file_system(found: std::io::Result<FileSystem>) -> Finding {
+    const NAME: &str = "file system";
+    let found = match found {
+        Ok(found) => found,
+        Err(error) => return finding(NAME, Verdict::Warn, format!("unknown: {}", plain(&error))),
+    };
+    let (verdict, remark) = match found.medium() {
+        Medium::Disk => (Verdict::Good, ""),
+        Medium::CopyOnWrite => (Verdict::Good, "; every write needs free space, so keep snapshots from filling it"),
+        Medium::Overlay => (Verdict::Warn, "; records are lost with the container, so use a volume"),
+        Medium::Server => (Verdict::Warn, "; records are durable only if its server honours fsync"),
+        Medium::Memory => (Verdict::Warn, "; it is in memory, so all records are lost when the machine stops"),
+        Medium::Unknown => (Verdict::Warn, "; it is not known, and records are durable only if it honours fsync"),
+    };
+    let flushes = if found.flushes_as_a_whole() { "together (syncfs)" } else { "one by one (fsync)" };
+    finding(NAME, verdict, format!("{found}, on which segments are flushed {flushes}{remark}"))
 }
 
 fn free_space(dir: &Path, free: std::io::Result<u64>) -> Finding {
@@ -466,6 +485,20 @@ mod tests {
             Ok(())
         })
         .unwrap();
+    }
+
+    #[test]
+    fn the_file_system_is_named() {
+        for (magic, release, verdict, seen) in [
+            (0xEF53, "6.1.0", Verdict::Good, "ext4, on which segments are flushed together"),
+            (0xEF53, "5.4.0", Verdict::Good, "ext4, on which segments are flushed one by one"),
+            (0x6573_5546, "6.1.0", Verdict::Warn, "FUSE or virtiofs, on which segments are flushed one by one"),
+            (0x0102_1994, "6.1.0", Verdict::Warn, "tmpfs, "),
+            (0x1234, "6.1.0", Verdict::Warn, "type 0x1234, on which segments are flushed one by one"),
+        ] {
+            let found = file_system(Ok(FileSystem::new(magic, release)));
+            assert!(found.verdict == verdict && found.seen.starts_with(seen), "{found:?}");
+        }
     }
 
     #[test]

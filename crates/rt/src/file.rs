@@ -627,7 +627,7 @@ fn alignment_of(fd: &OwnedFd) -> Option<usize> {
 
 fn allocate_real(fd: &OwnedFd, offset: u64, len: u64) -> io::Result<()> {
     match rustix::fs::fallocate(fd, FallocateFlags::empty(), offset, len) {
-        Err(rustix::io::Errno::OPNOTSUPP) => {
+        Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => {
             // The file system cannot reserve space. Only the size is set, and a full disk is
             // reported by a later write.
             let size = rustix::fs::fstat(fd)?.st_size as u64;

@@ -3,6 +3,10 @@
 //! These operations are rare and run on the small thread pool, or on the simulated disk. A name is
 //! durable only after [`sync_dir`] of its directory.
 
+mod file_system;
+
+pub use file_system::{FileSystem, Medium, Volume};
+
 use crate::blocking::run_blocking;
 use crate::file::{File, IoClass, OpenOptions};
 use crate::shard::Shard;
@@ -173,12 +177,12 @@ pub async fn sync_dir(path: &Path) -> io::Result<()> {
     on_machine!(machine => machine.flush(|disk| disk.flush_dir_begin(&path)).await, real)
 }
 
-/// Makes everything on the file system of `path` durable (syncfs), so that many files need only one
-/// flush. Runs in the background class and waits for its turn.
+/// Asks the file system of `path` to make everything durable (syncfs), for the preparation of
+/// tests. Some file systems ignore this, and errors of earlier writes may not be reported. Data
+/// that must be durable needs a [`Volume`].
 ///
 /// # Errors
-/// Returns the error of the operating system. Before Linux 5.8, errors of earlier writes may not be
-/// reported.
+/// Returns the error of the operating system.
 pub async fn sync_fs(path: &Path) -> io::Result<()> {
     let path = path.to_path_buf();
     let _turn = Shard::with(|shard| shard.disk.turn(IoClass::Background)).await;
@@ -277,7 +281,13 @@ pub async fn space(path: &Path) -> io::Result<Space> {
     let real = move || {
         let about = rustix::fs::statvfs(&path)?;
         let blocks = [about.f_blocks, about.f_bavail, about.f_blocks.saturating_sub(about.f_bfree)];
-        let [total, free, used] = blocks.map(|blocks| blocks * about.f_frsize);
+        // ramfs, a tmpfs without a limit, and some FUSE servers report no blocks at all.
+        let is_unlimited = about.f_blocks == 0;
+        let [total, free, used] = if is_unlimited {
+            [u64::MAX, u64::MAX, 0]
+        } else {
+            blocks.map(|count| count.saturating_mul(about.f_frsize))
+        };
         let limits = hub.space.covers(&path).then(|| (hub.space.max(), hub.space.free()));
         let (max, left) = limits.unwrap_or((u64::MAX, u64::MAX));
         Ok(Space { total: total.min(max), free: free.min(left), used: if left < free { max - left } else { used } })

@@ -58,6 +58,12 @@ pub struct DiskFaults {
     /// If `false`, flushes report success and do nothing. Used by the test which proves that a
     /// missing flush is detected.
     pub honour_flush: bool,
+    /// If `false`, a flush of the whole disk reports success and does nothing, as on FUSE.
+    pub honour_flush_all: bool,
+    /// If `true`, a page can be overwritten only while a page is free, as on Btrfs and ZFS.
+    pub copy_on_write: bool,
+    /// If `true`, flushes that fail report ENOSPC instead of EIO, as on a full NFS server.
+    pub flushes_lack_space: bool,
     /// The unit of torn writes in a crash, in bytes: a divisor of 4096, at least 512. With 4096
     /// (the default), pages are never torn.
     pub sector_bytes: usize,
@@ -88,6 +94,9 @@ impl Default for DiskFaults {
         DiskFaults {
             space: None,
             honour_flush: true,
+            honour_flush_all: true,
+            copy_on_write: false,
+            flushes_lack_space: false,
             sector_bytes: PAGE_BYTES,
             read_error_ppm: 0,
             write_error_ppm: 0,
@@ -448,6 +457,9 @@ impl SimDisk {
             if fails && self.dice.chance(500_000) {
                 continue;
             }
+            if self.faults.copy_on_write && self.free() < PAGE_BYTES as u64 {
+                return Err(ENOSPC.into());
+            }
             self.take_page(ino, part.page)?;
             let page = self.aim(ino, part.page);
             let state = self.file_mut(ino)?;
@@ -550,7 +562,6 @@ impl SimDisk {
 
     /// Begins a flush of the whole disk.
     pub fn flush_all_begin(&mut self) -> io::Result<Flush> {
-        self.take_handle()?;
         for node in self.nodes.values_mut() {
             if let Node::File { state, .. } = node {
                 state.flushing += 1;
@@ -569,7 +580,8 @@ impl SimDisk {
         if flush.boot != self.boot {
             return Err(EBADF.into());
         }
-        let outcome = match (self.strike(DiskOp::Flush), self.faults.honour_flush) {
+        let is_supported = self.faults.honour_flush_all || !matches!(flush.scope, Scope::All);
+        let outcome = match (self.strike(DiskOp::Flush), self.faults.honour_flush && is_supported) {
             (true, _) => FlushOutcome::Failed,
             (false, true) => FlushOutcome::Done,
             (false, false) => FlushOutcome::Ignored,
@@ -580,6 +592,7 @@ impl SimDisk {
             Scope::Dir(_) => {}
         }
         match (outcome, flush.scope) {
+            (FlushOutcome::Failed, _) if self.faults.flushes_lack_space => return Err(ENOSPC.into()),
             (FlushOutcome::Failed, _) => return Err(EIO.into()),
             (FlushOutcome::Ignored, _) | (_, Scope::File(_)) => return Ok(()),
             (FlushOutcome::Done, Scope::Dir(ino)) => self.names.flush(Some(ino), flush.upto),

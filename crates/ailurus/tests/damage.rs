@@ -1,9 +1,11 @@
 //! Tests of a damaged batch: the records before it can be read, clients receive an error, and an
-//! operator finds and removes the damage.
+//! operator finds and removes the damage. The module `erasure` searches the files for deleted
+//! records.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests look at the broker from outside")]
 
+mod erasure;
 mod support;
 
 use std::path::{Path, PathBuf};

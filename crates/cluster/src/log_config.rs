@@ -14,6 +14,7 @@ pub(crate) fn log_config(topic: &Topic, config: &TopicConfig, broker: &BrokerCon
         segment_ms: config.segment_ms,
         retention_bytes: u64::try_from(config.retention_bytes).ok(),
         retention_ms: (config.retention_ms >= 0).then_some(config.retention_ms),
+        erase_within: Duration::from_millis(config.file_delete_delay_ms.unsigned_abs()),
         index_interval_bytes: config.index_interval_bytes as u64,
         compact: config.cleanup_policy.compact && broker.log_cleaner_enable,
         delete: config.cleanup_policy.delete,

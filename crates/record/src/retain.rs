@@ -40,6 +40,11 @@ pub trait Judge {
 
     /// Returns whether to keep the record whose key was received last.
     fn keeps(&mut self, record: &RecordFacts) -> bool;
+
+    /// Returns whether a batch that keeps a tombstone gets a delete horizon.
+    fn sets_delete_horizon(&self) -> bool {
+        true
+    }
 }
 
 /// Size of the smallest record in bytes: seven fields of one byte.
@@ -66,6 +71,7 @@ pub async fn retain(
     let header = BatchHeader::parse(batch)?;
     let survey = Survey::of(header, batch, limits, workspace, judge).await?;
     let horizon = (survey.has_tombstone && header.delete_horizon().is_none()).then_some(delete_horizon);
+    let horizon = horizon.filter(|_| judge.sets_delete_horizon());
     if survey.count == header.records_count && horizon.is_none() && survey.count > 0 {
         return Ok(Retained::Unchanged);
     }

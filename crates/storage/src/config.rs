@@ -52,6 +52,11 @@ pub struct StorageConfig {
     pub housekeeping_interval: Duration,
     /// Interval at which retention, overdue segments and compaction are checked.
     pub clean_interval: Duration,
+    /// The lowest value of [`LogConfig::erase_within`] that applies. Records that the previous run
+    /// did not erase are erased this long after the start.
+    pub erase_within_min: Duration,
+    /// Erasing the beginning of a segment is postponed if more than this many bytes must be copied.
+    pub erase_copy_bytes: u64,
     /// Maximum memory of the key map of one compaction pass on this shard, in bytes.
     pub compaction_map_bytes: u64,
     /// Time between the beginnings of two passes of the scrubber; `None` turns it off. The first
@@ -87,6 +92,8 @@ impl StorageConfig {
             min_free_bytes: 256 << 20,
             housekeeping_interval: Duration::from_secs(5),
             clean_interval: Duration::from_secs(15),
+            erase_within_min: Duration::from_secs(1),
+            erase_copy_bytes: 64 << 20,
             compaction_map_bytes: 16 << 20,
             scrub_interval: Some(Duration::from_secs(7 * 24 * 3600)),
             scrub_bytes_per_second: 8 << 20,
@@ -115,6 +122,8 @@ impl StorageConfig {
             min_free_bytes: 0,
             housekeeping_interval: Duration::from_millis(20),
             clean_interval: Duration::from_millis(20),
+            erase_within_min: Duration::from_millis(20),
+            erase_copy_bytes: 2 << 10,
             compaction_map_bytes: 512,
             scrub_interval: None,
             ..StorageConfig::new(dir)
@@ -133,6 +142,8 @@ pub struct LogConfig {
     pub retention_bytes: Option<u64>,
     /// `retention.ms`; `None` stands for Kafka's -1 (no limit).
     pub retention_ms: Option<i64>,
+    /// `file.delete.delay.ms`: the time within which deleted records leave all files.
+    pub erase_within: Duration,
     /// `index.interval.bytes`.
     pub index_interval_bytes: u64,
     /// `cleanup.policy` contains `compact`.
@@ -205,6 +216,7 @@ impl Default for LogConfig {
             segment_ms: 7 * 24 * 3_600_000,
             retention_bytes: None,
             retention_ms: Some(7 * 24 * 3_600_000),
+            erase_within: Duration::from_secs(60),
             index_interval_bytes: 4096,
             compact: false,
             delete: true,

@@ -61,6 +61,7 @@ impl DataDir {
         rt::fs::create_dir_all(dir).await.map_err(StorageError::io("a creation", dir))?;
         let lock = lock(dir).await?;
         set_aside::resume(dir).await?;
+        report_file_system(dir).await?;
         match read_version(dir).await? {
             None => {
                 furnish(dir, shards).await?;
@@ -104,6 +105,7 @@ impl DataDir {
             }
         }
         sweep_topics(&dir.join("topics")).await?;
+        set_aside::remind(dir).await?;
         Ok(DataDir { dir: dir.clone(), _lock: lock })
     }
 
@@ -155,6 +157,24 @@ impl DataDir {
         }
         Ok(())
     }
+}
+
+/// Logs the type of the file system.
+async fn report_file_system(dir: &Path) -> Result<(), StorageError> {
+    let found = rt::fs::FileSystem::of(dir).await.map_err(StorageError::io("a look", dir))?;
+    match found.medium() {
+        rt::fs::Medium::Memory => {
+            tracing::info!(file_system = %found, "the data directory is in memory: all records are lost when the machine stops");
+        }
+        _ => tracing::debug!(file_system = %found, syncfs = found.flushes_as_a_whole(), "data directory opened"),
+    }
+    Ok(())
+}
+
+/// Opens the file system of the segments, if it can be flushed as a whole.
+pub(crate) async fn open_volume(dir: &Path) -> Result<Option<rt::fs::Volume>, StorageError> {
+    let topics = dir.join("topics");
+    rt::fs::Volume::open(&topics, &version_path(dir)).await.map_err(StorageError::io("an opening", &topics))
 }
 
 async fn lock(dir: &Path) -> Result<rt::fs::Lock, StorageError> {
@@ -343,8 +363,11 @@ async fn retire(config: &StorageConfig, layout: Layout) -> Result<(), StorageErr
         }
         rt::yield_if_needed().await;
     }
-    // A single flush covers all segments and names that are not flushed yet.
-    rt::fs::sync_fs(&config.dir).await.map_err(StorageError::io("a flush", &config.dir))?;
+    // The segments of a checkpoint are flushed, but the directory of its log may be new.
+    let topics = config.dir.join("topics");
+    for dir in list(&topics).await?.iter().chain([&topics]) {
+        rt::fs::sync_dir(dir).await.map_err(StorageError::io("a flush", dir))?;
+    }
     let (old, retired) = (config.dir.join("journal"), config.dir.join("journal.retired"));
     rt::fs::rename(&old, &retired).await.map_err(StorageError::io("a rename", &old))?;
     rt::fs::sync_dir(&config.dir).await.map_err(StorageError::io("a flush", &config.dir))?;
@@ -413,6 +436,18 @@ pub(crate) async fn write_checkpoint_file(dir: &Path, file: &CheckpointFile) -> 
 pub(crate) async fn remove_checkpoint_file(dir: &Path) -> Result<(), StorageError> {
     let path = dir.join("checkpoint");
     rt::fs::remove_file(&path).await.map_err(StorageError::io("a removal", &path))
+}
+
+/// Removes the checkpoint files that a crash has left in the directory of a log that is in a
+/// journal. They contain records, which would outlast their deletion.
+pub(crate) async fn remove_outdated_checkpoint_files(dir: &Path) -> Result<(), StorageError> {
+    for path in [dir.join("checkpoint"), dir.join("checkpoint.new")] {
+        if exists(&path).await? {
+            rt::rare!("storage: a log in a journal has a checkpoint file");
+            rt::fs::remove_file(&path).await.map_err(StorageError::io("a removal", &path))?;
+        }
+    }
+    Ok(())
 }
 
 /// Removes a directory durably. It may be missing already.

@@ -7,8 +7,12 @@ use std::path::Path;
 use ailurus_rt as rt;
 
 /// Ends the process, because the content of the journal on disk is unknown after a failed write or
-/// flush.
+/// flush. The exit code tells a full disk from a failed one.
 pub(crate) fn disk_failed(doing: &str, path: &Path, error: &io::Error) -> ! {
+    if is_full(error) {
+        tracing::error!(%error, path = %path.display(), "{doing} failed on a full disk; free some space and start again");
+        rt::fatal(rt::Fatal::DiskFull)
+    }
     tracing::error!(%error, path = %path.display(), "{doing} failed on the disk of the journal");
     rt::fatal(rt::Fatal::DiskFailed)
 }

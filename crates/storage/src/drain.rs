@@ -1,15 +1,17 @@
 //! The background task that drains tails to segments and frees journal files.
 //!
 //! The number of flushes depends on bytes and time, not on the number of logs: a few files are
-//! flushed one by one, many files by a single flush of the file system.
+//! flushed one by one, many files by a single flush of the file system. Where that flush cannot be
+//! trusted, every file is flushed, several at once.
 
 use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_base::sync::Units;
 use ailurus_rt as rt;
 
 use crate::Log;
-use crate::disk_error::{disk_failed, is_out_of_handles};
+use crate::disk_error::disk_failed;
 use crate::log::hold::Hold;
 use crate::log::keep::Drained;
 use crate::logs::Logs;
@@ -19,6 +21,9 @@ use crate::shared::Shared;
 /// Maximum number of files that are flushed one by one. For more files, one flush of the file
 /// system is cheaper.
 const FLUSH_EACH_MAX: usize = 3;
+/// Number of logs whose files are flushed at the same time if the file system cannot be flushed as
+/// a whole. They share the file system's commits, and their files stay open meanwhile.
+const FLUSHES_AT_ONCE: usize = 8;
 /// The drain is behind if the tails have this many times [`crate::StorageConfig::drain_bytes`].
 const BEHIND_FACTOR: u64 = 4;
 /// Tails that are too large together are drained by [`crate::StorageConfig::drain_bytes`] divided
@@ -104,10 +109,21 @@ pub(crate) async fn drain_together(shared: &Rc<Shared>, logs: &[Rc<Log>]) -> boo
 async fn drain_round(shared: &Rc<Shared>, logs: &[(Rc<Log>, Hold)]) -> bool {
     let _turn = shared.drains.acquire(1).await;
     let is_behind = shared.tail_bytes() > BEHIND_FACTOR * shared.config.drain_bytes;
-    let (mut drained, mut round) = (Vec::new(), DrainRound::new(is_behind));
+    let (mut drained, mut round, mut finished) = (Vec::new(), DrainRound::new(is_behind), false);
+    let mut open_files = Vec::new();
     for (log, hold) in logs {
         match log.drain(*hold, &mut round).await {
-            Ok(Some(one)) => drained.push((one.log.segments.begin_flush(), one)),
+            Ok(Some(one)) => {
+                shared.count(|counts| {
+                    counts.logs += 1;
+                    counts.bytes += one.bytes;
+                });
+                // The kernel may forget a failed write of a file that is closed before its flush.
+                if shared.volume.is_none() || drained.len() < FLUSH_EACH_MAX {
+                    open_files.extend(one.log.segments.open_unflushed());
+                }
+                drained.push((one.log.segments.begin_flush(), one));
+            }
             Ok(None) => {}
             Err(error) if error.is_passing() => {
                 if error.is_full() {
@@ -120,42 +136,48 @@ async fn drain_round(shared: &Rc<Shared>, logs: &[(Rc<Log>, Hold)]) -> bool {
             // The log is offline now and has reported the error itself.
             Err(_) => {}
         }
+        if shared.volume.is_none() && drained.len() == FLUSHES_AT_ONCE {
+            finished |= flush_at_once(shared, std::mem::take(&mut drained)).await;
+            open_files.clear();
+        }
         rt::yield_if_needed().await;
     }
-    if drained.is_empty() {
-        return false;
-    }
-    shared.count(|counts| {
-        counts.logs += drained.len() as u64;
-        counts.bytes += drained.iter().map(|(_, one)| one.bytes).sum::<u64>();
-    });
     let files: usize = drained.iter().map(|(_, one)| one.log.segments.unflushed_files()).sum();
-    if files > FLUSH_EACH_MAX { flush_file_system(shared, drained).await } else { flush_each(shared, drained).await }
+    let flushed = match &shared.volume {
+        Some(volume) if files > FLUSH_EACH_MAX => flush_file_system(shared, volume, drained).await,
+        Some(_) => flush_each(shared, drained).await,
+        None => flush_at_once(shared, drained).await,
+    };
+    finished || flushed
 }
 
 async fn flush_each(shared: &Shared, drained: Vec<(PendingFlush, Drained)>) -> bool {
     let mut finished = false;
     for (_, one) in drained {
         shared.count(|counts| counts.flushes += 1);
-        if let Ok(checkpoint) = one.log.flush_segments().await {
-            one.log.finish_drain(checkpoint);
-            finished = true;
-        }
+        finished |= flush_one(one).await;
     }
     finished
 }
 
-async fn flush_file_system(shared: &Shared, drained: Vec<(PendingFlush, Drained)>) -> bool {
-    if let Err(error) = rt::fs::sync_fs(&shared.config.dir).await {
-        // The flush failed because it could not open the directory. Nothing was flushed and nothing
-        // is lost: the next round tries the same again.
-        if is_out_of_handles(&error) {
-            rt::rare!("storage: a flush of the file system lacks a file handle");
-            tracing::warn!(%error, "segments could not be flushed; trying again");
-            drop(drained);
-            rt::sleep(FULL_RETRY).await;
-            return false;
-        }
+async fn flush_at_once(shared: &Shared, drained: Vec<(PendingFlush, Drained)>) -> bool {
+    shared.count(|counts| counts.flushes += drained.len() as u64);
+    let flushes: Vec<_> =
+        drained.into_iter().map(|(_, one)| rt::spawn(rt::TaskClass::Compaction, flush_one(one))).collect();
+    let mut finished = false;
+    for flush in flushes {
+        finished |= flush.await;
+    }
+    finished
+}
+
+/// Flushes the files and directories of one log. Returns whether its drain is complete.
+async fn flush_one(one: Drained) -> bool {
+    one.log.flush_segments().await.map(|checkpoint| one.log.finish_drain(checkpoint)).is_ok()
+}
+
+async fn flush_file_system(shared: &Shared, volume: &rt::fs::Volume, drained: Vec<(PendingFlush, Drained)>) -> bool {
+    if let Err(error) = volume.flush().await {
         // The error does not show which bytes are lost, and bytes of the journal may be among them.
         // Later flushes might skip these bytes and report success.
         disk_failed("a flush of the file system", &shared.config.dir, &error);
@@ -166,44 +188,51 @@ async fn flush_file_system(shared: &Shared, drained: Vec<(PendingFlush, Drained)
             Some(checkpoint) => one.log.finish_drain(checkpoint),
             // A compaction changed the files meanwhile, so the started flush does not cover them.
             // This log is flushed separately.
-            None => {
-                if let Ok(checkpoint) = one.log.flush_segments().await {
-                    one.log.finish_drain(checkpoint);
-                }
-            }
+            None => _ = flush_one(one).await,
         }
     }
     true
 }
 
-/// Frees the journal's oldest file if the journal needs the space: the entries in it that are still
-/// needed are drained or written again at the journal's head.
+/// Frees the journal's oldest file if the journal needs the space.
 async fn make_space(logs: &Logs) -> bool {
     let shared = logs.shared();
     if shared.journal.wants_space().is_none() {
         return false;
     }
+    let turn = shared.retiring.acquire(1).await;
     shared.journal.set_live_bytes(logs.all().iter().map(|log| log.live_bytes()).sum());
     let Some(oldest) = shared.journal.wants_space() else { return true };
+    if !retire_files(logs, oldest, turn).await {
+        rt::sleep(FULL_RETRY).await;
+    }
+    true
+}
+
+/// Frees the journal files up to the sequence number `last`, which is not the head: the entries in
+/// them that are still needed are drained or written again at the head. Returns false if an entry
+/// changed meanwhile or the disk is full; the caller tries again later. `_turn` is that of
+/// [`Shared::retiring`].
+pub(crate) async fn retire_files(logs: &Logs, last: u64, _turn: Units) -> bool {
+    let shared = logs.shared();
+    assert!(last < shared.journal.newest_file(), "the head of the journal may get further entries");
     let mut needing = logs.all();
     needing.extend(logs.removing());
     needing.extend(logs.departed());
-    needing.retain(|log| log.needs(oldest));
-    let (small, large): (Vec<_>, Vec<_>) = needing.iter().cloned().partition(|log| is_small(shared, log, oldest));
+    needing.retain(|log| log.needs(last));
+    let (small, large): (Vec<_>, Vec<_>) = needing.iter().cloned().partition(|log| is_small(shared, log, last));
     drain_together(shared, &large).await;
     shared.journal.flush_all().await;
-    for log in small.iter().chain(&large).filter(|log| log.needs(oldest)) {
-        renew(shared, log, oldest).await;
+    for log in small.iter().chain(&large).filter(|log| log.needs(last)) {
+        renew(shared, log, last).await;
         rt::yield_if_needed().await;
     }
     shared.journal.flush_all().await;
-    if needing.iter().any(|log| log.needs(oldest)) {
-        // An entry changed meanwhile, or the disk is full. The next round tries again.
-        rt::sleep(FULL_RETRY).await;
-        return true;
+    if needing.iter().any(|log| log.needs(last)) {
+        return false;
     }
-    shared.journal.retire_before(oldest + 1);
-    logs.forget_removed(oldest);
+    shared.journal.retire_before(last + 1);
+    logs.forget_removed(last);
     shared.journal.nudge();
     shared.journal.flush_all().await;
     true

@@ -106,8 +106,8 @@ impl StorageError {
     pub fn is_full(&self) -> bool {
         match self {
             StorageError::Full | StorageError::NoSpaceToMove { .. } => true,
+            StorageError::Io { source, .. } | StorageError::Segment(SegmentError::Io { source, .. }) => is_full(source),
             StorageError::Segment(error) => error.is_full(),
-            StorageError::Io { source, .. } => is_full(source),
             _ => false,
         }
     }

@@ -43,6 +43,9 @@ pub(crate) async fn check_space(shared: Rc<Shared>) {
                 false
             }
         };
+        if !short {
+            shared.journal.on_enough_space();
+        }
         shared.set_full(short || shared.journal.out_of_space());
         let _ = rt::timeout(shared.config.housekeeping_interval, turned).await;
     }

@@ -15,6 +15,7 @@
 //!   may also contain some of the entries that were appended after them.
 //! - Damaged records are reported and never served. They are removed only on an operator's request.
 //! - A record is served only if its checksum is correct.
+//! - Deleted records leave all files within [`LogConfig::erase_within`].
 //!
 //! Modules in reading order:
 //! - [`config`], [`entry`], [`position`], [`frontiers`], [`epochs`], `controls`, [`error`],
@@ -29,6 +30,7 @@
 //! - `offline`: reports of logs that went offline.
 //! - [`shared`], [`logs`], [`drain`], [`housekeeping`], `scrubber`, [`storage`], [`datadir`]: the
 //!   storage of one shard, its background tasks, and the data directory.
+//! - `erasures`, `eraser`: how deleted records leave the files that stay.
 //! - `relocation`: how a log changes its shard while it is in use.
 //! - `set_aside`: how a data directory with a damaged journal is emptied.
 
@@ -42,6 +44,8 @@ mod disk_error;
 mod drain;
 mod entry;
 mod epochs;
+mod eraser;
+mod erasures;
 mod error;
 mod frontiers;
 mod housekeeping;

@@ -102,8 +102,9 @@ impl Pages {
         partial
     }
 
-    /// Writes the bytes to `file` at `at`, followed by zeros up to the end of the last page.
-    pub(crate) async fn write(mut self, file: &File, class: IoClass, at: u64) -> io::Result<()> {
+    /// Writes the bytes to `file` at `at`, followed by zeros up to the end of the last page. After
+    /// a success no bytes are left. After an error, the same write can be repeated.
+    pub(crate) async fn write(&mut self, file: &File, class: IoClass, at: u64) -> io::Result<()> {
         if let Some(Part::Copied(last)) = self.parts.last_mut() {
             last.set_len(last.len().next_multiple_of(PAGE));
         }
@@ -111,13 +112,16 @@ impl Pages {
         if self.parts.len() == 1
             && let Some(Part::Copied(only)) = self.parts.pop_if(|part| matches!(part, Part::Copied(_)))
         {
-            return file.write_at(class, at, only).await.0;
+            let (written, only) = file.write_at(class, at, only).await;
+            return written.inspect_err(|_| self.parts.push(Part::Copied(only)));
         }
         let freeze = |part| match part {
             Part::Copied(buffer) => buffer.freeze(),
             Part::Shared(pages) => pages,
         };
-        file.write_pages_at(class, at, self.parts.into_iter().map(freeze).collect()).await
+        let parts: Vec<Bytes> = self.parts.drain(..).map(freeze).collect();
+        let written = file.write_pages_at(class, at, parts.clone()).await;
+        written.inspect_err(|_| self.parts.extend(parts.into_iter().map(Part::Shared)))
     }
 }
 

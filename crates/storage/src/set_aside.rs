@@ -45,6 +45,17 @@ pub(crate) async fn resume(dir: &Path) -> Result<(), StorageError> {
     Ok(())
 }
 
+/// Warns of each subdirectory with earlier content. It may have the only copy of some records, so
+/// only an operator deletes it.
+pub(crate) async fn remind(dir: &Path) -> Result<(), StorageError> {
+    let entries = rt::fs::read_dir(dir).await.map_err(StorageError::io("a listing", dir))?;
+    for entry in entries.iter().filter(|entry| number(&entry.name).is_some()) {
+        let path = dir.join(&entry.name);
+        tracing::warn!(path = %path.display(), "deleted records are not erased from data that was set aside; delete this directory when you have no use for it");
+    }
+    Ok(())
+}
+
 /// Returns whether an entry of the data directory is not moved. `lost+found` belongs to the file
 /// system, and only root may move it.
 fn stays(name: &OsStr) -> bool {

@@ -14,6 +14,7 @@ use ailurus_model::ShardId;
 use ailurus_rt as rt;
 
 use crate::config::StorageConfig;
+use crate::erasures::Erasures;
 use crate::journal::Journal;
 use crate::offline::OfflineReports;
 use crate::segment::SegmentShard;
@@ -24,6 +25,10 @@ use crate::segment::SegmentShard;
 /// logs.
 const STALLED_SHARE: u64 = 2;
 const _: () = assert!(STALLED_SHARE >= 2, "logs that make progress keep at least half of the memory");
+
+/// Time from a restart until the first round of retention and compaction. The logs have their
+/// settings and their leaders by then.
+const FIRST_CLEAN_AFTER: Duration = Duration::from_secs(2);
 
 /// The state that all logs of a shard share.
 pub(crate) struct Shared {
@@ -47,6 +52,13 @@ pub(crate) struct Shared {
     /// Held while logs are drained together. Each log stays locked until the shared flush has
     /// ended, so two such rounds at the same time could wait for each other forever.
     pub(crate) drains: Rc<Semaphore>,
+    /// Held while journal files are retired, so that entries are not carried forward twice.
+    pub(crate) retiring: Rc<Semaphore>,
+    /// The file system of the segments, if it can be flushed as a whole.
+    pub(crate) volume: Option<rt::fs::Volume>,
+    pub(crate) erasures: Erasures,
+    /// The time of the first round of retention and compaction, if it is earlier than usual.
+    first_clean: Cell<Option<rt::Instant>>,
     /// Interval at which retention, overdue segments and compaction are checked.
     clean_interval: Cell<Duration>,
     /// Notified when `clean_interval` has changed.
@@ -82,6 +94,7 @@ impl Shared {
         config: Rc<StorageConfig>,
         journal: Rc<Journal>,
         segments: Rc<SegmentShard>,
+        volume: Option<rt::fs::Volume>,
     ) -> Rc<Self> {
         Rc::new(Shared {
             shards,
@@ -97,6 +110,10 @@ impl Shared {
             compact: Notify::new(),
             start_moved: Watch::new(false),
             drains: Semaphore::new(1),
+            retiring: Semaphore::new(1),
+            volume,
+            erasures: Erasures::default(),
+            first_clean: Cell::new(None),
             full: Cell::new(false),
             counts: Cell::default(),
             offline: OfflineReports::default(),
@@ -109,13 +126,20 @@ impl Shared {
         self.clean_interval_changed.notify_all();
     }
 
+    /// Lets the first round of retention and compaction begin soon. A broker that is restarted
+    /// within each interval would otherwise never have one.
+    pub(crate) fn clean_soon(&self) {
+        self.first_clean.set(Some(rt::now() + FIRST_CLEAN_AFTER));
+    }
+
     /// Waits for one interval. If the interval changes meanwhile, the new one counts from the
     /// beginning of the wait.
     pub(crate) async fn until_clean_is_due(&self) {
         let begun = rt::now();
         loop {
             let changed = self.clean_interval_changed.notified();
-            let left = begun + self.clean_interval.get() - rt::now();
+            let due = begun + self.clean_interval.get();
+            let left = self.first_clean.get().filter(|first| begun < *first && *first < due).unwrap_or(due) - rt::now();
             if rt::timeout(left, changed).await.is_err() {
                 // Waits for the next step of the coarse clock, so that timers share their wake-ups.
                 rt::sleep_coarse(Duration::ZERO).await;

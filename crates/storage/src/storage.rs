@@ -20,12 +20,12 @@ use crate::journal::{Journal, JournalStats};
 use crate::logs::Logs;
 use crate::offline::OfflineLog;
 use crate::recovery::checkpoint::{Checkpoint, CheckpointFile};
-use crate::recovery::collect::{Collector, Ended, Found, FoundLogs};
+use crate::recovery::collect::{Collector, Ended, Found, FoundLogs, Journaled};
 use crate::recovery::scan::scan;
 use crate::scrubber::{ScrubCounts, Scrubber};
 use crate::segment::{CacheStats, Damage, SegmentCheckpoint, SegmentSet, SegmentShard};
 use crate::shared::{DrainCounts, Shared};
-use crate::{Log, LogStart, StorageError, drain, housekeeping};
+use crate::{Log, LogStart, StorageError, drain, eraser, housekeeping};
 
 /// Maximum time that a shutdown waits for the last flush while the drain task still runs.
 const LAST_FLUSH_MAX: Duration = Duration::from_secs(5);
@@ -43,6 +43,8 @@ pub struct Storage {
 pub struct ScannedJournal {
     storage: Rc<Storage>,
     logs: FoundLogs,
+    /// The records in the journal; `None` if the journal is new.
+    journaled: Option<Vec<Journaled>>,
 }
 
 impl ScannedJournal {
@@ -58,7 +60,7 @@ impl ScannedJournal {
     /// As [`Storage::open`].
     pub async fn open(self, outdated: &[(ReplicaId, OwnerEpoch)]) -> Result<Rc<Storage>, StorageError> {
         self.storage.open_logs(self.logs, outdated).await?;
-        self.storage.start();
+        self.storage.start(self.journaled);
         if !outdated.is_empty() {
             self.storage.flush_all().await;
         }
@@ -121,6 +123,7 @@ impl Storage {
         let dir = datadir::journal_dir(&config.dir, shard.0);
         let mut collector = Collector::default();
         let mut scanned = scan(&config, &dir, layout.salt, &mut collector).await?;
+        let journaled = (!scanned.files.remnants().is_empty()).then(|| collector.journaled());
         let logs = collector.finish().map_err(|error| StorageError::corrupt(&dir, error.to_string()))?;
         first_file(&config, &dir, &mut scanned.files).await?;
         tracing::debug!(
@@ -131,7 +134,8 @@ impl Storage {
             "journal read"
         );
         let journal = Journal::new(config.clone(), dir, layout.salt, scanned.files, scanned.last);
-        let shared = Shared::new(layout.shards, scanned.clean, config.clone(), journal, SegmentShard::new(&config));
+        let (segments, volume) = (SegmentShard::new(&config), datadir::open_volume(&config.dir).await?);
+        let shared = Shared::new(layout.shards, scanned.clean, config.clone(), journal, segments, volume);
         let storage = Rc::new(Storage {
             logs: Logs::new(shared.clone()),
             shared,
@@ -139,7 +143,7 @@ impl Storage {
             writer: RefCell::new(None),
             keepers: RefCell::default(),
         });
-        Ok(ScannedJournal { storage, logs })
+        Ok(ScannedJournal { storage, logs, journaled })
     }
 
     async fn open_logs(&self, logs: FoundLogs, outdated: &[(ReplicaId, OwnerEpoch)]) -> Result<(), StorageError> {
@@ -152,6 +156,9 @@ impl Storage {
                 }
                 Ok(found) => {
                     let segments = self.open_or_offline(&found).await?;
+                    if segments.0.found_other_files.get() {
+                        datadir::remove_outdated_checkpoint_files(segments.0.dir()).await?;
+                    }
                     self.assemble(found, LogConfig::keeping(), segments);
                 }
                 Err(Ended::Removed(topic)) => {
@@ -170,6 +177,7 @@ impl Storage {
     async fn open_or_offline(&self, found: &Found) -> Result<OpenedSegments, StorageError> {
         let (config, dir) = (LogConfig::keeping(), self.log_dir(found));
         match datadir::open_segments(&self.shared.segments, &dir, found, config).await {
+            Err(error) if error.is_full() => Err(error),
             Err(StorageError::Segment(error)) if !error.is_passing() => {
                 let (replica, topic) = (found.replica, found.checkpoint.topic);
                 self.shared.offline.add(LogId { replica, topic, owner_epoch: found.last.0 }, error.to_string());
@@ -192,6 +200,7 @@ impl Storage {
         let id = LogId { replica, topic: checkpoint.topic, owner_epoch: found.last.0 };
         let log = Log::assemble(&self.shared, id, config, found, segments, at);
         self.logs.add(log.clone());
+        log.on_opened();
         log
     }
 
@@ -199,7 +208,10 @@ impl Storage {
         datadir::log_dir(&self.shared.config.dir, found.checkpoint.topic, found.replica)
     }
 
-    fn start(self: &Rc<Self>) {
+    fn start(self: &Rc<Self>, journaled: Option<Vec<Journaled>>) {
+        if journaled.is_some() {
+            self.shared.clean_soon();
+        }
         let journal = &self.shared.journal;
         *self.writer.borrow_mut() = Some(rt::spawn(rt::TaskClass::Raft, journal.clone().run()));
         *self.keepers.borrow_mut() = vec![
@@ -211,6 +223,8 @@ impl Storage {
             rt::spawn(rt::TaskClass::Compaction, housekeeping::compact(self.logs.clone())),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::compact_at_once(self.logs.clone(), true)),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::compact_at_once(self.logs.clone(), false)),
+            rt::spawn(rt::TaskClass::Compaction, eraser::erase_in_logs(self.logs.clone())),
+            rt::spawn(rt::TaskClass::Compaction, eraser::erase_in_journal(self.logs.clone(), journaled)),
             rt::spawn(rt::TaskClass::Recovery, self.scrubber.clone().run(self.logs.clone())),
         ];
     }

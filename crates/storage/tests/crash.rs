@@ -6,12 +6,14 @@
 //! reported as durable. A log with retention may start later than that. A compacted log must
 //! contain the newest record of each key, and only records that were written. Entries that logs
 //! with write caching acknowledged from memory may be lost, up to the limit for all logs together.
+//! At the end, the files may contain only records that can be read.
 
 #![allow(missing_docs, reason = "a test")]
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -30,6 +32,10 @@ use bytes::Bytes;
 
 /// The limit is so small that it is reached all the time.
 const WRITE_CACHING_BYTES_MAX: u64 = 4 << 10;
+
+/// Each value begins with these bytes and a random number, by which it is found in the files.
+const VALUE_MAGIC: &[u8] = b"<value>:";
+const VALUE_NAME_LEN: usize = VALUE_MAGIC.len() + 8;
 
 #[derive(Clone, Debug)]
 enum Op {
@@ -95,7 +101,8 @@ impl Policy {
     fn config(self, caching: bool) -> LogConfig {
         let flush_after = Duration::from_millis(200);
         let write_caching = caching.then(|| WriteCaching { flush_after, ..WriteCaching::default() });
-        let small = LogConfig { segment_bytes: 4 << 10, write_caching, ..LogConfig::keeping() };
+        let erase_within = Duration::from_millis(if caching { 20 } else { 100 });
+        let small = LogConfig { segment_bytes: 4 << 10, write_caching, erase_within, ..LogConfig::keeping() };
         match self {
             Policy::Keep => small,
             Policy::Delete => LogConfig { delete: true, retention_bytes: Some(8 << 10), ..small },
@@ -107,11 +114,13 @@ impl Policy {
     /// result of `state`.
     fn allows(self, state: &State, start: LogStart, found: &[Bytes]) -> bool {
         match self {
-            Policy::Keep => state.start == start && state.batches() == found,
+            Policy::Keep => state.start == start && is_same_from(start, &state.batches(), found),
             Policy::Delete => {
                 // Retention may have moved the log start while the log was read.
                 let least = State { start, ..state.clone() }.batches().len();
-                start.index >= state.start.index && found.len() >= least && state.batches().ends_with(found)
+                let written = state.batches();
+                let end = &written[written.len().saturating_sub(found.len())..];
+                start.index >= state.start.index && found.len() >= least && is_same_from(start, end, found)
             }
             Policy::Compact => {
                 let (written, there) = (records_of(&state.batches()), records_of(found));
@@ -119,10 +128,24 @@ impl Policy {
                     written.iter().map(|(offset, (key, ..))| (key, *offset)).collect();
                 state.start == start
                     && there.iter().all(|(offset, record)| written.get(offset) == Some(record))
-                    && newest.values().all(|offset| there.contains_key(offset))
+                    && newest.values().all(|offset| *offset < start.offset.0 || there.contains_key(offset))
             }
         }
     }
+}
+
+/// Returns whether `found` are the batches `written`, except for records before `start`.
+fn is_same_from(start: LogStart, written: &[Bytes], found: &[Bytes]) -> bool {
+    let (Some((first, later)), Some((first_found, later_found))) = (written.split_first(), found.split_first()) else {
+        return written == found;
+    };
+    let is_erased_front = || {
+        let (mut kept, there) =
+            (records_of(std::slice::from_ref(first)), records_of(std::slice::from_ref(first_found)));
+        kept.retain(|offset, _| *offset >= start.offset.0 || there.contains_key(offset));
+        kept == there
+    };
+    later == later_found && (first == first_found || is_erased_front())
 }
 
 /// Key, value and timestamp of a record.
@@ -336,7 +359,8 @@ fn batch(dice: &mut Dice, base: Offset, term: Term) -> (BatchHeader, Bytes) {
     for _ in 0..1 + dice.below(3) {
         // Some batches have whole pages, which are written without a copy.
         let most = if dice.below(16) == 0 { 12_000 } else { 900 };
-        let value: Vec<u8> = (0..dice.below(most)).map(|_| dice.below(256) as u8).collect();
+        let mut value = [VALUE_MAGIC, &dice.below(u64::MAX).to_le_bytes()].concat();
+        value.extend((0..dice.below(most)).map(|_| dice.below(256) as u8));
         let key = [dice.below(6) as u8];
         builder.push(dice.below(1000) as i64, Some(&key), Some(&value), &[]);
     }
@@ -495,6 +519,7 @@ fn change<T>(world: &World, log: &Log, change: impl FnOnce(&mut Model) -> T) -> 
 fn live(seed: u64, liar: Liar) {
     let disk = DiskFaults {
         honour_flush: liar != Liar::Disk,
+        honour_flush_all: !seed.is_multiple_of(3),
         sector_bytes: 512,
         latency: Duration::from_micros(50),
         write_error_ppm: if liar == Liar::Failing { 3_000 } else { 0 },
@@ -536,9 +561,36 @@ fn live(seed: u64, liar: Liar) {
     sim.run(move || async move {
         let (_dir, storage, logs) = open(liar).await.expect("the disk does not fail any more");
         check_recovered(&logs, &world).await;
+        check_erased(&logs).await;
         storage.shutdown().await;
     })
     .finished();
+}
+
+/// Checks that a start erases all records that earlier runs have deleted, compacted or lost.
+async fn check_erased(logs: &[Rc<Log>]) {
+    logs.iter().for_each(|log| log.committed(log.last_committed_entry()));
+    ailurus_rt::sleep(Duration::from_millis(500)).await;
+    let mut readable = BTreeSet::new();
+    for log in logs {
+        let records = records_of(&contents(log).await).split_off(&log.log_start().offset.0);
+        readable.extend(records.into_values().filter_map(|(_, value, _)| Some(value?.slice(..VALUE_NAME_LEN))));
+    }
+    let mut dirs = vec![PathBuf::from("/data")];
+    while let Some(dir) = dirs.pop() {
+        for entry in ailurus_rt::fs::read_dir(&dir).await.expect("it is there") {
+            let path = dir.join(entry.name);
+            if entry.is_dir {
+                dirs.push(path);
+                continue;
+            }
+            let bytes = ailurus_rt::fs::read(&path).await.expect("it is there");
+            let names =
+                bytes.windows(VALUE_NAME_LEN).filter(|name| name[0] == VALUE_MAGIC[0] && name.starts_with(VALUE_MAGIC));
+            let deleted = names.filter(|name| !readable.contains(*name)).count();
+            assert_eq!(deleted, 0, "{} has deleted records", path.display());
+        }
+    }
 }
 
 fn live_all(seeds: std::ops::Range<u64>, liar: Liar) {

@@ -61,17 +61,6 @@ pub const TOPIC_ACCEPTED: &[Setting] = &[
         ..TOPIC_ROW
     },
     Setting {
-        name: "file.delete.delay.ms",
-        kind: Long,
-        unit: Milliseconds,
-        default: Some("60000"),
-        valid: AtLeast(0),
-        broker: &[("log.segment.delete.delay.ms", 1)],
-        example: "60000",
-        doc: "Files are deleted as soon as no request reads them; the value is stored and has no effect.",
-        ..TOPIC_ROW
-    },
-    Setting {
         name: "preallocate",
         kind: Boolean,
         default: Some("false"),

@@ -36,6 +36,10 @@ settings! {
         unit: Milliseconds, default: Some("604800000"), valid: AtLeast(1), example: "86400000",
         broker: &[("log.roll.ms", 1), ("log.roll.hours", HOUR)],
     }
+    "Time within which deleted records are erased from all files, the journal included: records before the log start, compacted records, and those of deleted topics. At least one second and at most one day apply. Internal topics, and segments of which more than 64 MiB must be copied, take up to five times as long. Lower values cost more writes."
+    file_delete_delay_ms: i64 = "file.delete.delay.ms" {
+        unit: Milliseconds, default: Some("60000"), valid: AtLeast(0), broker: &[("log.segment.delete.delay.ms", 1)], example: "60000",
+    }
     "Minimum number of bytes between two entries of the offset index."
     index_interval_bytes: i32 = "index.interval.bytes" {
         unit: Bytes, default: Some("4096"), valid: AtLeast(0), broker: &[("log.index.interval.bytes", 1)], example: "32768",

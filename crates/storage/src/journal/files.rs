@@ -4,10 +4,12 @@
 use std::collections::VecDeque;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::rc::{Rc, Weak};
 
 use ailurus_rt::{self as rt, DmaBuf, File, IoClass, OpenOptions};
 
 use super::format::BLOCK;
+use super::remnants::Remnants;
 use crate::StorageError;
 use crate::config::StorageConfig;
 use crate::disk_error::is_full;
@@ -16,18 +18,24 @@ use crate::disk_error::is_full;
 const PREPARE_BYTES: usize = 256 << 10;
 const _: () = assert!(PREPARE_BYTES.is_multiple_of(BLOCK), "direct I/O writes whole blocks");
 
+/// A file is this many times as large as the full one before it, up to the configured size.
+pub(super) const GROWTH: u64 = 4;
+
 /// A journal file.
 pub(crate) struct JournalFile {
     pub(crate) path: PathBuf,
     pub(crate) file: File,
     /// Size of the file in bytes. All of it is allocated.
     pub(crate) bytes: u64,
+    pub(crate) remnants: Rc<Remnants>,
 }
 
 /// A file that holds a part of the journal.
 pub(crate) struct LiveFile {
     pub(crate) inner: JournalFile,
     pub(crate) file_seq: u64,
+    /// Number of the first commit in the file.
+    pub(crate) first_commit: u64,
     /// End of the last commit in the file. In the journal's head, the next commit is written here.
     pub(crate) end: u64,
 }
@@ -46,6 +54,12 @@ pub(crate) struct JournalFiles {
     next_file: u64,
     /// The sequence number of the next head.
     next_file_seq: u64,
+    /// The size that the next file should have in bytes, unless there is no head yet.
+    next_bytes: Option<u64>,
+    /// Whether the head accepts no more commits although it is not full.
+    ended_early: bool,
+    /// The remnants of all files, including a file that is about to become a spare or the head.
+    remnants: Vec<Weak<Remnants>>,
 }
 
 impl JournalFiles {
@@ -56,7 +70,19 @@ impl JournalFiles {
             "file sequence numbers rise"
         );
         let next_file_seq = live.back().map_or(1, |file| file.file_seq + 1);
-        JournalFiles { live, spares, retired: Vec::new(), next_file, next_file_seq }
+        let next_bytes = live.back().map(|head| GROWTH * head.inner.bytes);
+        let all = live.iter().map(|file| &file.inner).chain(&spares);
+        let remnants = all.map(|file| Rc::downgrade(&file.remnants)).collect();
+        JournalFiles {
+            live,
+            spares,
+            retired: Vec::new(),
+            next_file,
+            next_file_seq,
+            next_bytes,
+            ended_early: false,
+            remnants,
+        }
     }
 
     /// Returns the journal's head: the file to which commits are written.
@@ -90,9 +116,36 @@ impl JournalFiles {
         self.spares.push(file);
     }
 
+    /// Removes and returns all spare files.
+    pub(crate) fn take_spares(&mut self) -> Vec<JournalFile> {
+        std::mem::take(&mut self.spares)
+    }
+
+    /// Returns the size that the next file should have in bytes; `None` if there is no head yet.
+    pub(crate) fn next_bytes(&self) -> Option<u64> {
+        self.next_bytes
+    }
+
+    /// Returns the sequence number of the last live file that has commits before `commit`.
+    pub(crate) fn last_before(&self, commit: u64) -> Option<u64> {
+        self.live.iter().rev().find(|file| file.first_commit < commit).map(|file| file.file_seq)
+    }
+
+    /// Returns the remnants of all files.
+    pub(crate) fn remnants(&self) -> Vec<Rc<Remnants>> {
+        self.remnants.iter().filter_map(Weak::upgrade).collect()
+    }
+
+    /// Makes the next commit begin a new file, which is not larger for that.
+    pub(crate) fn end_head(&mut self) {
+        if let Some(head) = self.live.back_mut() {
+            (head.end, self.ended_early) = (head.inner.bytes, true);
+        }
+    }
+
     /// Returns whether a commit of `size` bytes fits into the head after the last commit.
     pub(crate) fn has_space(&self, size: u64) -> bool {
-        self.head().is_some_and(|head| head.end + size <= head.inner.bytes)
+        self.head().is_some_and(|head| head.end + size <= head.inner.remnants.writable())
     }
 
     /// Reserves the next `size` bytes of the head for a commit. Returns the file and the position
@@ -102,6 +155,7 @@ impl JournalFiles {
         let at = head.end;
         head.end += size;
         assert!(head.end <= head.inner.bytes, "a commit of {size} bytes at {at} leaves the journal file");
+        head.inner.remnants.on_claimed(head.end);
         (head.inner.file.clone(), at)
     }
 
@@ -110,19 +164,24 @@ impl JournalFiles {
         self.live.front().map_or(self.next_file_seq, |file| file.file_seq)
     }
 
-    /// Removes and returns the smallest spare file with at least `bytes` bytes.
+    /// Removes and returns the smallest spare file with at least `bytes` bytes, which are reserved.
     pub(crate) fn take_spare(&mut self, bytes: u64) -> Option<JournalFile> {
-        let fits = self.spares.iter().enumerate().filter(|(_, spare)| spare.bytes >= bytes);
+        let fits = self.spares.iter().enumerate().filter(|(_, spare)| spare.remnants.writable() >= bytes);
         let place = fits.min_by_key(|(_, spare)| spare.bytes)?.0;
+        self.spares[place].remnants.on_claimed(bytes);
         Some(self.spares.swap_remove(place))
     }
 
     /// Makes `inner` the journal's head. Its first commit is written at `end`.
-    pub(crate) fn push_head(&mut self, inner: JournalFile, file_seq: u64, end: u64) {
+    pub(crate) fn push_head(&mut self, inner: JournalFile, file_seq: u64, first_commit: u64, end: u64) {
         assert_eq!(file_seq, self.next_file_seq, "file sequence numbers rise one by one");
         assert!(end <= inner.bytes, "the first commit begins at {end}, after the end of the file");
         self.next_file_seq += 1;
-        self.live.push_back(LiveFile { inner, file_seq, end });
+        self.next_bytes = Some(if std::mem::take(&mut self.ended_early) { inner.bytes } else { GROWTH * inner.bytes });
+        let remnants = Rc::downgrade(&inner.remnants);
+        self.remnants.retain(|known| known.strong_count() > 0 && !known.ptr_eq(&remnants));
+        self.remnants.push(remnants);
+        self.live.push_back(LiveFile { inner, file_seq, first_commit, end });
     }
 
     /// Retires the files before the sequence number `file_seq`, which are no longer needed. They
@@ -139,6 +198,7 @@ impl JournalFiles {
         let (free, waiting) = std::mem::take(&mut self.retired).into_iter().partition(|(_, number)| *number <= flushed);
         self.retired = waiting;
         let free: Vec<(LiveFile, u64)> = free;
+        free.iter().for_each(|(file, _)| file.inner.remnants.on_freed(file.first_commit));
         free.into_iter().map(|(file, _)| file.inner).collect()
     }
 
@@ -190,7 +250,7 @@ pub(crate) async fn create_file(
         return Err(error);
     }
     rt::fs::sync_dir(dir).await?;
-    Ok(JournalFile { path, file, bytes })
+    Ok(JournalFile { path, remnants: Remnants::none(file.clone(), bytes), file, bytes })
 }
 
 async fn fill(file: &File, bytes: u64) -> io::Result<()> {

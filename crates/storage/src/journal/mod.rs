@@ -11,17 +11,19 @@
 //!   So at most one commit can be incomplete after a crash, and a readable later commit proves that
 //!   an unreadable one is damaged and not just incomplete.
 //! - A write or flush that fails ends the process. The content of the disk is unknown then, and a
-//!   repeated flush could report success although data is lost.
+//!   repeated flush could report success although data is lost. Only a write for which the disk has
+//!   no space is repeated, because a copy-on-write file system needs space for every write.
 //! - A file is reused only after a flushed commit has recorded that it is no longer needed.
 //!
 //! Modules in reading order: [`format`] is the file format; [`journaled_log`] is the interface to a
-//! log; [`gather`] is a commit that collects entries; [`files`] has the files. After a restart,
-//! [`crate::recovery`] reads the journal.
+//! log; [`gather`] is a commit that collects entries; [`files`] has the files, and [`remnants`]
+//! their old content. After a restart, [`crate::recovery`] reads the journal.
 
 pub(crate) mod files;
 pub(crate) mod format;
 pub(crate) mod gather;
 pub(crate) mod journaled_log;
+pub(crate) mod remnants;
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -31,11 +33,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, Watch};
-use ailurus_rt::{self as rt, DmaBuf, IoClass};
+use ailurus_rt::{self as rt, File, IoClass};
 
 use crate::config::StorageConfig;
 use crate::disk_error::{disk_failed, is_full, is_out_of_handles};
-use files::{JournalFile, JournalFiles, create_file};
+use crate::pages::Pages;
+use files::{GROWTH, JournalFile, JournalFiles, create_file};
 use format::{BLOCK, EntryHead, FileHead, VERSION};
 use gather::{Due, Gathering, Payload, Sealed};
 use journaled_log::{JournaledLog, Mark};
@@ -103,6 +106,12 @@ pub(crate) struct Journal {
     writing_since: Cell<Option<rt::Instant>>,
     closing: Cell<bool>,
     out_of_space: Cell<bool>,
+    /// Whether the spare files were deleted to make space for commits on a full disk.
+    gave_up_spares: Cell<bool>,
+    /// Whether a file is about to be retired that can be the next spare file.
+    expects_spare: Cell<bool>,
+    /// Whether a commit waits for disk space to overwrite a part of a file.
+    is_blocked: Cell<bool>,
     stats: Cell<JournalStats>,
 }
 
@@ -126,6 +135,9 @@ impl Journal {
             writing_since: Cell::new(None),
             closing: Cell::new(false),
             out_of_space: Cell::new(false),
+            gave_up_spares: Cell::new(false),
+            expects_spare: Cell::new(false),
+            is_blocked: Cell::new(false),
             stats: Cell::default(),
         })
     }
@@ -231,9 +243,72 @@ impl Journal {
         if files.has_spare() { 0 } else { self.next_file_bytes(&files) }
     }
 
-    /// Returns whether the journal needs a file for which the disk has no space.
+    /// Returns whether the journal needs a file or a write for which the disk has no space.
     pub(crate) fn out_of_space(&self) -> bool {
-        self.out_of_space.get()
+        self.out_of_space.get() || self.is_blocked.get()
+    }
+
+    /// Records that the disk has space for another file beyond its reserve.
+    pub(crate) fn on_enough_space(&self) {
+        if !self.is_blocked.get() && self.gave_up_spares.replace(false) {
+            self.turned.notify_all();
+        }
+    }
+
+    /// Returns the number of the last commit that is flushed.
+    pub(crate) fn last_flushed(&self) -> u64 {
+        self.flushed.get()
+    }
+
+    /// Returns the number of the next commit that begins to collect entries.
+    pub(crate) fn next_commit_number(&self) -> u64 {
+        self.next_number.get()
+    }
+
+    /// Returns the sequence number of the last live file that has commits before `commit`.
+    pub(crate) fn last_file_before(&self, commit: u64) -> Option<u64> {
+        self.files.borrow().last_before(commit)
+    }
+
+    /// Continues in another file, so that the head `file_seq` can be retired. No spare file is
+    /// prepared until [`Journal::resume_spares`], because the old head can become one.
+    ///
+    /// # Errors
+    /// There is no spare file, and none can be created.
+    pub(crate) async fn leave_file(&self, file_seq: u64) -> io::Result<()> {
+        if self.gave_up_spares.get() {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        if !self.files.borrow().has_spare() {
+            let file = self.create(self.config.journal_first_file_bytes, true).await?;
+            self.files.borrow_mut().add_spare(file);
+        }
+        if self.newest_file() == file_seq {
+            self.expects_spare.set(true);
+            self.files.borrow_mut().end_head();
+            self.nudge();
+            self.flush_all().await;
+        }
+        Ok(())
+    }
+
+    /// Ends the pause that [`Journal::leave_file`] has begun.
+    pub(crate) fn resume_spares(&self) {
+        if self.expects_spare.replace(false) {
+            self.turned.notify_all();
+        }
+    }
+
+    /// Overwrites what files that are no longer live have left of the commits before `commit`.
+    ///
+    /// # Errors
+    /// An error of the disk. The call can be repeated.
+    pub(crate) async fn erase_remnants(&self, commit: u64) -> io::Result<()> {
+        let all = self.files.borrow().remnants();
+        for remnants in all {
+            remnants.erase_before(commit).await?;
+        }
+        Ok(())
     }
 
     /// Sets the live bytes: those that must be written again when all files are recycled once. The
@@ -401,14 +476,15 @@ impl Journal {
 
     fn may_prepare(&self) -> bool {
         let files = self.files.borrow();
-        !files.has_spare() && files.bytes() + self.next_file_bytes(&files) <= self.bytes_max()
+        let is_wanted = !files.has_spare() && !self.expects_spare.get() && !self.gave_up_spares.get();
+        is_wanted && files.bytes() + self.next_file_bytes(&files) <= self.bytes_max()
     }
 
     /// Returns the size of the next file in bytes. Files grow with use up to the configured size,
     /// so that an idle broker uses little disk space.
     fn next_file_bytes(&self, files: &JournalFiles) -> u64 {
-        let head = files.head().map_or(self.config.journal_first_file_bytes, |head| head.inner.bytes);
-        (head * 4).min(self.config.journal_file_bytes)
+        let wanted = files.next_bytes().unwrap_or(GROWTH * self.config.journal_first_file_bytes);
+        wanted.min(self.config.journal_file_bytes)
     }
 
     fn take_due(&self) -> Option<Gathering> {
@@ -425,9 +501,13 @@ impl Journal {
             return;
         }
         let (sealed, file_seq) = self.seal(commit, clean);
-        let Sealed { number, pages, members, size } = sealed;
+        let Sealed { number, mut pages, members, size } = sealed;
         let (file, at) = self.files.borrow_mut().claim(size);
-        pages.write(&file, IoClass::Produce, at).await.unwrap_or_else(|error| self.fail("write", &error));
+        if let Err(error) = pages.write(&file, IoClass::Produce, at).await
+            && !Box::pin(self.write_again(error, &mut pages, &file, at)).await
+        {
+            return;
+        }
         for (log, mark) in &members {
             log.on_written(mark);
         }
@@ -475,16 +555,70 @@ impl Journal {
             }
         };
         let file_seq = self.files.borrow().next_file_seq();
-        let mut block = DmaBuf::new(BLOCK);
-        block.set_len(BLOCK);
-        FileHead { version: VERSION, salt: self.salt, file_seq, first_commit: number }.encode(&mut block);
+        let mut block = Pages::default();
+        block.copy(&[0; BLOCK], 0);
+        FileHead { version: VERSION, salt: self.salt, file_seq, first_commit: number }.encode(block.front_mut());
         // This block needs no flush of its own: the flush of the first commit covers it, because
         // both are in the same file.
-        let (written, _) = next.file.write_at(IoClass::Produce, 0, block).await;
-        written.unwrap_or_else(|error| self.fail("write", &error));
-        self.files.borrow_mut().push_head(next, file_seq, BLOCK as u64);
+        if let Err(error) = block.write(&next.file, IoClass::Produce, 0).await
+            && !Box::pin(self.write_again(error, &mut block, &next.file, 0)).await
+        {
+            return false;
+        }
+        self.files.borrow_mut().push_head(next, file_seq, number, BLOCK as u64);
         self.turned.notify_all();
         true
+    }
+
+    /// Repeats a write that has failed with `error` until the disk has space for it. Any other
+    /// error ends the process, and so does a start that cannot write its first commit. Returns
+    /// false if there is no space for the mark of a clean shutdown.
+    async fn write_again(&self, mut error: io::Error, pages: &mut Pages, file: &File, at: u64) -> bool {
+        let (is_first, mut last_retries) = (self.stats.get().commits == 0, 0);
+        while is_full(&error) && !(is_first && last_retries > LAST_RETRIES && !self.closing.get()) {
+            if last_retries > LAST_RETRIES {
+                self.end_without_space("write", &error);
+                return false;
+            }
+            if !self.is_blocked.replace(true) {
+                rt::rare!("storage: no disk space to overwrite a journal file");
+                tracing::warn!(%error, "no disk space for a write to the journal; all changes wait for free space");
+                self.turned.notify_all();
+            }
+            self.give_up_spares().await;
+            rt::sleep(SPACE_RETRY).await;
+            last_retries += u32::from(is_first || self.closing.get());
+            let Err(next) = pages.write(file, IoClass::Produce, at).await else {
+                self.is_blocked.set(false);
+                self.turned.notify_all();
+                return true;
+            };
+            error = next;
+        }
+        self.fail("write", &error)
+    }
+
+    /// Deletes the spare files. Their space is enough for the commits that retention and the
+    /// deletion of topics need before they can free more.
+    async fn give_up_spares(&self) {
+        self.gave_up_spares.set(true);
+        let spares = self.files.borrow_mut().take_spares();
+        for file in spares {
+            self.discard(file).await;
+        }
+    }
+
+    /// Deletes a file that is free. If that fails, the file becomes a spare one.
+    async fn discard(&self, file: JournalFile) {
+        match rt::fs::remove_file(&file.path).await {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                if !self.is_blocked.get() {
+                    tracing::warn!(%error, path = %file.path.display(), "a journal file could not be removed");
+                }
+                self.files.borrow_mut().add_spare(file);
+            }
+            _ => file.remnants.forget(),
+        }
     }
 
     /// Creates a file because no spare file is ready. Writing to a new file is slower, but better
@@ -507,7 +641,8 @@ impl Journal {
                     rt::sleep(SPACE_RETRY).await;
                     last_retries += u32::from(self.closing.get());
                     if last_retries > LAST_RETRIES {
-                        return self.end_without_file(&error);
+                        self.end_without_space("create", &error);
+                        return None;
                     }
                     if let Some(spare) = self.files.borrow_mut().take_spare(needed) {
                         self.out_of_space.set(false);
@@ -529,9 +664,9 @@ impl Journal {
         }
     }
 
-    /// Handles the missing file for the last commit. Ends the process if unflushed entries would be
-    /// lost.
-    fn end_without_file(&self, error: &io::Error) -> Option<JournalFile> {
+    /// Handles the lack of space for the last commit. Ends the process if unflushed entries would
+    /// be lost.
+    fn end_without_space(&self, doing: &str, error: &io::Error) {
         rt::rare!("storage: no disk space to record the clean stop");
         let bytes = self.unflushed_bytes.get();
         if bytes > 0 {
@@ -539,10 +674,9 @@ impl Journal {
                 bytes,
                 "entries that are not flushed are lost, including records that topics with write.caching have acknowledged"
             );
-            self.fail("create", error);
+            self.fail(doing, error);
         }
         tracing::warn!("no disk space to record the clean stop: the next start recovers as after a crash");
-        None
     }
 
     async fn create(&self, bytes: u64, written: bool) -> io::Result<JournalFile> {
@@ -560,15 +694,15 @@ impl Journal {
                 let files = self.files.borrow();
                 (self.next_file_bytes(&files)..=self.config.journal_file_bytes).contains(&file.bytes)
                     && !files.has_spare()
+                    && !self.gave_up_spares.get()
                     && files.bytes() + file.bytes <= self.bytes_max()
             };
             if keep {
                 self.files.borrow_mut().add_spare(file);
                 // The journal has a file again, so the one that could not be created is not needed.
                 self.out_of_space.set(false);
-            } else if let Err(error) = rt::fs::remove_file(&file.path).await {
-                // The next start finds the file, recognizes that it is not needed, and reuses it.
-                tracing::warn!(%error, path = %file.path.display(), "a journal file could not be removed");
+            } else {
+                self.discard(file).await;
             }
             self.turned.notify_all();
         }

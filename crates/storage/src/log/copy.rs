@@ -205,7 +205,10 @@ impl Log {
         let expiry_max = expired_before.max(compacted_below).max(base.offset);
         self.to_completion(async move |log| {
             file.finish().await?;
-            Ok(log.segments.replace(&old, &file, expiry_max).await?)
+            let is_replaced = log.segments.replace(&old, &file, expiry_max).await?;
+            // The copy may have deleted records, and may lack records that the journal has.
+            log.erase_before_start_soon();
+            Ok(is_replaced)
         })
         .await
     }
@@ -218,7 +221,7 @@ impl Log {
     }
 
     /// Waits until a durable checkpoint lists the closed segment that ends at `end`.
-    async fn announce_below(self: &Rc<Self>, end: Offset) -> Result<(), StorageError> {
+    pub(super) async fn announce_below(self: &Rc<Self>, end: Offset) -> Result<(), StorageError> {
         while !self.segments.is_announced(Offset(end.0 - 1)) {
             self.check_open()?;
             self.announce_closed().await?;
@@ -369,6 +372,7 @@ impl Log {
             state.on_copied(checkpoint, segments.clone());
             self.charge(&mut state);
         }
+        self.erase_before_start_soon();
         let sink = self.state_sink.borrow().clone();
         if let Some(sink) = sink {
             sink(producers);

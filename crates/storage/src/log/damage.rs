@@ -51,6 +51,7 @@ impl Log {
             // Damage in a segment that was already rewritten in this loop is no longer there.
             skipped.extend(self.segments.skip_damage(offset).await?);
         }
+        self.erase_before_start_soon();
         skipped.sort_by_key(|damage: &Damage| damage.from);
         Ok(skipped)
     }

@@ -15,6 +15,7 @@ use super::hold::Hold;
 use super::outcomes::LogOutcomes;
 use super::state::Life;
 use crate::aborts::{AbortIndex, Decided};
+use crate::disk_error::{disk_failed, is_full};
 use crate::epochs::EpochTable;
 use crate::journal::format::Kind;
 use crate::journal::gather::{Due, Payload};
@@ -165,7 +166,11 @@ impl Log {
         let Decided { below, aborts } = self.decided();
         let outcomes = LogOutcomes::new(self, aborts);
         let producers: HashMap<i64, Offset> = source(self.committed_end()).into_iter().collect();
+        let revision = self.segments.revision();
         let report = self.segments.compact(below, &|producer| producers.get(&producer).copied(), &outcomes).await;
+        if self.segments.revision() != revision {
+            self.erase_from_journal_soon();
+        }
         Ok(report.map_err(|error| self.failed_with_segments(error))?.is_some())
     }
 
@@ -340,6 +345,9 @@ impl Log {
     /// it are still read after a crash.
     pub(crate) fn end(self: &Rc<Self>, kind: Kind) {
         self.say_end(kind);
+        if self.end_offset() > Offset::ZERO {
+            self.erase_from_journal_soon();
+        }
         let mut state = self.state.borrow_mut();
         state.life = Life::Gone(kind);
         state.tail.truncate_suffix(Index(i64::MIN));
@@ -388,6 +396,12 @@ impl Log {
 
     pub(super) fn fail(&self, error: &SegmentError) {
         if self.state.borrow().life == Life::Open {
+            // The files are uncertain, but the disk is sound. The next start recovers the log.
+            if let SegmentError::Io { doing, path, source } = error
+                && is_full(source)
+            {
+                disk_failed(doing, path, source);
+            }
             self.shared.offline.add(self.id, error.to_string());
             let mut state = self.state.borrow_mut();
             state.life = Life::Failed;

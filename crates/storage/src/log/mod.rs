@@ -16,10 +16,11 @@
 //! [`keep`] has the operations of the background tasks; [`retention`] deletes old records; `state`
 //! has the positions; [`spans`] tracks which journal files a log needs; `copy` copies
 //! segments between replicas; [`hold`] keeps entries in the tail for a leader; `outcomes` finds the
-//! batches of aborted transactions.
+//! batches of aborted transactions; `erasure` removes deleted records from the files.
 
 mod copy;
 mod damage;
+mod erasure;
 pub(crate) mod hold;
 mod journal;
 pub(crate) mod keep;
@@ -46,6 +47,7 @@ use crate::StorageError;
 use crate::aborts::Decided;
 use crate::config::{LogConfig, WriteCaching};
 use crate::entry::{Entry, HardState, LogId, Ticket, encode_vote};
+use crate::erasures::LogErasure;
 use crate::frontiers::Frontiers;
 use crate::journal::format::{BLOCK, ENTRY_HEAD_LEN, Kind};
 use crate::journal::gather::Due;
@@ -91,6 +93,8 @@ pub struct Log {
     expired: Cell<Option<Offset>>,
     /// Whether a relocation holds `keeper`. Drains skip the log, so that other logs need not wait.
     pub(crate) is_frozen: Cell<bool>,
+    /// When the records before the log start are to be erased.
+    pub(crate) erasure: Cell<LogErasure>,
     state_source: RefCell<Option<StateSource>>,
     state_sink: RefCell<Option<StateSink>>,
     producer_source: RefCell<Option<ProducerSource>>,
@@ -124,6 +128,7 @@ impl Log {
             expired: Cell::new(None),
             is_frozen: Cell::new(false),
             keeper: Semaphore::new(1),
+            erasure: Cell::default(),
             state_source: RefCell::new(None),
             state_sink: RefCell::new(None),
             producer_source: RefCell::new(None),
@@ -423,6 +428,7 @@ impl Log {
         if self.config.borrow().shares_start {
             self.shared.start_moved.set(true);
         }
+        self.erase_before_start_soon();
         self.progress.notify_all();
         Ok(ticket)
     }

@@ -102,8 +102,12 @@ impl Log {
     /// As [`Log::truncate_suffix`].
     pub fn begin_truncation(self: &Rc<Self>, to: Index) -> Result<Ticket, StorageError> {
         self.check_open()?;
+        let end = self.end_offset();
         if !self.cut(to) {
             return Ok(Ticket(0));
+        }
+        if self.end_offset() < end {
+            self.erase_from_journal_soon();
         }
         let ticket = self.journal(Kind::TruncateSuffix, self.last_term(), to, &[]);
         self.progress.notify_all();

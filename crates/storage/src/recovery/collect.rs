@@ -40,6 +40,19 @@ struct History {
     end: Option<(Key, Ended)>,
     last: Key,
     steps: BTreeMap<Key, Step>,
+    /// The lowest base offset of all batches, needed or not.
+    first_batch: Option<Offset>,
+    was_truncated: bool,
+}
+
+/// The records of a log that a journal contains, whether or not the log still has them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Journaled {
+    pub(crate) replica: ReplicaId,
+    /// The lowest offset.
+    pub(crate) from: Offset,
+    /// Whether some of the records may have been truncated, or may belong to an earlier owner.
+    pub(crate) has_dropped: bool,
 }
 
 /// The way in which a log left the journal.
@@ -90,6 +103,11 @@ impl Collector {
         let key = (head.owner_epoch, head.sequence);
         let log = self.logs.entry(head.replica).or_default();
         log.last = log.last.max(key);
+        log.was_truncated |= head.kind == Kind::TruncateSuffix;
+        if let Some(base) = payload.first_chunk().filter(|_| head.kind == Kind::Batch) {
+            let base = Offset(i64::from_be_bytes(*base));
+            log.first_batch = Some(log.first_batch.map_or(base, |first| first.min(base)));
+        }
         if log.end.is_some_and(|(end, _)| key < end) {
             return Ok(());
         }
@@ -129,6 +147,17 @@ impl Collector {
             Kind::LogReleased => log.on_end(key, Ended::Released),
         }
         Ok(())
+    }
+
+    /// Returns the logs of which batches were added, ordered by replica id.
+    pub(crate) fn journaled(&self) -> Vec<Journaled> {
+        let of = |(replica, log): (&ReplicaId, &History)| {
+            let has_dropped = log.was_truncated || log.end.is_some();
+            Some(Journaled { replica: *replica, from: log.first_batch?, has_dropped })
+        };
+        let mut journaled: Vec<Journaled> = self.logs.iter().filter_map(of).collect();
+        journaled.sort_unstable_by_key(|log| log.replica);
+        journaled
     }
 
     /// Returns the state of every log, ordered by replica id.

@@ -17,6 +17,7 @@ use crate::StorageError;
 use crate::config::StorageConfig;
 use crate::journal::files::{JournalFile, JournalFiles, LiveFile, file_name, file_number};
 use crate::journal::format::{BLOCK, CommitHead, EntryHead, FileHead, FileHeadFault, VERSION, check};
+use crate::journal::remnants::Remnants;
 
 /// Number of bytes read at a time.
 const WINDOW_BYTES: usize = 1 << 20;
@@ -55,9 +56,11 @@ pub(crate) async fn scan(
             let looked = chain.look_for_later(&file.inner, Some(&file.head), end).await;
             looked.map_err(StorageError::io("a read", &file.inner.path))?;
         }
+        file.inner.remnants.on_claimed(end);
         // A file has one version, so nothing is appended to a file of an earlier version.
         let end = if file.head.version == VERSION { end } else { file.inner.bytes };
-        kept.push_back(LiveFile { file_seq: file.head.file_seq, end, inner: file.inner });
+        let FileHead { file_seq, first_commit, .. } = file.head;
+        kept.push_back(LiveFile { file_seq, first_commit, end, inner: file.inner });
     }
     for file in &files.headless {
         chain.look_for_later(file, None, 0).await.map_err(StorageError::io("a read", &file.path))?;
@@ -124,7 +127,7 @@ async fn open_files(config: &StorageConfig, dir: &Path, salt: u64) -> Result<Fil
         }
         let options = OpenOptions { direct: config.direct_io, write: true, ..OpenOptions::default() };
         let file = File::open(&path, options).await.map_err(StorageError::io("an opening", &path))?;
-        let inner = JournalFile { path, file, bytes };
+        let inner = JournalFile { path, remnants: Remnants::unknown(file.clone(), bytes), file, bytes };
         let block = read(&inner.file, 0, BLOCK).await.map_err(StorageError::io("a read", &inner.path))?;
         match FileHead::decode(&block) {
             Ok(head) if head.salt == salt => files.headed.push(Headed { inner, head }),

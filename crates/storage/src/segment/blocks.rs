@@ -62,7 +62,7 @@ impl BlockWriter {
             return Ok(());
         }
         let partial = self.pages.take_partial_page();
-        let (whole, at) = (std::mem::take(&mut self.pages), self.at);
+        let (mut whole, at) = (std::mem::take(&mut self.pages), self.at);
         self.at += whole.len() as u64;
         whole.write(file, self.class, at).await?;
         self.expected += partial.len();

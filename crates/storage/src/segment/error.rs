@@ -89,8 +89,9 @@ pub enum SegmentError {
 impl SegmentError {
     pub(crate) fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> SegmentError {
         // A flush that reports "no space" may have lost earlier writes, and the next flush would
-        // report success. So only operations that allocate space can return `Full`.
-        let takes_space = matches!(doing, "create" | "grow" | "write");
+        // report success. So only operations that can be repeated return `Full`. On a
+        // copy-on-write file system, even cutting a file needs space.
+        let takes_space = matches!(doing, "create" | "grow" | "write" | "cut");
         move |source| match () {
             _ if takes_space && is_full(&source) => SegmentError::Full { path: path.into() },
             _ if is_out_of_handles(&source) => SegmentError::NoHandles { path: path.into() },
@@ -123,8 +124,8 @@ mod tests {
         const ENOSPC: i32 = 28;
         const EMFILE: i32 = 24;
         let of = |doing, errno| SegmentError::io(doing, Path::new("f"))(io::Error::from_raw_os_error(errno));
-        assert!(["create", "grow", "write"].into_iter().all(|doing| of(doing, ENOSPC).is_full()));
-        assert!(["flush", "cut", "rename"].into_iter().all(|doing| !of(doing, ENOSPC).is_passing()));
+        assert!(["create", "grow", "write", "cut"].into_iter().all(|doing| of(doing, ENOSPC).is_full()));
+        assert!(["flush", "remove", "rename"].into_iter().all(|doing| !of(doing, ENOSPC).is_passing()));
         assert!(of("open", EMFILE).is_passing() && !of("open", EMFILE).is_full());
     }
 }

@@ -26,7 +26,7 @@
 //! - `blocks`, `append`: writing; `walker`, `consumers`, `readers`, `read`, `time`: reading;
 //!   `truncate`: removing the oldest segments.
 //! - [`retention`], [`compaction`]: deciding which records may be deleted; `skip`: removing damaged
-//!   records.
+//!   records; `erase`: removing the records before the log start from the first segment.
 //! - `markers`: how far the log is compacted; `piece`, `copy`, `install`: reading segments for
 //!   another replica, writing its copy, and making the copy a segment.
 //! - [`damage`], [`error`]: damaged ranges and errors; `scrub`: searching a segment for damage.
@@ -39,6 +39,7 @@ pub mod compaction;
 mod consumers;
 mod copy;
 pub mod damage;
+mod erase;
 pub mod error;
 pub mod frame;
 pub mod header;

@@ -143,7 +143,8 @@ impl SegmentSet {
                 FileName::Merged(merged, end) => self.finish_merge(merged, end, &entries).await?,
                 FileName::Copied(staged) => self.recover_copy(staged).await?,
                 FileName::Temporary => self.remove_file(name).await?,
-                FileName::Log(_) | FileName::Index(_) | FileName::Marker(..) | FileName::Foreign => {}
+                FileName::Foreign => self.found_other_files.set(true),
+                FileName::Log(_) | FileName::Index(_) | FileName::Marker(..) => {}
             }
         }
         Ok(())

@@ -8,7 +8,7 @@
 //!   reader writes is a lost index file.
 //! - After a failed write or flush nothing is written until the log is opened again.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
@@ -45,6 +45,8 @@ pub struct SegmentSet {
     pub(super) gate: Gate,
     /// Names of the temporary files of copies that were dropped.
     pub(super) abandoned: RefCell<Vec<String>>,
+    /// Whether the directory had a file that is not one of the segments' when it was opened.
+    pub(crate) found_other_files: Cell<bool>,
     pub(super) me: Weak<SegmentSet>,
 }
 
@@ -70,6 +72,7 @@ impl SegmentSet {
             writer: Semaphore::new(1),
             gate: Gate::new(),
             abandoned: RefCell::default(),
+            found_other_files: Cell::new(false),
             me: me.clone(),
         })
     }
@@ -157,6 +160,11 @@ impl SegmentSet {
     /// Returns the number of files that [`SegmentSet::flush`] would flush now.
     pub(crate) fn unflushed_files(&self) -> usize {
         self.state.borrow().unflushed_files()
+    }
+
+    /// Returns the open files among those that [`SegmentSet::flush`] would flush now.
+    pub(crate) fn open_unflushed(&self) -> Vec<File> {
+        self.state.borrow().unflushed().files.iter().filter_map(|(id, _)| self.shard.open_file(*id)).collect()
     }
 
     /// Flushes all entries up to the end, and returns the checkpoint to write to the journal.

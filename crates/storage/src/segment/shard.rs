@@ -158,6 +158,11 @@ impl SegmentShard {
         }
     }
 
+    /// Returns the file of the segment `id` if it is open.
+    pub(crate) fn open_file(&self, id: u64) -> Option<File> {
+        self.handles.borrow_mut().get(id)
+    }
+
     /// Creates the file of the segment `id`, and replaces any file at `path`.
     pub(crate) async fn create(&self, id: u64, path: &Path) -> io::Result<File> {
         self.open(id, path, OpenOptions { create: true, truncate: true, write: true, ..self.options() }).await

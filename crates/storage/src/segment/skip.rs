@@ -87,17 +87,31 @@ impl SegmentSet {
         assert!(self.is_announced(offset), "a segment is replaced only after the journal lists it as closed");
         let temporary = self.path_of(&segment.name.temporary());
         let written = self.write_sound(&segment, end, &temporary).await;
+        self.replace_by(&segment, written, &temporary).await?;
+        Ok(damages)
+    }
+
+    /// Replaces `segment` by the file that was written to `temporary`, or removes that file if its
+    /// writing has failed.
+    pub(super) async fn replace_by(
+        &self,
+        segment: &Rc<Segment>,
+        written: Result<Rewritten, SegmentError>,
+        temporary: &Path,
+    ) -> Result<(), SegmentError> {
         if written.is_err() {
-            super::set::remove_file(&temporary).await?;
+            super::set::remove_file(temporary).await?;
         }
-        let replaced = self.put_in_place(std::slice::from_ref(&segment), written?).await;
+        let written = written?;
+        let end = written.end;
+        let replaced = self.put_in_place(std::slice::from_ref(segment), written).await;
         if replaced.is_err() {
             // After a failure it is not known which of the two files exists.
             self.state.borrow_mut().fail();
         }
         self.fail_on_error(replaced)?;
         self.shard.damages.forget(self.replica, segment.name.base, end);
-        Ok(damages)
+        Ok(())
     }
 
     /// Returns the closed segment that contains `offset`, and the offset at which the next segment
@@ -155,7 +169,11 @@ impl SegmentSet {
 
     /// Returns the header of the new file. If the old header is lost, its fields are derived from
     /// the next segment.
-    async fn header_without_damage(&self, segment: &Rc<Segment>, end: Offset) -> Result<FileHeader, SegmentError> {
+    pub(super) async fn header_without_damage(
+        &self,
+        segment: &Rc<Segment>,
+        end: Offset,
+    ) -> Result<FileHeader, SegmentError> {
         let behind = self.place_behind(end).await?;
         let seal = Seal { replica: self.replica, salt: ailurus_rt::random_u64() };
         let (base, created_ms, cleaned_below) = match self.summary(segment).await {

@@ -38,9 +38,32 @@ pub(crate) fn config(compact: bool) -> LogConfig {
         index_interval_bytes: 300,
         compact,
         delete_retention_ms: 30,
+        erase_within: std::time::Duration::from_millis(100),
         min_cleanable_dirty_permille: 0,
         ..LogConfig::keeping()
     }
+}
+
+/// A whole entry, or the position and the remaining records of a batch that the log start divides.
+#[derive(PartialEq, Debug)]
+enum Kept {
+    Whole(Frame),
+    Divided(Index, Position, Vec<(Offset, Option<Bytes>, Option<Bytes>)>),
+}
+
+/// Returns the part of `frames` that erasure must not change.
+fn without_deleted(frames: &[Frame], start: Position) -> Vec<Kept> {
+    let kept = |frame: &Frame| match &frame.body {
+        Body::Batch(batch) if frame.index < start.index => {
+            let records = ailurus_record::records(batch, &ailurus_record::Limits::STORED).expect("it decodes");
+            let records =
+                records.map(|record| record.expect("it decodes")).filter(|record| record.offset >= start.offset);
+            let records = records.map(|record| (record.offset, record.key, record.value)).collect();
+            Kept::Divided(frame.index, frame.header().end(), records)
+        }
+        _ => Kept::Whole(frame.clone()),
+    };
+    frames.iter().filter(|frame| frame.header().end().index > start.index).map(kept).collect()
 }
 
 pub(crate) fn below(bound: usize) -> usize {
@@ -162,7 +185,8 @@ impl History {
                 return Ok(end);
             }
             if !log.config().compact {
-                assert_eq!(piece.frames, self.frames[from..end]);
+                let start = log.log_start();
+                assert_eq!(without_deleted(&piece.frames, start), without_deleted(&self.frames[from..end], start));
             }
             for place in (from..end).filter(|_| log.config().compact) {
                 match piece.frames.iter().any(|frame| frame.index == self.at[place].index) {

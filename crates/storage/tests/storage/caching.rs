@@ -343,7 +343,7 @@ fn a_shutdown_on_a_full_disk_waits_for_a_limited_time() {
         });
         match space_comes {
             true => outcome.finished(),
-            false => assert_eq!(outcome, Outcome::Fatal(rt::Fatal::DiskFailed)),
+            false => assert_eq!(outcome, Outcome::Fatal(rt::Fatal::DiskFull)),
         }
     }
 }

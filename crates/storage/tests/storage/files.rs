@@ -352,8 +352,8 @@ fn a_log_of_the_broker_does_not_wait_for_a_compaction() {
     .finished();
 }
 
-/// A drain needs file handles to open a segment, and to open the directory for a flush of the file
-/// system. Without a free handle, both are tried again.
+/// A drain needs file handles to open segments and directories. Without a free handle, it is tried
+/// again.
 #[test]
 fn a_drain_waits_for_file_handles() {
     let mut waited = 0;

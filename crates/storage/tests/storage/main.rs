@@ -20,6 +20,8 @@ use bytes::Bytes;
 mod aligned;
 mod caching;
 mod cleaning;
+mod erasure;
+mod file_systems;
 mod files;
 mod holding;
 mod killed_start;

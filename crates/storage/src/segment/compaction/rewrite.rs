@@ -328,7 +328,7 @@ impl SegmentSet {
 
     /// Yields to other tasks. Returns an error if the log is being removed or closed, because that
     /// waits for the end of the pass.
-    async fn pause(&self) -> Result<(), SegmentError> {
+    pub(crate) async fn pause(&self) -> Result<(), SegmentError> {
         ailurus_rt::yield_if_needed().await;
         match self.gate.is_closed() {
             true => Err(SegmentError::Offline { path: self.dir.clone() }),

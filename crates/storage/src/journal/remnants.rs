@@ -1,0 +1,134 @@
+//! The old content of a journal file, and how it is erased while the file is in use.
+//!
+//! A file is reused without being cleared, so bytes of earlier uses follow its last commit. Each
+//! use overwrites a prefix of the file, so the oldest bytes are the last ones:
+//!
+//! ```text
+//! | commits of this use | last use ......... | an earlier, longer use | zeros |
+//! 0                  claimed            layers[0].to             layers[1].to
+//! ```
+//! Invariant: zeros are written only after `claimed`, and commits only before `writable`. While
+//! zeros are written, `writable` is where they begin, so the two writers never meet.
+//!
+//! The zeros are not flushed. After a restart, all bytes after the commits count as remnants again.
+
+use std::cell::{Cell, RefCell};
+use std::io;
+use std::ops::Range;
+use std::rc::Rc;
+
+use ailurus_rt::{self as rt, DmaBuf, File, IoClass};
+
+use super::format::BLOCK;
+
+/// Bytes that are read and overwritten at a time.
+const PIECE_BYTES: u64 = 256 << 10;
+const _: () = assert!(PIECE_BYTES.is_multiple_of(BLOCK as u64), "direct I/O writes whole blocks");
+
+/// The old content of one journal file.
+pub(crate) struct Remnants {
+    file: File,
+    bytes: u64,
+    /// The end of the bytes that the journal needs or is writing; 0 in a spare file.
+    claimed: Cell<u64>,
+    /// The end of the bytes that the journal may claim.
+    writable: Cell<u64>,
+    /// The earlier uses of which bytes may be left, the latest first.
+    layers: RefCell<Vec<Layer>>,
+}
+
+/// The bytes that one use of a file has left. They begin where those of the next use end.
+#[derive(Clone, Copy)]
+struct Layer {
+    to: u64,
+    /// Number of the first commit of this use; 0 if it is not known.
+    first_commit: u64,
+}
+
+impl Remnants {
+    /// Returns the remnants of a new file of `bytes` bytes.
+    pub(crate) fn none(file: File, bytes: u64) -> Rc<Self> {
+        Rc::new(Remnants { file, bytes, claimed: Cell::new(0), writable: Cell::new(bytes), layers: RefCell::default() })
+    }
+
+    /// Returns the remnants of a file that an earlier process has used.
+    pub(crate) fn unknown(file: File, bytes: u64) -> Rc<Self> {
+        let remnants = Remnants::none(file, bytes);
+        remnants.layers.borrow_mut().push(Layer { to: bytes, first_commit: 0 });
+        remnants
+    }
+
+    /// Returns the end of the bytes that the journal may claim now.
+    pub(crate) fn writable(&self) -> u64 {
+        self.writable.get()
+    }
+
+    /// Records that the journal needs the bytes before `end`.
+    pub(crate) fn on_claimed(&self, end: u64) {
+        assert!(end <= self.writable.get(), "a commit that ends at {end} would be overwritten with zeros");
+        self.claimed.set(end);
+    }
+
+    /// Records that the commits in the file, from `first_commit` on, are no longer needed.
+    pub(crate) fn on_freed(&self, first_commit: u64) {
+        let (to, mut layers) = (self.claimed.take(), self.layers.borrow_mut());
+        layers.retain(|layer| layer.to > to);
+        layers.insert(0, Layer { to, first_commit });
+    }
+
+    /// Records that the file was deleted.
+    pub(crate) fn forget(&self) {
+        self.layers.take();
+    }
+
+    /// Overwrites the remnants of commits before `commit`, from the end of the file backwards. Only
+    /// one task may call this. If it is cancelled, a part of the file stays closed to commits,
+    /// because its write may still take effect.
+    ///
+    /// # Errors
+    /// An error of the disk. The call can be repeated.
+    pub(crate) async fn erase_before(&self, commit: u64) -> io::Result<()> {
+        while let Some(read) = self.last_piece(commit) {
+            let buffer = DmaBuf::new((read.end - read.start) as usize);
+            let (result, found) = self.file.read_at(IoClass::Background, read.start, buffer).await;
+            result?;
+            // Commits may have reached the piece meanwhile.
+            let Some(piece) = self.last_piece(commit).filter(|piece| piece.end == read.end) else { continue };
+            let from = piece.start.max(read.start);
+            let blocks = found.chunks(BLOCK).zip((read.start..read.end).step_by(BLOCK));
+            let mut used = blocks.filter(|(block, at)| *at >= from && **block != [0; BLOCK]).map(|(_, at)| at);
+            if let Some(first) = used.next() {
+                rt::rare!("storage: old content of a journal file is erased");
+                self.write_zeros(from, first..used.last().unwrap_or(first) + BLOCK as u64).await?;
+            }
+            if let Some(layer) = self.layers.borrow_mut().last_mut().filter(|layer| layer.to == read.end) {
+                layer.to = from;
+            }
+            rt::yield_if_needed().await;
+        }
+        Ok(())
+    }
+
+    /// Writes zeros to `range`, while commits must end at `writable` or before.
+    async fn write_zeros(&self, writable: u64, range: Range<u64>) -> io::Result<()> {
+        assert!(self.claimed.get() <= writable && writable <= range.start, "zeros would overwrite a commit");
+        let zeros = DmaBuf::from_slice(&vec![0; (range.end - range.start) as usize]);
+        self.writable.set(writable);
+        let (written, _) = self.file.write_at(IoClass::Background, range.start, zeros).await;
+        self.writable.set(self.bytes);
+        written
+    }
+
+    /// Returns the last bytes that may be remnants of commits before `commit`.
+    fn last_piece(&self, commit: u64) -> Option<Range<u64>> {
+        let mut layers = self.layers.borrow_mut();
+        loop {
+            let (oldest, later) = layers.split_last().filter(|(oldest, _)| oldest.first_commit < commit)?;
+            let from = later.last().map_or(0, |later| later.to).max(self.claimed.get());
+            if from < oldest.to {
+                return Some(from.max(oldest.to.saturating_sub(PIECE_BYTES))..oldest.to);
+            }
+            layers.pop();
+        }
+    }
+}

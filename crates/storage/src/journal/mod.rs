@@ -48,6 +48,9 @@ const SPACE_RETRY: Duration = Duration::from_millis(100);
 /// Maximum number of these attempts after the journal was closed. At that time, only an
 /// administrator can free disk space.
 const LAST_RETRIES: u32 = 50;
+/// A first commit within this time after the journal was opened is a part of the start. A shard
+/// without partitions may write its first commit much later.
+const START_MAX: Duration = Duration::from_secs(30);
 /// Maximum number of full commits in memory: one is written while the next one is filled. More
 /// would not make the disk faster.
 const COMMITS_IN_MEMORY: u64 = 2;
@@ -104,6 +107,7 @@ pub(crate) struct Journal {
     in_one_commit: Cell<bool>,
     /// The time at which the commit that is being written has begun.
     writing_since: Cell<Option<rt::Instant>>,
+    opened: rt::Instant,
     closing: Cell<bool>,
     out_of_space: Cell<bool>,
     /// Whether the spare files were deleted to make space for commits on a full disk.
@@ -133,6 +137,7 @@ impl Journal {
             turned: Notify::new(),
             in_one_commit: Cell::new(false),
             writing_since: Cell::new(None),
+            opened: rt::now(),
             closing: Cell::new(false),
             out_of_space: Cell::new(false),
             gave_up_spares: Cell::new(false),
@@ -574,7 +579,7 @@ impl Journal {
     /// error ends the process, and so does a start that cannot write its first commit. Returns
     /// false if there is no space for the mark of a clean shutdown.
     async fn write_again(&self, mut error: io::Error, pages: &mut Pages, file: &File, at: u64) -> bool {
-        let (is_first, mut last_retries) = (self.stats.get().commits == 0, 0);
+        let (is_first, mut last_retries) = (self.stats.get().commits == 0 && self.opened.elapsed() < START_MAX, 0);
         while is_full(&error) && !(is_first && last_retries > LAST_RETRIES && !self.closing.get()) {
             if last_retries > LAST_RETRIES {
                 self.end_without_space("write", &error);

@@ -1,8 +1,9 @@
-//! Regular expressions that clients send, in the syntax of RE2 without Unicode classes.
+//! Regular expressions that clients send, in the syntax of RE2/J.
 //!
 //! As in Kafka, an expression must match a name as a whole. Matching takes time proportional to the
 //! length of the name times the size of the compiled expression, and that size is limited.
 
+use ailurus_settings::re2;
 use regex_lite::{Regex, RegexBuilder};
 
 /// Maximum size of a compiled expression, in bytes. This suffices for about 8,000 literal
@@ -30,14 +31,22 @@ impl Pattern {
     /// # Errors
     /// A message for users if the expression is malformed or too large.
     pub fn compile(expression: &str) -> Result<Pattern, String> {
-        let expression = without_quotes(expression);
-        let invalid = |error| format!("the regular expression is not valid: {error}");
-        // An expression such as `a)(b` is malformed, but would be accepted inside the group.
-        RegexBuilder::new(&expression).size_limit(COMPILED_BYTES_MAX).build().map_err(invalid)?;
+        let built = re2::translate(expression).map_err(str::to_owned).and_then(|it| Pattern::build(&it.text));
+        built.map_err(|reason| format!("the regular expression is not valid: {reason}"))
+    }
+
+    /// Compiles an expression that a group has stored. The log of a group may also have
+    /// expressions that only `regex_lite` accepts, and their members must keep their topics.
+    pub(crate) fn compile_stored(expression: &str) -> Option<Pattern> {
+        Pattern::compile(expression).or_else(|_| Pattern::build(&without_quotes(expression))).ok()
+    }
+
+    /// Compiles a well-formed expression in the syntax of `regex_lite`.
+    fn build(expression: &str) -> Result<Pattern, String> {
         let whole = format!(r"\A(?:{expression})\z");
         let build = |bytes| RegexBuilder::new(&whole).size_limit(bytes).build().map(|regex| Pattern { regex, bytes });
         let [small, medium, large] = COMPILED_BYTES;
-        build(small).or_else(|_| build(medium)).or_else(|_| build(large)).map_err(invalid)
+        build(small).or_else(|_| build(medium)).or_else(|_| build(large)).map_err(|error| error.to_string())
     }
 
     /// Returns an upper bound for the work of compiling the expression, in the unit of
@@ -57,8 +66,7 @@ impl Pattern {
     }
 }
 
-/// Replaces each `\Q...\E` by its escaped text. Java's `Pattern.quote` writes such quotes. RE2
-/// understands them, but `regex_lite` does not.
+/// Replaces each `\Q...\E` by its escaped text. `regex_lite` does not understand such quotes.
 fn without_quotes(expression: &str) -> String {
     let mut plain = String::with_capacity(expression.len());
     let mut rest = expression.chars();
@@ -99,10 +107,63 @@ mod tests {
         }
     }
 
+    /// RE2/J 1.8 gives the same answers: expression, a name that matches, and one that does not.
     #[test]
-    fn malformed_and_huge_expressions_are_refused() {
-        for expression in ["[", "a)(b", "*", r"(a)\1", "(?=a)", "((a{100}){100}){100}", &"(".repeat(10_000)] {
+    fn expressions_mean_what_they_mean_in_re2j() {
+        let cases = [
+            (r"\pL+\p{Nd}", "aB1", "a11"),
+            (r"\P{Lu}\p{^Ll}\P{^Pd}", "aB-", "Aa-"),
+            (r"[\p{Greek}\p{Latin}]\p{Common}\p{Any}", "a.b", "aab"),
+            (r"\p{Han}|b", "b", "a"),
+            (r"(?i)\p{Lu}[^k]\W", "ab-", "aK-"),
+            (r"\141\0601\55\x2e\x{5F}", "a01-._", "a0"),
+            ("a{1000}|b{0}c{2,}", "ccc", "c"),
+            ("a{,2}", "a{,2}", "aa"),
+            ("a{01}|{|}", "a{01}", "a"),
+            ("[]a]+[^]]", "]ab", "a]"),
+            ("[a&&b~~[]+", "a&~[", "c"),
+            (r"[\d-a+--]+", "1-a,", "b"),
+            ("[[:^alpha:][:upper:]]+", "1A", "a"),
+            (r"\<a\>\_", "<a>_", "a_"),
+            (r"\Qab\E*", "abb", "abab"),
+            (r"a\Q\E+\Q(", "aa(", "("),
+            ("a{2}(?i)+", "aaaa", "aaa"),
+            ("(a(?i)b|c)d", "Cd", "cD"),
+            ("(?)(?ii-sU)(?P<1>a)(?<b>b)", "AB", "a"),
+            (r"^*a\b-\B-$", "a--", "a-"),
+            (r"[^\x00-\x{10FFFF}]|\x{D800}|[\x{D800}-\x{E000}a]", "a", "b"),
+            (r"(?m)a$\n^b(?s).", "a\nb\n", "ab"),
+            (r"\s", "\x0c", "\x0b"),
+        ];
+        for (expression, matching, other) in cases {
+            let pattern = Pattern::compile(expression).unwrap_or_else(|error| panic!("{expression}: {error}"));
+            assert!(pattern.matches(matching) && !pattern.matches(other), "{expression}");
+        }
+    }
+
+    #[test]
+    fn expressions_that_re2j_refuses_are_refused() {
+        let cases = r"[ [] [b-a] [a-\d] [[:word]:] [[:Alpha:]] [\b] [\Q] ( a)(b * a|+ (?i)* a** a+?? a*+ a{1}{2} {* a{1001}
+            a{2,1} a{1,99999999999} (a)\1 \8 \ \E \Z \C \u0041 \h \x4 \x{} \x{+1} \x{110000} \p \pé \p{} \p{Alpha}
+            \p{greek} (?=a) (?<=a)b (?x)a (?u)a (?i-)a (?--i)a (?P<>a) (?P<a.b>a) (?P<n>a)(?<n>b) (?P=n)";
+        for expression in cases.split_whitespace() {
             assert!(Pattern::compile(expression).is_err(), "{expression}");
         }
+    }
+
+    #[test]
+    fn huge_expressions_are_refused() {
+        let repeated = [("(", 10_000), (r"\PP", 20_000), ("(?:)", 20_000), ("a", 9000)];
+        let mut cases = Vec::from(repeated.map(|(text, count)| text.repeat(count)));
+        cases.extend(["((a{100}){100}){100}".to_owned(), format!("a{}", "*(?i)".repeat(10_000))]);
+        cases.push(format!("{}a{}", "(".repeat(10_000), ")".repeat(10_000)));
+        for expression in cases {
+            assert!(Pattern::compile(&expression).is_err(), "{expression}");
+        }
+    }
+
+    #[test]
+    fn a_stored_expression_that_re2j_refuses_still_matches() {
+        assert!(Pattern::compile_stored(r"(?x) \Qa.\E \u0062").unwrap().matches("a.b"));
     }
 }

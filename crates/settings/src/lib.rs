@@ -32,6 +32,7 @@
 //! - `properties`: reading a configuration file of Apache Kafka.
 //! - `topic`: a topic's overrides and its resulting configuration.
 //! - `group`: a group's overrides, and the broker's defaults and bounds for them.
+//! - [`re2`]: the syntax of the regular expressions that clients send.
 //! - `subscription`: the clients and metrics that a telemetry subscription selects.
 //! - `describe`: the answers to DescribeConfigs.
 //! - `alter`: the effect of IncrementalAlterConfigs and AlterConfigs.
@@ -45,6 +46,7 @@ mod group;
 mod listeners;
 mod overrides;
 mod properties;
+pub mod re2;
 pub mod reference;
 pub mod registry;
 mod secret;

@@ -7,7 +7,7 @@ use regex_lite::{Regex, RegexBuilder};
 
 use crate::setting::excerpt;
 use crate::table::SubscriptionConfig;
-use crate::{Invalid, Texts, registry};
+use crate::{Invalid, Texts, re2, registry};
 
 /// Maximum size of a compiled expression. The time for a match grows with it.
 const REGEX_BYTES_MAX: usize = 16 << 10;
@@ -86,10 +86,16 @@ fn compile(conditions: &[String]) -> Result<Vec<(ClientProperty, Regex)>, String
     expressions.into_iter().map(|(property, expression)| Ok((property, whole_match(expression)?))).collect()
 }
 
-/// Compiles an expression so that it matches only a whole text.
+/// Compiles an expression so that it matches only a whole text. Kafka reads it with
+/// `java.util.regex`. The syntax of RE2 adds the parts of that which `regex_lite` lacks, such as
+/// `\Q...\E` and `\p{Lu}`.
 fn whole_match(expression: &str) -> Result<Regex, String> {
     let build = |text: &str| RegexBuilder::new(text).size_limit(REGEX_BYTES_MAX).build();
     // The expression is first compiled alone, because `a)(b` would be valid within parentheses.
     let regex = build(expression).and_then(|_| build(&format!("^(?:{expression})$")));
+    let regex = regex.or_else(|error| match re2::translate(expression) {
+        Ok(translation) if !translation.differs_in_java => build(&format!("^(?:{})$", translation.text)),
+        _ => Err(error),
+    });
     regex.map_err(|error| format!("has the invalid expression `{}`: {error}", excerpt(expression)))
 }

@@ -94,6 +94,10 @@ fn subscriptions_are_refused_with_kafkas_codes() {
         ("match=client_id", "40 match needs conditions like"),
         ("match=client=a", "40 match names `client`"),
         ("match=client_id=a)(b", "40 match has the invalid expression"),
+        (r"match=client_id=\Qa.b\E\p{Lu}", "accepted"),
+        // Java reads these as an intersection and as a backreference, and RE2 does not.
+        ("match=client_id=[a-z&&b]", "40 match has the invalid expression"),
+        (r"match=client_id=(a)\11", "40 match has the invalid expression"),
         ("match=client_id=(a{1000}){1000}", "40 match has the invalid expression"),
     ] {
         let outcome = outcome(replace_subscription(&pairs(text)));
@@ -108,4 +112,10 @@ fn all_conditions_must_match_whole_values() {
     let matches = |id, software| subscription.matches(|name| if name == ClientProperty::Id { id } else { software });
     assert!(matches("a", "java") && matches("bc", "java"));
     assert!(!matches("ab", "java") && !matches("a", "javascript"));
+}
+
+#[test]
+fn a_condition_may_quote_its_text() {
+    let subscription = Subscription::new(&replace_subscription(&pairs(r"match=client_id=\Qa.\E\pL")).unwrap()).unwrap();
+    assert!(subscription.matches(|_| "a.b") && !subscription.matches(|_| "axb"));
 }

@@ -130,7 +130,7 @@ impl Search {
 }
 
 fn compile(regex: &str, work: &mut usize) -> Option<Pattern> {
-    let pattern = Pattern::compile(regex).ok()?;
+    let pattern = Pattern::compile_stored(regex)?;
     *work = work.saturating_sub(pattern.compile_work());
     Some(pattern)
 }

@@ -86,7 +86,7 @@ pub fn alter_topic(
     changes: &[Alteration],
     broker: &BrokerSettings,
 ) -> Result<TopicOverrides, AlterError> {
-    check_distinct(changes.iter().map(|change| &*change.name))?;
+    check_form(changes)?;
     let mut altered = current.clone();
     for change in changes {
         let row = registry::topic(&change.name).ok_or_else(|| topic::unknown(&change.name))?;
@@ -119,19 +119,18 @@ pub enum Brokers {
 }
 
 /// Returns the dynamic settings of `brokers` after applying `changes` to `current`. `broker` holds
-/// the settings of this broker before the changes.
+/// the settings of this broker before the changes. As in Kafka, an invalid value is an invalid
+/// request.
 pub fn alter_broker(
     brokers: Brokers,
     current: &Texts,
     changes: &[Alteration],
     broker: &BrokerSettings,
 ) -> Result<Texts, AlterError> {
-    check_distinct(changes.iter().map(|change| &*change.name))?;
-    let behind = match brokers {
-        Brokers::This => broker.clone(),
-        // Settings of a single broker do not affect the settings for all brokers.
-        Brokers::All => broker.with_own(Texts::new()),
-    };
+    check_form(changes)?;
+    // The controller passes its own settings, which affect neither another broker nor all brokers.
+    let behind = broker.with_own(Texts::new());
+    let mut checked = Vec::new();
     let mut altered = current.clone();
     for change in changes {
         let row = row_of(&change.name)
@@ -146,9 +145,13 @@ pub fn alter_broker(
             Some(value) => Some(value.clone()),
             None => behind.candidates(&chain(row)).into_iter().next().map(|candidate| candidate.value),
         };
-        match apply(row, change, in_force)? {
-            Some(value) => altered.insert(change.name.clone(), row.check(&value)?),
-            None => altered.remove(&change.name),
+        checked.push((&change.name, apply(row, change, in_force)?.map(|value| row.check(&value))));
+    }
+    let refused = |reason: &dyn ToString| AlterError::InvalidRequest(reason.to_string());
+    for (name, value) in checked {
+        match value {
+            Some(value) => altered.insert(name.clone(), value.map_err(|invalid| refused(&invalid))?),
+            None => altered.remove(name),
         };
     }
     if altered.keys().filter_map(|name| Override::parse(name)).count() > OVERRIDES_MAX {
@@ -158,7 +161,7 @@ pub fn alter_broker(
         Brokers::This => broker.with_own(altered.clone()),
         Brokers::All => broker.with_cluster(altered.clone()),
     };
-    then.check().map_err(|error| AlterError::InvalidConfig(error.to_string()))?;
+    then.check().map_err(|error| refused(&error))?;
     Ok(altered)
 }
 
@@ -173,7 +176,7 @@ pub fn replace_broker(
 
 /// Returns a group's overrides after applying `changes` to `current`.
 pub fn alter_group(current: &Texts, changes: &[Alteration], broker: &BrokerSettings) -> Result<Texts, AlterError> {
-    check_distinct(changes.iter().map(|change| &*change.name))?;
+    check_form(changes)?;
     let mut altered = current.clone();
     for change in changes {
         let unknown = || AlterError::InvalidConfig(unknown(&change.name, "groups", registry::group_settings()));
@@ -195,7 +198,7 @@ pub fn replace_group(pairs: &[(String, Option<String>)], broker: &BrokerSettings
 /// Returns the settings of a telemetry subscription after applying `changes` to `current`. As in
 /// Kafka, an unknown name and an interval out of range are an invalid request.
 pub fn alter_subscription(current: &Texts, changes: &[Alteration]) -> Result<Texts, AlterError> {
-    check_distinct(changes.iter().map(|change| &*change.name))?;
+    check_form(changes)?;
     let mut altered = current.clone();
     for change in changes {
         let unknown = || unknown(&change.name, "subscriptions", registry::subscription_settings());
@@ -219,18 +222,16 @@ pub fn replace_subscription(pairs: &[(String, Option<String>)]) -> Result<Texts,
     alter_subscription(&Texts::new(), &as_sets(pairs))
 }
 
-/// Returns the value of a setting after one change, or `None` if the setting becomes unset.
-/// `in_force` returns the current value, to which list operations apply.
+/// Returns the value of a setting after one change that has passed [`check_form`], or `None` if the
+/// setting becomes unset. `in_force` returns the current value, to which list operations apply.
 fn apply(
     row: &Setting,
     change: &Alteration,
     in_force: impl FnOnce() -> Option<String>,
 ) -> Result<Option<String>, AlterError> {
-    if change.operation == Operation::Delete {
+    let Some(value) = change.value.as_deref().filter(|_| change.operation != Operation::Delete) else {
         return Ok(None);
-    }
-    let missing = || AlterError::InvalidRequest(format!("{} needs a value", row.name));
-    let value = change.value.as_deref().ok_or_else(missing)?;
+    };
     if change.operation == Operation::Set {
         return Ok(Some(value.to_owned()));
     }
@@ -259,11 +260,15 @@ fn as_sets(pairs: &[(String, Option<String>)]) -> Vec<Alteration> {
     pairs.iter().map(set).collect()
 }
 
-fn check_distinct<'a>(names: impl Iterator<Item = &'a str>) -> Result<(), AlterError> {
+/// Refuses repeated names and missing values. As in Kafka, these errors precede all others.
+fn check_form(changes: &[Alteration]) -> Result<(), AlterError> {
     let mut seen = BTreeSet::new();
-    for name in names {
+    for Alteration { name, operation, value } in changes {
         if !seen.insert(name) {
             return Err(AlterError::InvalidRequest(format!("{} is given more than once", excerpt(name))));
+        }
+        if value.is_none() && *operation != Operation::Delete {
+            return Err(AlterError::InvalidRequest(format!("{} needs a value", excerpt(name))));
         }
     }
     Ok(())

@@ -2,7 +2,7 @@
 //! source of the value, and the values that it overrides.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::broker::chain;
 use crate::registry;
@@ -32,15 +32,17 @@ pub struct ConfigEntry {
 }
 
 /// Returns the settings of a topic, sorted by name. If `names` is given, only those are returned.
-/// Unknown names are left out, as in Kafka.
+/// Unknown names are left out, as in Kafka. So are settings without a value, because tools expect
+/// that they can write all described settings back.
 pub fn describe_topic(overrides: &TopicOverrides, broker: &BrokerSettings, names: Option<&[&str]>) -> Vec<ConfigEntry> {
     registry::topic_settings()
         .filter(|row| is_wanted(row, names))
         .filter(|row| !row.unlisted || overrides.texts().contains_key(row.name))
         .map(|row| {
-            let values = overrides.synonyms(row, broker);
+            let values = in_java_form(row, overrides.synonyms(row, broker));
             ConfigEntry { synonyms: listed(row.broker.first().map(|(name, _)| *name), &values), ..entry(row, values) }
         })
+        .filter(|entry| entry.value.is_some())
         .collect()
 }
 
@@ -49,7 +51,7 @@ pub fn describe_topic(overrides: &TopicOverrides, broker: &BrokerSettings, names
 pub fn describe_broker(broker: &BrokerSettings, names: Option<&[&str]>) -> Vec<ConfigEntry> {
     let values = |row| broker.candidates(&chain(row)).into_iter().map(|c| (c.synonym, c.value)).collect();
     let describe = |row: &'static Setting| {
-        let values: Vec<_> = values(row);
+        let values = in_java_form(row, values(row));
         let is_default_of_topics =
             registry::topic_settings().flat_map(|of| of.broker).any(|(name, _)| *name == row.name);
         if !is_default_of_topics {
@@ -63,6 +65,25 @@ pub fn describe_broker(broker: &BrokerSettings, names: Option<&[&str]>) -> Vec<C
     };
     let plain = registry::broker_settings().filter(|row| is_wanted(row, names)).map(describe);
     with_overrides(plain.collect(), broker, names, |_| true)
+}
+
+/// Writes values as Kafka describes them: numbers like `1.0` and `1.0E-4`, and lists without
+/// repetitions. The synonyms from brokers keep their spelling.
+fn in_java_form(row: &Setting, mut values: Vec<(ConfigSynonym, String)>) -> Vec<(ConfigSynonym, String)> {
+    for (synonym, text) in &mut values {
+        let mut seen = BTreeSet::new();
+        *text = match (row.kind, text.parse::<f64>()) {
+            (Kind::List, _) => Vec::from_iter(text.split(',').filter(|part| seen.insert(*part))).join(","),
+            (Kind::Double, Ok(number)) if number == 0.0 || (1e-3..1e7).contains(&number.abs()) => format!("{number:?}"),
+            (Kind::Double, Ok(number)) if format!("{number:E}").contains('.') => format!("{number:E}"),
+            (Kind::Double, Ok(number)) => format!("{number:.1E}"),
+            _ => continue,
+        };
+        if matches!(synonym.source, ConfigSource::DynamicTopic | ConfigSource::DynamicSubscription) {
+            synonym.value = Some(text.clone());
+        }
+    }
+    values
 }
 
 /// Adds the overrides for listeners whose source is `shown` to `entries`.
@@ -116,11 +137,12 @@ pub fn describe_cluster(broker: &BrokerSettings, names: Option<&[&str]>) -> Vec<
 }
 
 /// Returns the settings of a group with the stored `overrides`, sorted by name. If `names` is
-/// given, only those are returned.
+/// given, only those are returned. Settings without a value are left out, as for topics.
 pub fn describe_group(overrides: &Texts, broker: &BrokerSettings, names: Option<&[&str]>) -> Vec<ConfigEntry> {
     registry::group_settings()
         .filter(|row| is_wanted(row, names) && (!row.unlisted || overrides.contains_key(row.name)))
         .map(|row| entry(row, group::synonyms(row, overrides, broker)))
+        .filter(|entry| entry.value.is_some())
         .collect()
 }
 
@@ -133,7 +155,10 @@ pub fn describe_subscription(texts: &Texts, names: Option<&[&str]>) -> Vec<Confi
         let value = |(source, text): (_, &str)| {
             (ConfigSynonym { name: row.name.to_owned(), value: Some(text.to_owned()), source }, text.to_owned())
         };
-        entry(row, values.map(value).collect())
+        let mut entry = entry(row, in_java_form(row, values.map(value).collect()));
+        // Kafka does not list the default as a synonym.
+        entry.synonyms.retain(|synonym| synonym.source != ConfigSource::Default);
+        entry
     };
     registry::subscription_settings().filter(|row| is_wanted(row, names)).map(describe).collect()
 }

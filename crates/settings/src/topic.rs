@@ -30,7 +30,9 @@ impl TopicOverrides {
     /// Sets one override.
     pub fn set(&mut self, name: &str, value: &str) -> Result<(), Invalid> {
         let row = registry::topic(name).ok_or_else(|| unknown(name))?;
-        let value = row.check(value)?;
+        // In Kafka, every negative size means no limit.
+        let is_unlimited = name == "retention.bytes" && value.trim().parse::<i64>().is_ok_and(i64::is_negative);
+        let value = row.check(if is_unlimited { "-1" } else { value })?;
         self.texts.insert(name.to_owned(), value);
         Ok(())
     }

@@ -483,7 +483,13 @@ pub const GROUP_ACCEPTED: &[Setting] = &[
         doc: STREAMS,
         ..GROUP_ROW
     },
-    Setting { name: "streams.assignor.name", valid: OneOf(&["sticky"]), doc: STREAMS, ..GROUP_ROW },
+    Setting {
+        name: "streams.assignor.name",
+        default: Some("sticky"),
+        valid: OneOf(&["sticky"]),
+        doc: STREAMS,
+        ..GROUP_ROW
+    },
     Setting { name: "streams.rack.aware.assignment.tags", kind: List, default: Some(""), doc: STREAMS, ..GROUP_ROW },
     Setting {
         name: "errors.deadletterqueue.topic.name",

@@ -96,5 +96,5 @@ settings! {
     "Number of replicas of each partition. If it is set, replicas are added or removed accordingly. If unset, partitions keep at least the number with which the topic was created."
     replication_factor: Option<i32> = "replication.factor" { valid: Between(1, 32767), example: "3" }
     "Racks in which the leaders should be. A partition without a replica in one of them may have its leader anywhere."
-    preferred_leader_racks: Vec<String> = "preferred.leader.racks" { broker: &[("preferred.leader.racks", 1)], example: "eu-west-1a,eu-west-1b" }
+    preferred_leader_racks: Vec<String> = "preferred.leader.racks" { default: Some(""), broker: &[("preferred.leader.racks", 1)], example: "eu-west-1a,eu-west-1b" }
 }

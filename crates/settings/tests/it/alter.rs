@@ -40,6 +40,7 @@ fn topic_settings_can_be_changed() {
         ("retention.ms=5", "retention.ms=6 segment.bytes=2000", "retention.ms=6 segment.bytes=2000"),
         ("retention.ms=5", "-retention.ms", ""),
         ("", "-retention.ms", ""),
+        ("", "retention.bytes=-2", "retention.bytes=-1"),
         ("", "cleanup.policy+=compact", "cleanup.policy=delete,compact"),
         ("cleanup.policy=compact", "cleanup.policy+=compact", "cleanup.policy=compact"),
         ("cleanup.policy=compact,delete", "cleanup.policy-=delete", "cleanup.policy=compact"),
@@ -74,6 +75,7 @@ fn refused_topic_changes_have_kafkas_errors_and_no_effect() {
         ("-retenton.ms", 40, "retenton.ms is not a setting of topics; did you mean retention.ms?"),
         ("retention.ms+=1", 40, "retention.ms is not a list: only its whole value can be set"),
         ("retention.ms=!", 42, "retention.ms needs a value"),
+        ("retention.ms=soon segment.ms=!", 42, "segment.ms needs a value"),
         ("retention.ms=1 -retention.ms", 42, "retention.ms is given more than once"),
         (
             "max.compaction.lag.ms=5 min.compaction.lag.ms=6",
@@ -124,12 +126,13 @@ fn only_live_broker_settings_can_be_changed() {
                 .into()
         )
     );
-    assert_eq!(refused("max.connections=-5").code(), 40);
+    assert_eq!(refused("max.connections=-5").code(), 42);
+    assert_eq!(refused("max.connections=-5 log.retention.ms+=1").code(), 40);
     assert_eq!(
         refused("max.conections=5").to_string(),
         "max.conections is not a setting of brokers; did you mean max.connections?"
     );
-    assert_eq!(refused("log.cleaner.max.compaction.lag.ms=5 log.cleaner.min.compaction.lag.ms=6").code(), 40);
+    assert_eq!(refused("log.cleaner.max.compaction.lag.ms=5 log.cleaner.min.compaction.lag.ms=6").code(), 42);
 }
 
 #[test]
@@ -138,7 +141,7 @@ fn settings_for_all_brokers_must_fit_those_of_this_broker() {
     let own = Texts::from([("log.cleaner.max.compaction.lag.ms".to_owned(), "1000".to_owned())]);
     assert!(broker.set_dynamic(&Texts::new(), &own).is_empty());
     let all = |change: &str| alter_broker(Brokers::All, &Texts::new(), &changes(change), &broker);
-    assert_eq!(all("log.cleaner.min.compaction.lag.ms=2000").unwrap_err().code(), 40);
+    assert_eq!(all("log.cleaner.min.compaction.lag.ms=2000").unwrap_err().code(), 42);
     assert_eq!(show(&all("log.cleaner.min.compaction.lag.ms=999").unwrap()), "log.cleaner.min.compaction.lag.ms=999");
     // The broker's own value applies here, whatever is set for all brokers.
     assert!(all("log.cleaner.max.compaction.lag.ms=5 log.cleaner.min.compaction.lag.ms=6").is_ok());
@@ -150,6 +153,8 @@ fn settings_for_all_brokers_must_fit_those_of_this_broker() {
     };
     assert_eq!(appended(Brokers::All, &Texts::new()), "log.cleanup.policy=delete,compact");
     assert_eq!(appended(Brokers::This, &own), "log.cleanup.policy=compact");
+    // The controller decides for another broker, which does not have the controller's value.
+    assert_eq!(appended(Brokers::This, &Texts::new()), "log.cleanup.policy=delete,compact");
 }
 
 #[test]

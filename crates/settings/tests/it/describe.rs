@@ -1,7 +1,8 @@
 //! Tests of the answers to DescribeConfigs.
 
 use ailurus_settings::{
-    BrokerSettings, ConfigEntry, Texts, TopicOverrides, describe_broker, describe_cluster, describe_topic,
+    BrokerSettings, ConfigEntry, Texts, TopicOverrides, describe_broker, describe_cluster, describe_subscription,
+    describe_topic,
 };
 
 /// `name=value source [read-only] <- name=value source, ...`
@@ -89,4 +90,31 @@ fn settings_that_kafka_4_removed_are_shown_if_they_are_set() {
     let expected =
         "message.downconversion.enable=false DynamicTopic <- message.downconversion.enable=false DynamicTopic";
     assert_eq!(find(&overrides).as_deref(), Some(expected));
+}
+
+#[test]
+fn ratios_are_written_as_java_writes_them() {
+    for (set, described) in
+        [("1", "1.0"), ("+.50", "0.5"), ("1e-3", "0.001"), ("0.0001", "1.0E-4"), ("25e-6", "2.5E-5")]
+    {
+        let name = "min.cleanable.dirty.ratio";
+        let overrides = TopicOverrides::parse([(name, set)]).unwrap();
+        let shown = show(&describe_topic(&overrides, &BrokerSettings::default(), Some(&[name]))[0]);
+        assert!(shown.starts_with(&format!("{name}={described} DynamicTopic <- {name}={described} ")), "{shown}");
+
+        let (name, mut broker) = ("log.cleaner.min.cleanable.ratio", BrokerSettings::default());
+        broker.set_dynamic(&Texts::new(), &texts(&[(name, set)]));
+        let shown = show(&describe_broker(&broker, Some(&[name]))[0]);
+        assert!(shown.starts_with(&format!("{name}={described} DynamicBroker <- {name}={set} ")), "{shown}");
+    }
+}
+
+#[test]
+fn a_subscription_shows_neither_defaults_as_synonyms_nor_repeated_elements() {
+    let described = describe_subscription(&texts(&[("metrics", "*,*")]), Some(&["interval.ms", "metrics"]));
+    let shown: Vec<_> = described.iter().map(show).collect();
+    assert_eq!(
+        shown,
+        ["interval.ms=300000 Default <- ", "metrics=* DynamicSubscription <- metrics=* DynamicSubscription"]
+    );
 }

@@ -20,6 +20,9 @@ pub const PARTITIONS_PER_REQUEST_MAX: usize = 10_000;
 /// Maximum length of a topic's name, as in Kafka: the name and a suffix must fit into a file name.
 pub const TOPIC_NAME_MAX: usize = 249;
 
+/// The name by which Kafka's tools know the controller's log.
+pub const METADATA_TOPIC: &str = "__cluster_metadata";
+
 /// A request to create a topic.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct NewTopic {
@@ -170,6 +173,25 @@ pub fn check_name(name: &str) -> Result<(), String> {
     }
 }
 
+/// Checks that a new topic may have this name.
+///
+/// # Errors
+/// [`TopicRefusal`].
+pub fn check_new_name(state: &ClusterState, name: &str) -> Result<(), TopicRefusal> {
+    check_name(name).map_err(TopicRefusal::InvalidName)?;
+    if state.topic(name).is_some() {
+        return Err(TopicRefusal::Exists);
+    }
+    if name == METADATA_TOPIC {
+        return Err(TopicRefusal::InvalidRequest(format!("{name} is the name of the controller's log")));
+    }
+    if let Some(other) = state.colliding(name) {
+        let text = format!("topic '{name}' collides with existing topic '{}' in metric names", other.name);
+        return Err(TopicRefusal::InvalidName(text));
+    }
+    Ok(())
+}
+
 /// Returns the change that places the replicas of a partition on `brokers`. A broker that has a
 /// replica keeps it. A replica that is left out is deleted at once.
 pub(crate) fn place_replicas(
@@ -200,17 +222,12 @@ pub fn create_topic(
     ids: &mut ReplicaIds,
     defaults: &Defaults<'_>,
 ) -> Result<Vec<Change>, TopicRefusal> {
-    check_name(&topic.name).map_err(TopicRefusal::InvalidName)?;
-    if state.topic(&topic.name).is_some() {
-        return Err(TopicRefusal::Exists);
-    }
-    if let Some(other) = state.colliding(&topic.name) {
-        let text = format!("topic '{}' collides with existing topic '{}' in metric names", topic.name, other.name);
-        return Err(TopicRefusal::InvalidName(text));
-    }
+    check_new_name(state, &topic.name)?;
+    let invalid = |invalid: Invalid| TopicRefusal::InvalidConfig(invalid.to_string());
+    let overrides = defaults.checked(&topic.configs).map_err(invalid)?;
     let (replicas, factor) = if topic.assignments.is_empty() {
         let partitions = topic.partitions.unwrap_or(defaults.broker.num_partitions);
-        let setting = topic.configs.get(FACTOR_SETTING).and_then(|text| text.parse().ok());
+        let setting = overrides.texts().get(FACTOR_SETTING).and_then(|text| text.parse().ok());
         let factor = setting.or(topic.replication_factor).map_or(defaults.broker.default_replication_factor, i32::from);
         let possible = if topic.allows_fewer_replicas { factor.min(state.staying().count() as i32) } else { factor };
         (choose_replicas(state, None, partitions, possible, defaults)?, factor as usize)
@@ -220,8 +237,6 @@ pub fn create_topic(
         (sets, factor)
     };
     defaults.check_partition_counts(state, &topic.name, &replicas)?;
-    let invalid = |invalid: Invalid| TopicRefusal::InvalidConfig(invalid.to_string());
-    let overrides = defaults.checked(&topic.configs).map_err(invalid)?;
     let configs = overrides.texts().clone().into_iter().collect();
     let replication_factor = u16::try_from(factor).ok();
     let mut changes = vec![Change::TopicCreated { id: id.0, name: topic.name.clone(), replication_factor, configs }];
@@ -266,21 +281,29 @@ pub fn create_partitions(
     }
     let added = wanted - existing;
     bound_partitions(added)?;
+    let (first, placed) = topic.iter().next().ok_or(TopicRefusal::UnknownTopic)?;
+    let of_first = state.target(first, placed).len();
+    // As in Kafka, new partitions have as many replicas as an operator has left the first one. They
+    // are pinned like it, because the planner would add replicas.
+    let is_reduced = topic.factor_setting().is_none()
+        && state.plan().pinned.contains(&first)
+        && of_first < topic.replication_factor.unwrap_or(0).into();
+    let wanted_factor = of_first.max(topic.replication_factor.filter(|_| !is_reduced).unwrap_or(0).into());
+    let factor = topic.factor_setting().map_or(wanted_factor, usize::from);
     let replicas = match assignments {
         Some(sets) if sets.len() != added => {
             let text = format!("{added} partitions are to be added, but {} assignments are given", sets.len());
             return Err(TopicRefusal::InvalidAssignment(text));
         }
-        Some(sets) => checked_sets(state, sets.iter())?,
-        None => {
-            let of_first = topic.iter().next().map_or(1, |(first, placed)| state.target(first, placed).len());
-            let factor =
-                topic.factor_setting().map_or(of_first.max(topic.replication_factor.unwrap_or(0).into()), usize::from);
-            choose_replicas(state, Some(topic), added as i32, factor as i32, defaults)?
+        Some(sets) if sets.iter().any(|set| set.len() != factor && set.len() != of_first) => {
+            let text = format!("each new partition needs {factor} replicas, like the existing ones");
+            return Err(TopicRefusal::InvalidAssignment(text));
         }
+        Some(sets) => checked_sets(state, sets.iter())?,
+        None => choose_replicas(state, Some(topic), added as i32, factor as i32, defaults)?,
     };
     defaults.check_partition_counts(state, name, &replicas)?;
-    let pinned = pins(topic.id, existing..existing + assignments.map_or(0, <[_]>::len));
+    let pinned = pins(topic.id, existing..if assignments.is_some() || is_reduced { wanted } else { existing });
     Ok(partitions_created(topic.id, existing, replicas, ids).into_iter().chain(pinned).collect())
 }
 
@@ -319,13 +342,13 @@ fn choose_replicas(
     factor: i32,
     defaults: &Defaults<'_>,
 ) -> Result<Vec<Vec<i32>>, TopicRefusal> {
-    if partitions <= 0 {
-        let text = format!("the number of partitions must be above 0, not {partitions}");
-        return Err(TopicRefusal::InvalidPartitions(text));
-    }
     if factor <= 0 {
         let text = format!("the replication factor must be above 0, not {factor}");
         return Err(TopicRefusal::InvalidReplicationFactor(text));
+    }
+    if partitions <= 0 {
+        let text = format!("the number of partitions must be above 0, not {partitions}");
+        return Err(TopicRefusal::InvalidPartitions(text));
     }
     let (brokers, factor) = (state.staying().count(), factor as usize);
     if factor > brokers {
@@ -390,7 +413,7 @@ fn checked_sets<'a>(
 ///
 /// # Errors
 /// A message for users that says what is wrong.
-pub(crate) fn check_replicas(state: &ClusterState, replicas: &[i32], present: &[NodeId]) -> Result<(), String> {
+pub fn check_replicas(state: &ClusterState, replicas: &[i32], present: &[NodeId]) -> Result<(), String> {
     if replicas.is_empty() {
         return Err("a partition needs at least one replica".into());
     }
@@ -568,6 +591,36 @@ mod tests {
         assert!(matches!(refused(5, Some(&[vec![1]])), Err(TopicRefusal::InvalidAssignment(_))));
         assert!(refused(4, Some(&[vec![2]])).is_ok());
         assert_eq!(more_partitions(&state, "b", 4), Err(TopicRefusal::UnknownTopic));
+    }
+
+    #[test]
+    fn new_partitions_have_as_many_replicas_as_the_first() {
+        let mut state = state();
+        let changes = create(&state, NewTopic { replication_factor: Some(2), ..named("a") }).expect("legal");
+        state.apply(&Delta { changes });
+        let settings = BrokerSettings::default();
+        let add = |state: &ClusterState, sets: Option<&[Vec<i32>]>| {
+            create_partitions(state, "a", 4, sets, &mut ids(state), &Defaults::new(&settings))
+        };
+        assert!(matches!(add(&state, Some(&[vec![1]])), Err(TopicRefusal::InvalidAssignment(_))));
+
+        let first = state.topic("a").expect("created").partition(PartitionId(0));
+        let reduced = place_replicas(first, state.partition(first).expect("created"), &[NodeId(1)], &mut ids(&state));
+        state.apply(&Delta { changes: vec![reduced, Change::Plan(PlanChange::Pinned(first, true))] });
+        assert!(matches!(add(&state, Some(&[vec![1, 2]])), Err(TopicRefusal::InvalidAssignment(_))));
+        let changes = add(&state, None).expect("legal");
+        assert_eq!(replicas(&changes)[0].len(), 1);
+        assert!(matches!(changes[1], Change::Plan(PlanChange::Pinned(_, true))));
+    }
+
+    #[test]
+    fn of_several_faults_the_one_is_reported_that_kafka_reports() {
+        let topic = NewTopic { partitions: Some(0), replication_factor: Some(0), ..named("a") };
+        assert!(matches!(create(&state(), topic.clone()), Err(TopicRefusal::InvalidReplicationFactor(_))));
+        let topic = NewTopic { configs: [("retention.ms".to_owned(), "soon".to_owned())].into(), ..topic };
+        assert!(matches!(create(&state(), topic.clone()), Err(TopicRefusal::InvalidConfig(_))));
+        let topic = NewTopic { name: METADATA_TOPIC.into(), ..topic };
+        assert!(matches!(create(&state(), topic), Err(TopicRefusal::InvalidRequest(_))));
     }
 
     #[test]

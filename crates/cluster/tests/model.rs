@@ -69,7 +69,8 @@ impl Model {
                 self.topics.remove(&name);
             }
             Op::Grow { name, partitions } => {
-                if let Some((now, _)) = self.topics.get_mut(&name) {
+                // The new partitions have one replica, so the first one must have one, too.
+                if let Some((now, _)) = self.topics.get_mut(&name).filter(|(now, _)| now[0].len() == 1) {
                     now.extend(spread(partitions.saturating_sub(now.len())));
                 }
             }

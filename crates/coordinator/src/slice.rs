@@ -346,6 +346,9 @@ impl Slice {
         effects: &mut Effects,
     ) -> Result<PartitionErrors, CoordinatorError> {
         let group_id = request.group_id.clone();
+        if group_id.is_empty() {
+            return Err(CoordinatorError::InvalidGroupId);
+        }
         self.check_exists(&group_id)?;
         if !is_storable(&group_id, request.topics.iter().map(|(topic, all)| (topic.as_str(), all.len()))) {
             return Err(CoordinatorError::InvalidRequest);
@@ -376,6 +379,9 @@ impl Slice {
 
     /// Handles ConsumerGroupDescribe for one group.
     pub fn describe_consumers(&self, group_id: &str) -> Result<DescribedConsumerGroup, CoordinatorError> {
+        if group_id.is_empty() {
+            return Err(CoordinatorError::InvalidGroupId);
+        }
         let slot = self.groups.get(group_id).ok_or(CoordinatorError::GroupIdNotFound)?;
         slot.group.describe_consumers(&*self.catalog, &self.config).ok_or(CoordinatorError::GroupIdNotFound)
     }
@@ -436,7 +442,9 @@ impl Slice {
     ) {
         effects.records.extend(records(group_id, self.shares.forget_topics(group_id, &deleted)));
         if self.groups.contains_key(group_id) {
-            self.with_group(now, group_id, effects, |group, cx| group.offsets().forget_topics(cx, deleted, before));
+            self.with_group(now, group_id, effects, |group, cx| {
+                group.removing_offsets(cx, |offsets, cx| offsets.forget_topics(cx, deleted, before));
+            });
             // A tombstone would also remove a pending offset of a new topic with the same name.
             effects.records.retain(|record| !self.has_pending(record));
         }

@@ -207,7 +207,19 @@ impl Group {
         request: OffsetDeleteRequest,
     ) -> Result<PartitionErrors, CoordinatorError> {
         let in_use = self.consumer.as_ref().map_or_else(|| self.classic.undeletable(), |it| Ok(it.in_use()))?;
-        Ok(self.offsets.delete(cx, request, &in_use))
+        Ok(self.removing_offsets(cx, |offsets, cx| offsets.delete(cx, request, &in_use)))
+    }
+
+    /// Calls `remove`, which writes tombstones for offsets. If nothing else is left of the group,
+    /// stores it as an empty one. As in Kafka, it then exists until it is deleted or expires.
+    pub(crate) fn removing_offsets<R>(&self, cx: &mut Cx<'_>, remove: impl FnOnce(&Offsets, &mut Cx<'_>) -> R) -> R {
+        let before = cx.effects.records.len();
+        let result = remove(&self.offsets, cx);
+        let removed = cx.effects.records.len() - before;
+        if removed > 0 && self.consumer.is_none() && removed >= self.offsets.count() {
+            cx.effects.records.extend(self.classic.first_record(cx.now));
+        }
+        result
     }
 
     /// Handles DeleteGroups, by writing tombstones for all records of the group.

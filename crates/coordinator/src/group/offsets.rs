@@ -72,6 +72,11 @@ impl Offsets {
         self.topics.is_empty()
     }
 
+    /// Returns the number of offsets.
+    pub(crate) fn count(&self) -> usize {
+        self.topics.values().map(BTreeMap::len).sum()
+    }
+
     /// Returns the memory that the offsets use, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes

@@ -177,7 +177,7 @@ pub(crate) async fn list_config_resources(
     }
     let types = match request.version() {
         0 => vec![CLIENT_METRICS],
-        _ if body.resource_types.is_empty() => vec![TOPIC, BROKER, CLIENT_METRICS, GROUP],
+        _ if body.resource_types.is_empty() => vec![TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP],
         _ => once(body.resource_types, |kind| *kind),
     };
     let named = |kind| request.cluster().state().named_configs(kind).iter().map(|(name, _)| Str::from(name)).collect();
@@ -185,12 +185,11 @@ pub(crate) async fn list_config_resources(
     for resource_type in types {
         let names: Vec<Str> = match resource_type {
             TOPIC => request.cluster().state().topics().map(|topic| Str::from(&*topic.name)).collect(),
-            BROKER => {
+            BROKER | BROKER_LOGGER => {
                 request.brokers().nodes(request.listener()).into_iter().map(|node| node.id.to_string().into()).collect()
             }
             CLIENT_METRICS => named(NamedKind::Subscription),
             GROUP => named(NamedKind::Group),
-            BROKER_LOGGER => Vec::new(),
             _ => {
                 return ListConfigResourcesResponse { error_code: ErrorCode::UnsupportedVersion, ..Default::default() };
             }
@@ -276,11 +275,41 @@ impl Wanted {
     fn new(request: &Request, named: &mut NamedCount, kind: i8, name: Str, how: Result<HowToAlter, Explained>) -> Self {
         let change = || {
             check(request, acl::Operation::AlterConfigs, kind, &name)?;
-            let change = ConfigChange { resource: named.admit(resource(request.shard(), kind, &name)?)?, how: how? };
+            let how = how?;
+            let resource = resource(request.shard(), kind, &name).map_err(|refusal| match kind {
+                TOPIC => refusal_without_topic(request, &name, &how, refusal),
+                _ => refusal,
+            })?;
+            let change = ConfigChange { resource: named.admit(resource)?, how };
             check_authorizer_mode(request, &change).map(|()| change)
         };
         Wanted { change: change(), kind, name }
     }
+}
+
+/// Returns Kafka's error for a change of a topic that does not exist. Kafka checks the form of the
+/// change, then the topic's name, then the values, and only then looks for the topic.
+fn refusal_without_topic(request: &Request, name: &str, how: &HowToAlter, missing: Explained) -> Explained {
+    let layers = request.cluster().layers();
+    let altered = match how {
+        HowToAlter::Incremental(changes) => ailurus_settings::alter_topic(&Default::default(), changes, &layers),
+        HowToAlter::Replace(pairs) => ailurus_settings::replace_topic(pairs, &layers),
+    };
+    match altered.map_err(|error| errors::of_alteration(&error)) {
+        Err(refusal) if refusal.0 == ErrorCode::InvalidRequest || check_name(name).is_ok() => refusal,
+        _ if name.is_empty() => (ErrorCode::InvalidRequest, missing.1),
+        _ => missing,
+    }
+}
+
+/// Returns what each resource of a request asks for. Other tasks run in between.
+async fn all_wanted<T>(resources: Vec<T>, mut wanted: impl FnMut(T) -> Wanted) -> Vec<Wanted> {
+    let mut all = Vec::new();
+    for resource in resources {
+        all.push(wanted(resource));
+        rt::yield_if_needed().await;
+    }
+    all
 }
 
 /// Applies all valid changes. Returns the result for each resource, in order.
@@ -335,7 +364,7 @@ pub(crate) async fn alter_configs(request: &mut Request, body: AlterConfigsReque
         let how = HowToAlter::Replace(resource.configs.into_iter().map(pair).collect());
         Wanted::new(request, &mut named, resource.resource_type, resource.resource_name, Ok(how))
     };
-    let wanted: Vec<Wanted> = body.resources.into_iter().map(wanted).collect();
+    let wanted = all_wanted(body.resources, wanted).await;
     let results = alter(request, &wanted, body.validate_only).await;
     let response = |(wanted, result): (Wanted, _)| {
         let (error_code, error_message) = told(result);
@@ -359,7 +388,7 @@ pub(crate) async fn incremental_alter_configs(
         let how = alterations.map(HowToAlter::Incremental);
         Wanted::new(request, &mut named, resource.resource_type, resource.resource_name, how)
     };
-    let wanted: Vec<Wanted> = body.resources.into_iter().map(wanted).collect();
+    let wanted = all_wanted(body.resources, wanted).await;
     let results = alter(request, &wanted, body.validate_only).await;
     let response = |(wanted, result): (Wanted, _)| {
         let (error_code, error_message) = told(result);

@@ -187,7 +187,7 @@ fn described_member(member: DescribedConsumer) -> describe::Member {
         client_id: member.client_id.into(),
         client_host: member.client_host.into(),
         subscribed_topic_names: member.topics.into_iter().map(Into::into).collect(),
-        subscribed_topic_regex: member.regex.map(Into::into),
+        subscribed_topic_regex: Some(member.regex.unwrap_or_default().into()),
         assignment: assignment(member.assignment),
         target_assignment: assignment(member.target),
         member_type: i8::from(!member.is_classic),

@@ -214,10 +214,11 @@ fn described_group(
     if request.has_authorizer() {
         group.hide_topics(|topic| request.may_see(ResourceType::Topic, topic));
     }
-    let authorized_operations = request.operations_if(with_operations, ResourceType::Group, &group.group_id);
     // A missing group is an error from version 6 on (KIP-1043). Earlier versions report it by the
     // state Dead.
     let error = group.error.filter(|error| version >= 6 || *error != CoordinatorError::GroupIdNotFound);
+    let with_operations = with_operations && error.is_none();
+    let authorized_operations = request.operations_if(with_operations, ResourceType::Group, &group.group_id);
     let why = || Str::from(format!("group {} not found", group.group_id));
     let member = |member: DescribedMember| describe_groups::DescribedGroupMember {
         member_id: member.member_id.into(),
@@ -244,7 +245,7 @@ pub(crate) async fn list_groups(
     body: list_groups::ListGroupsRequest,
 ) -> list_groups::ListGroupsResponse {
     let filter = ListFilter {
-        states: body.states_filter.iter().map(text).collect(),
+        states: body.states_filter.iter().map(|state| state.trim().to_owned()).collect(),
         types: body.types_filter.iter().map(text).collect(),
     };
     // Clients ask every node and combine the responses. If each shard is a node, a node therefore
@@ -273,7 +274,7 @@ pub(crate) async fn delete_groups(
     request: &mut Request,
     body: delete_groups::DeleteGroupsRequest,
 ) -> delete_groups::DeleteGroupsResponse {
-    let mut ids = body.groups_names;
+    let mut ids = once(body.groups_names, Str::clone);
     let denied = request.take_denied(Operation::Delete, ResourceType::Group, &mut ids, Str::as_str);
     if !request.until_audited().await {
         return delete_groups::DeleteGroupsResponse::default();

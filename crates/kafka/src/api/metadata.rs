@@ -300,7 +300,11 @@ pub(crate) async fn describe_topic_partitions(
     names.sort();
     names.dedup();
     let (from_topic, mut from_partition) = match &body.cursor {
-        Some(cursor) => (cursor.topic_name.clone(), cursor.partition_index.max(0)),
+        Some(it) if it.partition_index < 0 || !(body.topics.is_empty() || names.contains(&it.topic_name)) => {
+            let topics = body.topics.into_iter().map(|topic| refused_page(topic.name, ErrorCode::InvalidRequest));
+            return DescribeTopicPartitionsResponse { topics: topics.collect(), ..Default::default() };
+        }
+        Some(cursor) => (cursor.topic_name.clone(), cursor.partition_index),
         None => (Str::new(), 0),
     };
     let mut left = body.response_partition_limit.clamp(1, PARTITIONS_PER_PAGE_MAX);
@@ -315,8 +319,11 @@ pub(crate) async fn describe_topic_partitions(
         let topic = match right.and_then(|()| state.topic(&name).ok_or_else(|| why_missing(&name))) {
             Ok(topic) => topic,
             Err(error_code) => {
-                let name = Some(name);
-                response.topics.push(DescribeTopicPartitionsResponseTopic { error_code, name, ..Default::default() });
+                let mut refused = refused_page(name.clone(), error_code);
+                if right.is_ok() {
+                    refused.topic_authorized_operations = request.authorized_operations(ResourceType::Topic, &name);
+                }
+                response.topics.push(refused);
                 continue;
             }
         };
@@ -339,6 +346,10 @@ pub(crate) async fn describe_topic_partitions(
         }
     }
     response
+}
+
+fn refused_page(name: Str, error_code: ErrorCode) -> DescribeTopicPartitionsResponseTopic {
+    DescribeTopicPartitionsResponseTopic { error_code, name: Some(name), ..Default::default() }
 }
 
 fn why_missing(name: &str) -> ErrorCode {

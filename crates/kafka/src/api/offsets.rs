@@ -424,7 +424,7 @@ pub(crate) async fn offset_delete(
     let delete = OffsetDeleteRequest { group_id: body.group_id.to_string(), topics };
     let (error_code, filled) = match request.groups().delete_offsets(delete).await {
         Ok(results) => (ErrorCode::None, answers.filled(results)),
-        Err(error) => (errors::of_group(Some(error)), answers.all(error.into())),
+        Err(error) => (errors::of_group(Some(error)), Vec::new()),
     };
     let partition =
         |(partition_index, error_code)| offset_delete::OffsetDeleteResponsePartition { partition_index, error_code };

@@ -4,6 +4,7 @@
 use ailurus_cluster::ReplicaPosition;
 use ailurus_cluster::change::CONTROLLER;
 use ailurus_cluster::controller::QuorumView;
+use ailurus_cluster::plan::METADATA_TOPIC;
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation;
@@ -16,9 +17,6 @@ use ailurus_wire::{ErrorCode, Str};
 use crate::brokers::Brokers;
 use crate::entries::once;
 use crate::request::Request;
-
-/// Kafka's name for the log of the cluster's metadata. It has one partition and cannot be consumed.
-const METADATA_TOPIC: &str = "__cluster_metadata";
 
 pub(crate) async fn describe_quorum(request: &mut Request, body: DescribeQuorumRequest) -> DescribeQuorumResponse {
     if let Err(error_code) = request.check_cluster(Operation::Describe) {

@@ -10,6 +10,7 @@ use ailurus_cluster::Cluster;
 use ailurus_cluster::balancing::outlook::{self, Loads};
 use ailurus_cluster::moves::{Move, Reason};
 use ailurus_cluster::orders::Order;
+use ailurus_cluster::plan::check_replicas;
 use ailurus_cluster::status::Presence;
 use ailurus_model::{NodeId, TopicIdPartition};
 use ailurus_rt as rt;
@@ -40,13 +41,12 @@ const CANCEL_WAIT_MAX: Duration = Duration::from_secs(3);
 
 pub(crate) async fn elect_leaders(request: &mut Request, body: ElectLeadersRequest) -> ElectLeadersResponse {
     if let Err(denial) = request.check_cluster(Operation::Alter) {
-        return denied_elections(request.version(), body, denial);
+        return refused_elections(request.version(), body, denial);
     }
     let cluster = request.cluster();
     let mut response = ElectLeadersResponse::default();
     if !matches!(body.election_type, PREFERRED | UNCLEAN) {
-        response.error_code = ErrorCode::InvalidRequest;
-        return response;
+        return refused_elections(request.version(), body, ErrorCode::InvalidRequest);
     }
     let (everything, election_type) = (body.topic_partitions.is_none(), body.election_type);
     let mut results: BTreeMap<Str, Vec<PartitionResult>> = BTreeMap::new();
@@ -71,7 +71,7 @@ pub(crate) async fn elect_leaders(request: &mut Request, body: ElectLeadersReque
 }
 
 /// Returns the response in which the request and each partition that it names have an error.
-fn denied_elections(version: i16, body: ElectLeadersRequest, error_code: ErrorCode) -> ElectLeadersResponse {
+fn refused_elections(version: i16, body: ElectLeadersRequest, error_code: ErrorCode) -> ElectLeadersResponse {
     let partition = |partition_id| PartitionResult { partition_id, error_code, error_message: None };
     let topics = body.topic_partitions.into_iter().flatten().map(|topic| ReplicaElectionResult {
         topic: topic.topic,
@@ -220,6 +220,8 @@ fn reassign(
     let brokers: Vec<NodeId> = shard.brokers().behind(replicas).map_err(invalid)?.into_iter().map(NodeId).collect();
     let state = cluster.state();
     let placed = state.partition(target).ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
+    let ids: Vec<i32> = brokers.iter().map(|broker| broker.0).collect();
+    check_replicas(&state, &ids, &Vec::from_iter(placed.brokers())).map_err(invalid)?;
     let factor = state.target(target, placed).len();
     if !change_factor && brokers.len() != factor {
         let text = format!("the replication factor is {factor} and may not change to {}", brokers.len());
@@ -272,11 +274,12 @@ pub(crate) async fn list_partition_reassignments(
 
 fn ongoing(request: &Request, id: TopicIdPartition, under_way: &Move) -> OngoingPartitionReassignment {
     let node = |broker: NodeId| request.brokers().node_of(broker, id);
-    let removed = || under_way.origin.iter().copied().filter(|broker| !under_way.target.contains(broker));
+    // As in Kafka, the added and the removed replicas are in the order of their ids.
+    let removed = BTreeSet::from_iter(under_way.origin.iter().copied().filter(|it| !under_way.target.contains(it)));
     OngoingPartitionReassignment {
         partition_index: id.partition.0,
-        replicas: under_way.target.iter().copied().chain(removed()).map(node).collect(),
-        adding_replicas: under_way.added().map(node).collect(),
-        removing_replicas: removed().map(node).collect(),
+        replicas: under_way.target.iter().chain(&removed).copied().map(node).collect(),
+        adding_replicas: BTreeSet::from_iter(under_way.added()).into_iter().map(node).collect(),
+        removing_replicas: removed.into_iter().map(node).collect(),
     }
 }

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use ailurus_base::HashSet;
 use ailurus_cluster::Cluster;
 use ailurus_cluster::command::{Command, MorePartitions, Reply, TopicRef};
-use ailurus_cluster::plan::{NewTopic, TopicRefusal, bound_partitions, check_name};
+use ailurus_cluster::plan::{NewTopic, TopicRefusal, bound_partitions, check_name, check_new_name};
 use ailurus_cluster::state::is_internal;
 use ailurus_rt as rt;
 use ailurus_security::acl::{Operation, ResourceType};
@@ -53,7 +54,9 @@ pub(crate) async fn create_topics(request: &mut Request, body: CreateTopicsReque
     for topic in topics {
         match new_topic(request.shard(), topic) {
             Ok(new) => wanted.push(new),
-            Err(refusal) => response.topics.push(refused_topic(&topic.name, &refusal)),
+            Err(refusal) => {
+                response.topics.push(refused_topic(&topic.name, &without_hidden_name(request, &topic.name, refusal)));
+            }
         }
     }
     let results = if let Err(refusal) = bound_partitions(total_partitions(&cluster, &wanted)) {
@@ -102,9 +105,11 @@ fn new_topic(shard: &KafkaShard, topic: &CreatableTopic) -> Result<NewTopic, Top
 fn plain_topic(shard: &KafkaShard, topic: &CreatableTopic) -> Result<NewTopic, TopicRefusal> {
     let mut configs = BTreeMap::new();
     for config in &topic.configs {
-        let value = config.value.as_ref().ok_or_else(|| {
-            TopicRefusal::InvalidConfig(format!("null value not supported for topic configs: {}", config.name.as_str()))
-        })?;
+        let Some(value) = &config.value else {
+            check_new_name(&shard.cluster().state(), &topic.name)?;
+            let text = format!("null value not supported for topic configs: {}", config.name.as_str());
+            return Err(TopicRefusal::InvalidConfig(text));
+        };
         configs.insert(config.name.to_string(), value.to_string());
     }
     let assignment = |assignment: &ailurus_wire::create_topics::CreatableReplicaAssignment| {
@@ -200,14 +205,15 @@ pub(crate) async fn delete_topics(request: &mut Request, body: DeleteTopicsReque
     let cluster = request.cluster().clone();
     let mut wanted = body.topics;
     wanted.extend(body.topic_names.into_iter().map(|name| DeleteTopicState { name: Some(name), ..Default::default() }));
-    let twice = repeated(wanted.iter().filter_map(|topic| topic.name.clone()));
+    let key = |topic: &DeleteTopicState| (topic.name.clone(), topic.topic_id);
+    let (twice, mut seen) = (repeated(wanted.iter().map(key)), HashSet::default());
     let mut response = DeleteTopicsResponse::default();
     let mut accepted = Vec::new();
     for topic in wanted {
-        let twice = topic.name.as_ref().is_some_and(|name| twice.contains(name));
-        match topic_ref(&topic).filter(|_| !twice) {
-            Some(reference) => accepted.push((topic, reference)),
-            None => response.responses.push(deleted(request, &topic, ErrorCode::InvalidRequest)),
+        match topic_ref(&topic) {
+            Some(reference) if !twice.contains(&key(&topic)) => accepted.push((topic, reference)),
+            Some(_) if !seen.insert(key(&topic)) => {}
+            _ => response.responses.push(ambiguous(topic)),
         }
     }
     if !cluster.settings().delete_topic_enable {
@@ -222,6 +228,8 @@ pub(crate) async fn delete_topics(request: &mut Request, body: DeleteTopicsReque
         return response;
     }
     response.responses.extend(take_undeletable(request, &mut accepted).await);
+    let ids_twice = twice.iter().filter(|(name, _)| name.is_none()).map(|(_, id)| *id);
+    response.responses.extend(take_named_both_ways(&cluster, &mut accepted, ids_twice));
     // The response contains the names of the topics. They must be looked up before the topics are
     // deleted.
     let blanks: Vec<_> = accepted.iter().map(|(topic, _)| deleted(request, topic, ErrorCode::None)).collect();
@@ -250,6 +258,32 @@ fn topic_ref(topic: &DeleteTopicState) -> Option<TopicRef> {
         (None, id) if id != TopicId::NONE => Some(TopicRef::Id(id)),
         _ => None,
     }
+}
+
+/// Returns the result for an entry that names no topic, or names one more than once.
+fn ambiguous(DeleteTopicState { name, topic_id }: DeleteTopicState) -> DeletableTopicResult {
+    let error_message = Some(Str::from_static("a topic must be named once, by either its name or its id"));
+    DeletableTopicResult { name, topic_id, error_code: ErrorCode::InvalidRequest, error_message }
+}
+
+/// Removes the topics that are named both by name and by id, and returns one result for each.
+/// `refused` has further ids of the request.
+fn take_named_both_ways(
+    cluster: &Cluster,
+    topics: &mut Vec<(DeleteTopicState, TopicRef)>,
+    refused: impl Iterator<Item = TopicId>,
+) -> Vec<DeletableTopicResult> {
+    let ids: HashSet<TopicId> = topics.iter().map(|(topic, _)| topic.topic_id).chain(refused).collect();
+    let (mut results, mut both_ways) = (Vec::new(), HashSet::default());
+    topics.retain(|(topic, _)| {
+        let id = topic.name.as_ref().and_then(|name| Some(cluster.state().topic(name)?.id));
+        let Some(topic_id) = id.filter(|id| ids.contains(id)) else { return true };
+        results.push(ambiguous(DeleteTopicState { name: topic.name.clone(), topic_id }));
+        both_ways.insert(topic_id);
+        false
+    });
+    topics.retain(|(topic, _)| !both_ways.contains(&topic.topic_id));
+    results
 }
 
 /// Removes the topics that the client may not delete, and returns their results.

@@ -152,10 +152,10 @@ fn resources_with_settings_are_listed_by_type() {
             let listed = answer.config_resources.into_iter();
             (answer.error_code, listed.map(|one| (one.resource_type, one.resource_name.to_string())).collect())
         };
-        let (topic, this): ((i8, String), _) = ((2, "t".into()), (4, node));
-        assert_eq!(list(1, &[]).await, (ErrorCode::None, vec![topic.clone(), this.clone()]));
+        let (topic, this, logger): ((i8, String), _, _) = ((2, "t".into()), (4, node.clone()), (8, node));
+        assert_eq!(list(1, &[]).await, (ErrorCode::None, vec![topic.clone(), this.clone(), logger.clone()]));
         assert_eq!(list(1, &[4, 4]).await, (ErrorCode::None, vec![this]));
-        assert_eq!(list(1, &[8, 16, 32]).await, (ErrorCode::None, vec![]));
+        assert_eq!(list(1, &[8, 16, 32]).await, (ErrorCode::None, vec![logger]));
         assert_eq!(list(1, &[2, 99]).await, (ErrorCode::UnsupportedVersion, vec![]));
         assert_eq!(list(0, &[]).await, (ErrorCode::None, vec![]));
     });

@@ -6,6 +6,7 @@
 mod acks;
 mod acls;
 mod admin;
+mod answers;
 mod audit;
 mod balance;
 mod brokers;

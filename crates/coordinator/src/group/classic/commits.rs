@@ -1,5 +1,8 @@
 //! The rules of a classic group for its offsets: who may commit, and which offsets are in use.
 
+use bytes::Bytes;
+
+use crate::clock::Now;
 use crate::error::CoordinatorError;
 use crate::format::Record;
 use crate::group::classic::{ClassicGroup, Phase};
@@ -48,6 +51,13 @@ impl ClassicGroup {
     /// Returns true if the group has no members, and no member ids that may still join.
     pub(crate) fn is_deserted(&self) -> bool {
         self.phase == Phase::Empty && self.pending.is_empty()
+    }
+
+    /// Returns the record of a group without members, if the log has no record of it.
+    pub(crate) fn first_record(&self, now: Now) -> Option<Record> {
+        let value = || Some(self.snapshot(now, |_| Bytes::new()));
+        (!self.stored && self.phase == Phase::Empty)
+            .then(|| Record::Group { group: self.id.to_string(), value: value() })
     }
 
     /// Returns the tombstone of the group, if the log has a record of it.

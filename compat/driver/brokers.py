@@ -174,6 +174,8 @@ class Kafka(Process):
     STOP_SECONDS = 180
     #: Settings for a small broker, which is sufficient for the suites.
     jvm: typing.ClassVar[list[str]] = ["-Xmx1g", "-XX:+UseSerialGC"]
+    #: Levels of features that differ from the defaults, as `NAME=LEVEL`.
+    features: typing.ClassVar[list[str]] = []
 
     def __init__(self, suite: typing.Any, out: typing.TextIO, id: int = 1, controllers: dict[int, str] | None = None):
         super().__init__(suite.name)
@@ -185,7 +187,8 @@ class Kafka(Process):
             tools.maven(out, tools.COMPAT / "oracle", jars)
             self.properties.write_text(self._properties(suite.settings))
             cluster = "MkU3OEVBNTcwNTJENDM2Qk"
-            tools.run(out, *self.java, "kafka.tools.StorageTool", "format", "-t", cluster, "-c", self.properties)
+            features = [word for feature in self.features for word in ("--feature", feature)]
+            tools.run(out, *self.java, "kafka.tools.StorageTool", "format", "-t", cluster, "-c", self.properties, *features)
         except BaseException:  # the caller does not know the folder yet, so it must be removed here
             shutil.rmtree(self.folder, ignore_errors=True)
             raise

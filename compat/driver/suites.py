@@ -9,7 +9,7 @@ import sys
 import typing
 import urllib.request
 
-from . import brokers, embedded, kafka_python, kgo, librdkafka, small, tools
+from . import admin, brokers, embedded, kafka_python, kgo, librdkafka, small, tools
 from .brokers import Broker
 
 SUITE_SECONDS = 240
@@ -202,6 +202,24 @@ class TelemetrySuite(Suite):
         program, url = tools.COMPAT / "telemetry" / "suite.py", f"http://127.0.0.1:{broker.admin_port}/metrics"
         with brokers.started(broker):
             tools.run(out, tools.python(out), "-u", program, broker.address, url, timeout=SUITE_SECONDS)
+
+
+class AdminSuite(Suite):
+    """The same administrative requests for Apache Kafka and Ailurus: compat/admin."""
+
+    owns_broker = True
+    seeds, seeds_full = 2, 100
+
+    def prepare(self, out: typing.TextIO) -> None:
+        tools.maven(out, tools.COMPAT / "oracle", tools.CACHE / "oracle")
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        seeds = range(self.seeds_full if options.full else self.seeds) if options.seed is None else [options.seed]
+        words = ["--seeds", *seeds, *(["--only", *options.only.split(",")] if options.only else [])]
+        admin.run(brokers.binary(options, out), options.shards, words, SUITE_SECONDS + 60 * len(seeds), out)
+
+    def remark(self) -> str:
+        return _results(self.name)
 
 
 class CrashSuite(Suite):
@@ -446,6 +464,7 @@ def _all() -> list[Suite]:
         PackageSuite("package", "the Debian package: installed, started, upgraded, removed"),
         MetricsSuite("metrics", "promtool on /metrics and on the alert rules"),
         TelemetrySuite("telemetry", "kafka-client-metrics, and the metrics of two clients in /metrics", {"telemetry.enable": "true"}),
+        AdminSuite("admin", "seeded administrative requests and regular expressions get the same answers as from Apache Kafka"),
         SecurityClientsSuite("security", "five clients with TLS, SASL, ACLs and quotas; kafka-acls and kafka-configs; the audit", script="suite.py"),
         SecurityTestsSuite("security-tests", "the security tests of librdkafka, kafka-python and franz-go", script="published.py"),
         SecuritySuite("secure-rollout", "security is turned on for a new cluster, and for one under load", script="rollout.py"),

@@ -176,6 +176,13 @@ const STEPS: &[Step] = &[
         summary: last_suite,
     },
     Step {
+        name: "admin",
+        about: "100 seeds of administrative requests and regular expressions, compared with Apache Kafka",
+        command: "compat/run --full admin",
+        minutes_max: 90,
+        summary: last_suite,
+    },
+    Step {
         name: "fuzz",
         about: "each fuzz target for ten minutes",
         command: "fuzz/smoke 600",

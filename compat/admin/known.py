@@ -85,9 +85,10 @@ ALL = [
     Difference("empty and repeated elements of lists", change=lambda it: it.value.endswith(",") or (it.operation == APPEND and not it.value) or (it.kind == BROKER and _repeats(it.value.split(",")))),
     Difference(
         "settings of features that are not supported",
-        change=lambda it: re.search(r"deadletterqueue|max\.decompressed", it.name),
+        change=lambda it: "deadletterqueue" in it.name,
         response=r".*/configs/streams\.(assignor\.name|rack\.aware\.assignment\.tags)/synonyms: .*",
     ),
+    Difference("the bounds of `max.decompressed.message.bytes`", change=lambda it: it.name == "max.decompressed.message.bytes"),
     Difference("`NaN` and Java's suffixes, as in `0.3d`", change=lambda it: it.value in ("NaN", "0.3d")),
     Difference("negative limits", change=lambda it: it.is_number(r"(log\.)?retention\.bytes|log\.retention\.ms", -9, -2) or it.is_number(r"log\.flush\.interval\.ms", -9, -1)),
     Difference("`log.retention.ms=0`", change=lambda it: it.is_number(r"log\.retention\.ms", 0, 0)),

@@ -67,12 +67,13 @@ pub fn describe_broker(broker: &BrokerSettings, names: Option<&[&str]>) -> Vec<C
     with_overrides(plain.collect(), broker, names, |_| true)
 }
 
-/// Writes values as Kafka describes them: numbers like `1.0` and `1.0E-4`, and lists without
+/// Writes values as Kafka describes them: numbers like `1.0` and `1.0E-4`, and most lists without
 /// repetitions. The synonyms from brokers keep their spelling.
 fn in_java_form(row: &Setting, mut values: Vec<(ConfigSynonym, String)>) -> Vec<(ConfigSynonym, String)> {
     for (synonym, text) in &mut values {
         let mut seen = BTreeSet::new();
         *text = match (row.kind, text.parse::<f64>()) {
+            (Kind::List, _) if row.name.ends_with(".throttled.replicas") => continue,
             (Kind::List, _) => Vec::from_iter(text.split(',').filter(|part| seen.insert(*part))).join(","),
             (Kind::Double, Ok(number)) if number == 0.0 || (1e-3..1e7).contains(&number.abs()) => format!("{number:?}"),
             (Kind::Double, Ok(number)) if format!("{number:E}").contains('.') => format!("{number:E}"),

@@ -118,3 +118,11 @@ fn a_subscription_shows_neither_defaults_as_synonyms_nor_repeated_elements() {
         ["interval.ms=300000 Default <- ", "metrics=* DynamicSubscription <- metrics=* DynamicSubscription"]
     );
 }
+
+#[test]
+fn only_throttled_replicas_keep_their_repetitions() {
+    let pairs = [("cleanup.policy", "delete,delete"), ("leader.replication.throttled.replicas", "0:1,0:1")];
+    let (overrides, names) = (TopicOverrides::parse(pairs).unwrap(), pairs.map(|(name, _)| name));
+    let described = describe_topic(&overrides, &BrokerSettings::default(), Some(&names));
+    assert_eq!(Vec::from_iter(described.into_iter().filter_map(|entry| entry.value)), ["delete", "0:1,0:1"]);
+}

@@ -1,6 +1,7 @@
 //! The text that a broker prints when it is ready.
 
 use std::fmt::Write;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use ailurus_rt::PinState;
@@ -161,10 +162,25 @@ impl Banner {
             line("", &format!("{}{comma}", some.join(", ")));
         }
         line("data", &self.data_dir);
+        if let Some(warning) = self.exposure() {
+            line("warning", &warning);
+        }
         if self.mode == Mode::Dev {
             page.push_str(&self.invitation());
         }
         page
+    }
+
+    /// Returns a warning if a broker in dev mode is open to other machines. It advertises the
+    /// loopback address, which suggests that it is not.
+    pub(crate) fn exposure(&self) -> Option<String> {
+        let open = self.listeners.iter().filter(|it| self.mode == Mode::Dev && it.protocol == Protocol::Plaintext);
+        let open = open.filter_map(|it| it.address.parse::<SocketAddr>().ok()).find(|it| it.ip().is_unspecified())?;
+        Some(format!(
+            "listens on all addresses, so other machines can connect without authentication; \
+             --kafka-addr 127.0.0.1:{} prevents this",
+            open.port()
+        ))
     }
 
     fn invitation(&self) -> String {
@@ -258,6 +274,17 @@ Ailurus {} is running in dev mode, started in 34 ms
         assert!(page.contains("consume greetings -b 10.0.0.7:9092"), "{page}");
         let quiet = banner(Mode::Production, "127.0.0.1:9092").text(false);
         assert!(!quiet.contains("echo hello"), "{quiet}");
+    }
+
+    #[test]
+    fn dev_mode_says_that_it_listens_on_all_addresses() {
+        for (mode, address, warns) in
+            [(Mode::Dev, "[::]:9092", true), (Mode::Dev, "0.0.0.0:9092", true), (Mode::Production, "[::]:9092", false)]
+        {
+            let mut banner = banner(mode, "127.0.0.1:9092");
+            banner.listeners[0].address = address.into();
+            assert_eq!(banner.text(false).contains("warning   listens on all addresses"), warns, "{address}");
+        }
     }
 
     #[test]

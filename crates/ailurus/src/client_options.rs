@@ -12,10 +12,11 @@ use ailurus_rt as rt;
 use ailurus_security::Protocol;
 use ailurus_security::sasl::{JaasEntry, Login, Mechanism};
 use ailurus_security::tls::{self, Identity, Pem};
-use ailurus_settings::parse_properties;
+use ailurus_settings::{Property, parse_properties, text};
 use clap::{Args, ValueHint::FilePath};
 
 use crate::fault::Fault;
+use crate::report::tell;
 
 /// Heading of the flags in the help.
 pub(crate) const SECURITY: &str = "Security";
@@ -131,14 +132,17 @@ impl SecurityFlags {
             ("ssl.keystore.key.location", self.tls_key.clone()),
             ("sasl.mechanism", self.sasl_mechanism.clone()),
             ("sasl.username", self.sasl_user.clone()),
-            ("sasl.password", self.sasl_password_file.as_deref().map(read_secret).transpose()?),
+            ("sasl.password", self.sasl_password_file.as_deref().map(read_password).transpose()?),
             (TOKEN, self.sasl_token_file.as_deref().map(read_secret).transpose()?),
         ];
         let variables = VARIABLES.map(|(name, property)| (property, variable(name).filter(|value| !value.is_empty())));
         let given = variables.into_iter().chain(flags).filter_map(|(name, value)| Some((name.to_owned(), value?)));
         let given: BTreeMap<String, String> = given.collect();
         let mut options = match given.get(FILE) {
-            Some(file) => ClientOptions::parse(&read(file)?).map_err(|why| Fault::usage(format!("{file}: {why}")))?,
+            Some(file) => {
+                let properties = parse_properties(file, &read(file)?).map_err(Fault::usage)?;
+                ClientOptions::of(properties).map_err(|why| Fault::usage(format!("{file}: {why}")))?
+            }
             None => ClientOptions::default(),
         };
         options.values.extend(given);
@@ -147,10 +151,11 @@ impl SecurityFlags {
 }
 
 impl ClientOptions {
-    /// Parses a file of properties. As in Kafka, `security.protocol` decides which of them apply.
-    fn parse(bytes: &[u8]) -> Result<ClientOptions, String> {
+    /// Takes the properties of a file. As in Kafka, `security.protocol` decides which of them
+    /// apply.
+    fn of(properties: Vec<Property>) -> Result<ClientOptions, String> {
         let mut values = BTreeMap::new();
-        for property in parse_properties(bytes) {
+        for property in properties {
             let alias = ALIASES.iter().find(|(alias, _)| *alias == property.name);
             values.insert(alias.map_or(property.name, |(_, name)| (*name).to_owned()), property.value);
         }
@@ -158,12 +163,9 @@ impl ClientOptions {
             Protocol::named(name).ok_or("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
         };
         let protocol = values.get("security.protocol").map(named).transpose()?;
-        let is_secure = |name: &str| name.starts_with("ssl.") || name.starts_with("sasl.");
         let applies = |name: &str, it: Protocol| if name.starts_with("ssl.") { it.has_tls() } else { it.has_sasl() };
         values.retain(|name, _| !is_secure(name) || protocol.is_none_or(|protocol| applies(name, protocol)));
-        if let Some(name) = values.keys().find(|name| is_secure(name) && !UNDERSTOOD.contains(&&name[..])) {
-            return Err(format!("the property {name} is not supported"));
-        }
+        values.keys().try_for_each(|name| check_understood(name))?;
         if let Some(config) = values.remove("sasl.jaas.config") {
             let mut entry = JaasEntry::parse(&config).map_err(|why| format!("sasl.jaas.config {why}"))?;
             for (option, name) in [("username", "sasl.username"), ("password", "sasl.password")] {
@@ -245,8 +247,8 @@ impl ClientOptions {
         let missing = |what, hint| Fault::usage(format!("{name} needs a {what}")).hint(hint);
         if mechanism == Mechanism::OAuthBearer {
             return match (self.get(TOKEN), token_url.and_then(|url| url.strip_prefix("file:"))) {
-                (Some(token), _) => Ok(Login::token(token)),
-                (None, Some(file)) => Ok(Login::token(&read_secret(file.strip_prefix("//").unwrap_or(file))?)),
+                (Some(token), _) => Ok(Login::token(token.trim())),
+                (None, Some(file)) => Ok(Login::token(read_secret(file.strip_prefix("//").unwrap_or(file))?.trim())),
                 (None, None) => Err(missing("token", "set AILURUS_SASL_TOKEN, or name a file with --sasl-token-file")),
             };
         }
@@ -256,16 +258,50 @@ impl ClientOptions {
     }
 }
 
+fn is_secure(name: &str) -> bool {
+    name.starts_with("ssl.") || name.starts_with("sasl.")
+}
+
+/// Refuses an unknown property of TLS or SASL, and a misspelt one. Without `security.protocol`, for
+/// example, a password might be sent in the clear.
+fn check_understood(name: &str) -> Result<(), String> {
+    let known = || UNDERSTOOD.into_iter().chain(ALIASES.map(|(alias, _)| alias)).chain(["security.protocol"]);
+    if known().any(|known| known == name) {
+        return Ok(());
+    }
+    let dotted = name.to_ascii_lowercase().replace(['_', '-'], ".");
+    let near = known().map(|known| (strsim::damerau_levenshtein(&dotted, known), known)).min();
+    let name_shown = name.escape_default();
+    match near.filter(|(typos, _)| *typos <= 2) {
+        Some((_, near)) => Err(format!("the property {name_shown} is not supported; did you mean {near}?")),
+        None if is_secure(&dotted) => Err(format!("the property {name_shown} is not supported")),
+        None => Ok(()),
+    }
+}
+
 fn read(file: &str) -> Result<Vec<u8>, Fault> {
     #[allow(clippy::disallowed_methods, reason = "read once by a command, and the file may be a pipe")]
     let bytes = std::fs::read(file);
     bytes.map_err(|error| Fault::local(format!("cannot read {file}: {}", plain(&error))))
 }
 
-/// Reads a file that holds a password or a token. The end of the line is no part of it.
+/// Reads a file that holds a password or a token. The end of the line and blank lines after it
+/// are no part of it.
 fn read_secret(file: &str) -> Result<String, Fault> {
-    let text = String::from_utf8(read(file)?).map_err(|_| Fault::usage(format!("{file} is not UTF-8")))?;
-    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
+    let text = text::decode(&read(file)?).map_err(|error| Fault::usage(format!("{file}: {error}")))?;
+    let end = text.trim_end().len();
+    Ok(text[..text[end..].find('\n').map_or(text.len(), |spaces| end + spaces)].to_owned())
+}
+
+fn read_password(file: &str) -> Result<String, Fault> {
+    read_secret(file).inspect(|password| warn_of_spaces(password))
+}
+
+/// Warns about spaces that nobody sees in a file. `echo secret > file` writes one on Windows.
+pub(crate) fn warn_of_spaces(password: &str) {
+    if password.trim() != password {
+        tell(&"warning: the password begins or ends with a space, which is part of it");
+    }
 }
 
 #[cfg(test)]
@@ -274,9 +310,13 @@ mod tests {
 
     const JAAS: &str = r#"sasl.jaas.config=a.ScramLoginModule required username="ann" password="p w";"#;
 
+    fn parse(text: &str) -> Result<ClientOptions, String> {
+        ClientOptions::of(parse_properties("f", text.as_bytes()).unwrap())
+    }
+
     /// Returns the mechanism of a file's login, or the error.
     fn mechanism(text: &str) -> String {
-        let security = ClientOptions::parse(text.as_bytes()).and_then(|it| it.security().map_err(|it| it.to_string()));
+        let security = parse(text).and_then(|it| it.security().map_err(|it| it.to_string()));
         security.map_or_else(|error| error, |it| it.login.map_or("none", |login| login.mechanism().name()).to_owned())
     }
 
@@ -293,13 +333,16 @@ mod tests {
             ("sasl.mechanism=GSSAPI", "GSSAPI is not supported"),
             ("security.protocol=TLS", "security.protocol must be"),
             ("security.protocol=SSL\nssl.provider=x", "ssl.provider is not supported"),
+            ("security.protocl=SSL", "did you mean security.protocol?"),
+            ("SECURITY_PROTOCOL=SSL", "did you mean security.protocol?"),
+            ("sasl.usrname=a", "did you mean sasl.username?"),
             ("ssl.truststore.type=JKS", "only PEM is supported"),
             ("ssl.ca.location=/does/not/exist", "cannot read /does/not/exist"),
         ];
         for (text, part) in cases {
             assert!(mechanism(text).contains(part), "{text}: {}", mechanism(text));
         }
-        let options = ClientOptions::parse(JAAS.as_bytes()).unwrap();
+        let options = parse(JAAS).unwrap();
         assert_eq!((options.get("sasl.username"), options.get("sasl.password")), (Some("ann"), Some("p w")));
     }
 

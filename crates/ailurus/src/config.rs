@@ -1,13 +1,14 @@
 //! `ailurus config`: shows and changes the settings of topics, brokers and groups.
 
+use ailurus_client::ClientError;
 use ailurus_client::admin::{ConfigChange, ConfigEntry, ConfigSource, Resource};
-use ailurus_settings::{Setting, registry};
+use ailurus_settings::{NoEffect, Setting, registry};
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
 use crate::fault::Fault;
 use crate::flags::{hidden_connection, parse_pair};
-use crate::report::{Section, print};
+use crate::report::{Section, print, tell};
 use crate::session::Session;
 
 /// Commands for settings.
@@ -174,7 +175,7 @@ fn resource(kind: Kind, name: &str) -> Result<Resource, Fault> {
 /// Changes the settings of each resource. If one change fails, the others are still made.
 pub(crate) async fn alter(session: &Session, of: Vec<Resource>, change: &Change) -> Result<(), Fault> {
     let verb = if change.dry_run { "could change" } else { "changed" };
-    let mut outcomes = Vec::new();
+    let (mut outcomes, mut warnings) = (Vec::new(), Vec::new());
     for resource in of {
         let lookup = match &resource {
             Resource::Topic(_) => registry::topic,
@@ -183,11 +184,36 @@ pub(crate) async fn alter(session: &Session, of: Vec<Resource>, change: &Change)
         };
         let changes = change.changes(lookup)?;
         let outcome = session.client.alter_configs(&resource, &changes, change.dry_run).await;
+        if outcome.is_ok() {
+            warnings =
+                change.set.iter().chain(&change.append).filter_map(|(name, _)| no_effect(&resource, name)).collect();
+        }
         let list: Vec<String> = changes.iter().map(show_change).collect();
         let line = format!("{verb} {resource}: {}", list.join(", "));
         outcomes.push((json!({ "resource": resource.to_string() }), outcome.map(|()| line).map_err(Fault::from)));
     }
+    warn(warnings);
     session.show_outcomes(outcomes).await
+}
+
+/// Writes the warnings about settings without effect to standard error.
+pub(crate) fn warn(warnings: impl IntoIterator<Item = NoEffect>) {
+    warnings.into_iter().for_each(|warning| tell(&format!("warning: {warning}")));
+}
+
+fn no_effect(resource: &Resource, name: &str) -> Option<NoEffect> {
+    match resource {
+        Resource::Topic(_) => NoEffect::of_topic(name),
+        Resource::Broker(_) | Resource::Brokers => NoEffect::of_broker(name),
+        Resource::Group(_) => NoEffect::of_group(name),
+    }
+}
+
+/// Returns whether a described setting has an effect. The broker may be Apache Kafka or another
+/// version, so its documentation must confirm that there is none.
+fn has_effect(resource: &Resource, entry: &ConfigEntry) -> bool {
+    let is_confirmed = |(warning, text): (NoEffect, &str)| text.contains(warning.reason) || text.contains("no effect");
+    !no_effect(resource, &entry.name).zip(entry.documentation.as_deref()).is_some_and(is_confirmed)
 }
 
 fn show_change(change: &ConfigChange) -> String {
@@ -210,7 +236,12 @@ impl Describe {
             (kind, None) => return Err(missing_name(kind)),
         };
         let resource = resource(self.kind, &name)?;
-        let entries = session.client.describe_configs(&resource, self.docs).await?;
+        let entries = match session.client.describe_configs(&resource, true).await {
+            Err(ClientError::Unsupported { .. }) if !self.docs => {
+                session.client.describe_configs(&resource, false).await
+            }
+            described => described,
+        }?;
         let filter = self.filter.unwrap_or_default();
         let wanted =
             |entry: &&ConfigEntry| entry.name.contains(&filter) && (!self.set || entry.source != ConfigSource::Default);
@@ -230,9 +261,9 @@ fn report(resource: &Resource, entries: &[ConfigEntry], docs: bool) -> (Value, V
         "configs": entries.iter().map(|entry| {
             let mut value = json!({
                 "name": entry.name, "value": entry.value, "source": entry.source.name(),
-                "read_only": entry.read_only, "sensitive": entry.sensitive,
+                "read_only": entry.read_only, "sensitive": entry.sensitive, "has_effect": has_effect(resource, entry),
             });
-            if let Some(text) = &entry.documentation {
+            if let Some(text) = entry.documentation.as_ref().filter(|_| docs) {
                 value["documentation"] = json!(text);
             }
             value
@@ -253,7 +284,11 @@ fn report(resource: &Resource, entries: &[ConfigEntry], docs: bool) -> (Value, V
         return (json, page.collect());
     }
     let rows = entries.iter().map(|entry| {
-        let change = if entry.read_only { "at restart" } else { "at once" };
+        let change = match (has_effect(resource, entry), entry.read_only) {
+            (false, _) => "no effect",
+            (true, true) => "at restart",
+            (true, false) => "at once",
+        };
         vec![entry.name.clone(), value(entry), source(entry.source).to_owned(), change.to_owned()]
     });
     (json, vec![Section::Table { headings: vec!["SETTING", "VALUE", "SET BY", "CHANGES APPLY"], rows: rows.collect() }])
@@ -301,6 +336,22 @@ ssl.key         (hidden)  default              at once
         let (json, sections) = report(&Resource::Broker(1), &entries, false);
         assert_eq!(render(&sections), expected);
         assert_eq!(json["configs"][0]["value"], "4");
+    }
+
+    #[test]
+    fn a_setting_has_an_effect_unless_the_broker_denies_it() {
+        let ours = registry::topic("preallocate").unwrap().doc;
+        for (documentation, expected) in [(Some(ours), false), (Some("What Kafka does."), true), (None, true)] {
+            let entry = ConfigEntry {
+                name: "preallocate".into(),
+                value: None,
+                source: ConfigSource::Default,
+                read_only: false,
+                sensitive: false,
+                documentation: documentation.map(Into::into),
+            };
+            assert_eq!(has_effect(&Resource::Topic("t".into()), &entry), expected, "{documentation:?}");
+        }
     }
 
     #[test]

@@ -3,6 +3,8 @@
 //! The order of precedence is: flags and `--set`, environment, file, `--mode`, built-in defaults.
 //! All settings are checked before the broker touches any of its files.
 
+mod file;
+
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -11,7 +13,7 @@ use std::time::Duration;
 
 use ailurus_client::error::plain;
 use ailurus_rt as rt;
-use ailurus_settings::{BrokerConfig, BrokerSettings, Endpoint, IoBackend, Layer, Profile, StartupError};
+use ailurus_settings::{BrokerConfig, BrokerSettings, Endpoint, IoBackend, Layer, Profile, kafka_variables_warning};
 use clap::{Args, ValueEnum};
 
 use crate::banner::{Banner, Mode};
@@ -19,6 +21,7 @@ use crate::boot::{self, Plan};
 use crate::broken::Broken;
 use crate::consent::Consent;
 use crate::flags::{Global, hidden_connection};
+use crate::memory::shortfall::divide_or_raise;
 use crate::memory::{self, MemoryPlan, Part};
 use crate::report::{Output, print, tell};
 use crate::units::show_bytes;
@@ -193,8 +196,16 @@ impl Start {
 
     fn plan(&self) -> Result<Plan, Broken> {
         let mut settings = self.settings(std::env::vars_os())?;
+        if self.brokers.is_none() {
+            file::check_membership(&settings, has_identity)?;
+        }
+        // The brokers of --brokers have the settings of their parent, which has warned about them.
+        if self.parent.is_none() {
+            settings.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
+        }
         let available = memory::available().map(|bytes| bytes / u64::from(self.children().unwrap_or(1)));
-        let memory = memory::divide(&mut settings, available, cpus_usable(), cpus_present()).map_err(|error| {
+        let memory = divide_or_raise(&mut settings, available, cpus_usable(), cpus_present());
+        let memory = memory.map_err(|error| {
             Broken::settings(error).hint("increase --memory, reduce --shards, or reduce the configured parts")
         })?;
         warn_of_memory(&memory, available);
@@ -205,11 +216,15 @@ impl Start {
 
     fn settings(&self, environment: impl Iterator<Item = (OsString, OsString)>) -> Result<BrokerSettings, Broken> {
         let mut settings = BrokerSettings::new(self.mode.profile());
-        if let Some(file) = &self.config {
-            load_file(&mut settings, file)?;
+        if let Some(path) = &self.config {
+            file::load(&mut settings, path, &read(path)?)?;
         }
         let others = [NOT_SETTINGS, &client_options::VARIABLES.map(|(name, _)| name)].concat();
-        for stranger in settings.load_environment(readable(environment)?, &others).map_err(wrong)? {
+        let variables = readable(environment)?;
+        if let Some(warning) = kafka_variables_warning(&variables).filter(|_| self.parent.is_none()) {
+            tracing::warn!("{warning}");
+        }
+        for stranger in settings.load_environment(variables, &others).map_err(Broken::settings)? {
             tracing::warn!("{stranger} (ignored)");
         }
         self.check_addresses()?;
@@ -222,7 +237,8 @@ impl Start {
             let name = pair.split('=').next().unwrap_or_default();
             settings.set_pair(pair).map_err(|error| Broken::settings(format!("--set {name}: {error}")))?;
         }
-        settings.check().map_err(wrong)?;
+        settings.respell_overrides();
+        settings.check().map_err(Broken::settings)?;
         Ok(settings)
     }
 
@@ -260,18 +276,6 @@ impl Start {
     }
 }
 
-fn load_file(settings: &mut BrokerSettings, file: &Path) -> Result<(), Broken> {
-    let (name, bytes) = (file.display().to_string(), read(file)?);
-    if file.extension().is_none_or(|extension| extension != "properties") {
-        return settings.load_file(&name, &bytes).map_err(wrong);
-    }
-    let idle = settings.load_properties(&name, &bytes).map_err(wrong)?;
-    if !idle.is_empty() {
-        tracing::warn!("{name}: these settings of Apache Kafka have no effect here: {}", idle.join(", "));
-    }
-    Ok(())
-}
-
 /// Returns the environment variables that are valid UTF-8. Others are ignored, unless their name
 /// begins with `AILURUS_`, which is an error.
 fn readable(variables: impl Iterator<Item = (OsString, OsString)>) -> Result<Vec<(String, String)>, Broken> {
@@ -294,8 +298,12 @@ fn read(file: &Path) -> Result<Vec<u8>, Broken> {
     bytes.map_err(|error| Broken::settings(format!("cannot read {}: {}", file.display(), plain(&error))))
 }
 
-fn wrong(error: StartupError) -> Broken {
-    Broken::settings(error)
+/// Returns whether a data directory belongs to a cluster. One that cannot be read counts as such,
+/// because it stops the start later, with a more exact error.
+fn has_identity(dir: &Path) -> bool {
+    #[allow(clippy::disallowed_methods, reason = "checked before there is a reactor to check it with")]
+    let exists = dir.join(ailurus_cluster::identity::FILE).try_exists();
+    exists.unwrap_or(true)
 }
 
 /// Returns the configuration of the reactor.
@@ -361,6 +369,9 @@ async fn serve(plan: Plan, output: Output) -> Result<ExitCode, Broken> {
     };
     let broker = broker?;
     let banner = Banner { started_in: rt::now() - began, ..broker.banner(&plan) };
+    if let Some(warning) = banner.exposure().filter(|_| output.is_json()) {
+        tracing::warn!("{warning}");
+    }
     // The broker also serves if its banner cannot be written.
     let _ = print(banner.text(output.is_json()).as_bytes());
     notify(rt::Service::Ready);

@@ -201,6 +201,9 @@ impl Create {
         };
         let topics: Vec<NewTopic> = self.topics.iter().map(new).collect();
         let outcomes = session.client.create_topics(&topics, self.dry_run).await?;
+        if outcomes.iter().any(|(_, outcome)| outcome.is_ok()) {
+            crate::config::warn(configs.iter().filter_map(|(name, _)| ailurus_settings::NoEffect::of_topic(name)));
+        }
         let is_one = outcomes.len() == 1;
         let outcomes = outcomes.into_iter().map(|(name, outcome)| {
             let mut value = json!({ "topic": name });

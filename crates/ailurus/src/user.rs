@@ -1,19 +1,21 @@
 //! `ailurus user`: creates, lists and deletes the users of SCRAM and PLAIN, and changes their
 //! passwords. A password is never an argument, because other users of the machine can see those.
 
-use std::io::{self, IsTerminal};
+use std::io::{self, BufRead, IsTerminal};
 
 use ailurus_client::error::plain;
 use ailurus_client::users::{Parameters, User as Stored};
 use ailurus_rt as rt;
 use ailurus_security::sasl::Mechanism;
 use ailurus_security::users::{ITERATIONS, ScramHash};
+use ailurus_settings::text;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use crate::client_options::warn_of_spaces;
 use crate::consent::Consent;
 use crate::fault::Fault;
-use crate::report::Section;
+use crate::report::{Section, tell};
 use crate::session::Session;
 
 /// The environment variable with the password to set.
@@ -105,7 +107,22 @@ impl Create {
         }
         let credentials: Vec<_> = self.mechanism.iter().map(|hash| (*hash, self.iterations)).collect();
         set_password(session, name, &credentials, self.source).await?;
+        if let Some(doubt) = doubt(name) {
+            tell(&format!("warning: {doubt}"));
+        }
         done(session, name, "created")
+    }
+}
+
+/// Returns why a valid name is probably not the one that was meant.
+fn doubt(name: &str) -> Option<String> {
+    match name.split_once(':') {
+        Some((kind, meant)) if kind.eq_ignore_ascii_case("User") => Some(format!(
+            "`{kind}:` is part of this user's name, so ACLs for User:{meant} do not apply to it; for the principal \
+             User:{meant}, create the user {meant}",
+            meant = meant.escape_debug()
+        )),
+        _ => (name.trim() != name).then(|| "the name begins or ends with a space, which is part of it".to_owned()),
     }
 }
 
@@ -161,7 +178,7 @@ fn done(session: &Session, name: &str, action: &str) -> Result<(), Fault> {
 impl PasswordSource {
     fn read(self) -> Result<String, Fault> {
         let password = if self.password_stdin {
-            io::stdin().lines().next().transpose().map_err(unreadable)?.unwrap_or_default()
+            first_line(io::stdin().lock()).inspect(|password| warn_of_spaces(password))?
         } else if let Some(value) = std::env::var_os(PASSWORD_VARIABLE) {
             value.into_string().map_err(|_| Fault::usage(format!("{PASSWORD_VARIABLE} is not UTF-8")))?
         } else {
@@ -169,6 +186,17 @@ impl PasswordSource {
         };
         if password.is_empty() { Err(Fault::usage("the password is empty")) } else { Ok(password) }
     }
+}
+
+/// Reads the first line of a text. The input need not end after it, unless it is UTF-16.
+fn first_line(mut input: impl BufRead) -> Result<String, Fault> {
+    let mut bytes = Vec::new();
+    input.read_until(b'\n', &mut bytes).map_err(unreadable)?;
+    if text::is_wide(&bytes) {
+        input.read_to_end(&mut bytes).map_err(unreadable)?;
+    }
+    let text = text::decode(&bytes).map_err(|error| Fault::usage(format!("cannot read the password: {error}")))?;
+    Ok(text.lines().next().unwrap_or_default().to_owned())
 }
 
 fn ask_twice() -> Result<String, Fault> {

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "tests look at the broker from outside")]
 
 mod signals;
+mod settings;
 mod support;
 
 use std::io::{Read, Write};

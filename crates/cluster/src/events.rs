@@ -7,12 +7,13 @@ use std::collections::BTreeMap;
 
 use ailurus_base::HashMap;
 use ailurus_model::{NodeId, TopicId};
-use ailurus_settings::{BrokerSettings, ConfigEntry, TopicOverrides, describe_broker, describe_topic};
+use ailurus_settings::{BrokerSettings, ConfigEntry, NoEffect, TopicOverrides, describe_broker, describe_topic};
 
 use crate::brokers::KnownBroker;
 use crate::change::{Change, Delta};
 use crate::moves::{BrokerMode, PlanChange};
-use crate::state::ClusterState;
+use crate::named::NamedKind;
+use crate::state::{ClusterState, is_internal};
 
 /// A log line about one change.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -23,6 +24,7 @@ pub(crate) enum Event {
     TopicSetting { topic: String, setting: String, old: String, new: String },
     BrokerSetting { broker: String, setting: String, old: String, new: String },
     NamedSettings { kind: &'static str, name: String, settings: String },
+    WithoutEffect { kind: &'static str, name: String, warning: NoEffect },
     BrokerJoined { broker: NodeId },
     DirectoryReplaced { broker: NodeId },
     BrokerRemoved { broker: NodeId },
@@ -34,6 +36,7 @@ pub(crate) enum Event {
 impl Event {
     pub(crate) fn log(&self) {
         match self {
+            Event::WithoutEffect { kind, name, warning } => tracing::warn!(kind, ?name, "{warning}"),
             Event::BrokerJoined { broker } => tracing::info!(%broker, "broker has joined the cluster"),
             Event::BrokerRemoved { broker } => tracing::info!(%broker, "broker has left the cluster"),
             Event::BrokerMode { broker, mode: Some(mode) } => {
@@ -139,6 +142,7 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             | Change::BrokerRemoved(_)
             | Change::Snapshot(_) => {}
         }
+        events.extend(without_effect(state, change));
     }
     events
 }
@@ -176,6 +180,30 @@ fn of_plan(state: &ClusterState, delta: &Delta) -> Vec<Event> {
     }
     events.extend(moves.into_iter().map(|(reason, partitions)| Event::Moves { reason, partitions }));
     events
+}
+
+/// Returns an event for each setting that `change` sets, and that has no effect.
+fn without_effect(state: &ClusterState, change: &Change) -> Vec<Event> {
+    let (kind, name, warnings): (_, _, Vec<NoEffect>) = match change {
+        Change::TopicCreated { name, configs, .. } if !is_internal(name) => {
+            ("topic", name.clone(), configs.iter().filter_map(|(setting, _)| NoEffect::of_topic(setting)).collect())
+        }
+        Change::TopicConfigSet { topic, name, value: Some(_) } => {
+            let topic = state.topic_by_id(TopicId(*topic)).map(|topic| topic.name.to_string());
+            ("topic", topic.unwrap_or_default(), NoEffect::of_topic(name).into_iter().collect())
+        }
+        Change::BrokerConfigSet { broker, name, value: Some(_) } => {
+            let broker = broker.map_or_else(|| "all".to_owned(), |broker| broker.to_string());
+            ("broker", broker, NoEffect::of_broker(name).into_iter().collect())
+        }
+        Change::NamedConfigSet(named) if named.kind == NamedKind::Group => {
+            let before = state.named_configs(named.kind).get(&named.name);
+            let set = named.configs.iter().filter(|(setting, value)| before.get(*setting) != Some(value));
+            ("group", named.name.clone(), set.filter_map(|(setting, _)| NoEffect::of_group(setting)).collect())
+        }
+        _ => return Vec::new(),
+    };
+    warnings.into_iter().map(|warning| Event::WithoutEffect { kind, name: name.clone(), warning }).collect()
 }
 
 fn settings(configs: &[(String, String)]) -> String {

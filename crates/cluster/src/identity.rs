@@ -15,7 +15,7 @@ use crate::change::CONTROLLER_REPLICA;
 
 /// Name of the identity file in the data directory. It is text with one `name = value` per line
 /// (`docs/formats/identity.md`).
-const FILE: &str = "node.properties";
+pub const FILE: &str = "node.properties";
 
 /// Name of the file that has the directory id while a broker founds or joins a cluster with others.
 /// They may rely on this id before the identity is complete.

@@ -52,6 +52,11 @@ pub enum Layer {
     Flags,
 }
 
+impl Layer {
+    /// The layers that users write, in the order of [`Layer`].
+    pub(crate) const WRITTEN: [Layer; 3] = [Layer::File, Layer::Environment, Layer::Flags];
+}
+
 impl BrokerConfig {
     /// Returns the number of partitions that the internal topics have together.
     pub fn internal_partitions(&self) -> u64 {
@@ -75,6 +80,10 @@ pub struct BrokerSettings {
     fixed: [Texts; LAYERS],
     cluster: Texts,
     own: Texts,
+    /// Kafka's settings that were given for this start, and that this broker does not have.
+    pub(crate) foreign: Texts,
+    /// Warnings about the way in which settings were written.
+    pub(crate) remarks: Vec<String>,
 }
 
 /// Shows only the names of the settings that are set, because values may be secret.
@@ -195,6 +204,20 @@ impl BrokerSettings {
     /// Returns the names of the settings that were configured for this start.
     pub(crate) fn fixed_names(&self) -> impl Iterator<Item = &str> {
         self.fixed.iter().flat_map(Texts::keys).map(String::as_str)
+    }
+
+    /// Returns the settings of one of the layers that are fixed at startup.
+    pub(crate) fn layer(&self, layer: Layer) -> &Texts {
+        &self.fixed[layer as usize]
+    }
+
+    /// Gives a setting of a layer another name of the same row.
+    pub(crate) fn rename(&mut self, layer: Layer, name: &str, new_name: String) {
+        assert_eq!(row_of(name).map(|row| row.name), row_of(&new_name).map(|row| row.name));
+        let texts = &mut self.fixed[layer as usize];
+        if let Some(value) = texts.remove(name) {
+            texts.insert(new_name, value);
+        }
     }
 
     /// Returns a copy with other checked settings for this broker, to evaluate a change before it

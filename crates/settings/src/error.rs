@@ -2,9 +2,9 @@
 
 use thiserror::Error;
 
-use crate::Invalid;
-use crate::overrides;
-use crate::registry::{self, nearest};
+use crate::setting::excerpt;
+use crate::text::NotText;
+use crate::{Invalid, foreign, overrides, registry};
 
 /// The reason why the broker cannot start with these settings.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
@@ -23,7 +23,7 @@ pub enum StartupError {
     /// The argument of `--set` has no `=`.
     #[error("`{0}` has no value: write NAME=VALUE")]
     NotAPair(String),
-    /// The file is not valid TOML.
+    /// The file does not have the syntax of its format.
     #[error("{message}{hint}")]
     Syntax {
         /// The parser's message.
@@ -31,7 +31,7 @@ pub enum StartupError {
         /// A possible reason.
         hint: &'static str,
     },
-    /// The file gives a setting a TOML type that no setting has.
+    /// The file gives a setting a TOML type that the setting cannot have.
     #[error("{name} cannot be {kind}")]
     Shape {
         /// The setting.
@@ -63,21 +63,58 @@ pub enum StartupError {
 impl StartupError {
     /// Returns the error for a name that is not a broker setting.
     pub(crate) fn unknown(name: &str) -> Self {
-        let hint = match registry::topic(name).map(|row| row.broker) {
-            Some([]) => ": it belongs to topics, not to brokers".to_owned(),
-            Some([(default, _), ..]) => format!(": it belongs to topics; the broker's default for them is {default}"),
-            None if name.starts_with(overrides::PREFIX) => {
-                ": after listener.name.NAME., write a setting of TLS or SASL, or a limit of connections".to_owned()
+        let hint = match (registry::topic(name).map(|row| row.broker), foreign::advice(name)) {
+            (Some([]), _) => ": it belongs to topics, not to brokers".to_owned(),
+            (Some([(default, _), ..]), _) => {
+                format!(": it belongs to topics; the broker's default for them is {default}")
             }
-            None => match nearest(name, registry::broker_settings()) {
-                Some(near) => format!("; did you mean {near}?"),
-                None => String::new(),
-            },
+            (None, Some(advice)) => format!(": {advice}"),
+            (None, None) => correction(name).unwrap_or_default(),
         };
-        StartupError::Unknown { name: name.to_owned(), hint }
+        StartupError::Unknown { name: shown(name), hint }
+    }
+
+    /// Returns the error for a setting of security that does not exist.
+    pub(crate) fn unknown_security(name: &str) -> Self {
+        let remedy = correction(name).unwrap_or_else(|| "; remove it if it is not needed".to_owned());
+        Self::unsupported(name, &format!("Ailurus lacks this security setting, and does not ignore it{remedy}"))
+    }
+
+    pub(crate) fn unsupported(name: &str, reason: &str) -> Self {
+        StartupError::Unsupported { name: shown(name), reason: reason.to_owned() }
+    }
+
+    pub(crate) fn not_text(file: &str, error: NotText) -> Self {
+        let place = match error {
+            NotText::NotUtf8 { line } => format!("{file}:{line}"),
+            _ => file.to_owned(),
+        };
+        StartupError::Syntax { message: error.to_string(), hint: "" }.at(place)
+    }
+
+    /// Fails with all of `errors`, if there are any.
+    pub(crate) fn all(mut errors: Vec<StartupError>) -> Result<(), StartupError> {
+        match errors.len() {
+            0 => Ok(()),
+            1 => Err(errors.remove(0)),
+            _ => Err(StartupError::Several(errors)),
+        }
     }
 
     pub(crate) fn at(self, place: impl Into<String>) -> Self {
         StartupError::At { place: place.into(), error: Box::new(self) }
     }
+}
+
+/// Returns the end of a sentence that says how to correct an unknown name.
+fn correction(name: &str) -> Option<String> {
+    let of_listener = "; after listener.name.NAME., write a setting of TLS or SASL, or a limit of connections";
+    let near = foreign::suggestion(name).map(|near| format!("; did you mean {}?", shown(&near)));
+    near.or_else(|| name.starts_with(overrides::PREFIX).then(|| of_listener.to_owned()))
+}
+
+/// Returns a name for a message. All names of settings are ASCII, so other characters are escaped:
+/// an invisible one may be the mistake.
+fn shown(name: &str) -> String {
+    excerpt(name).escape_default().to_string()
 }

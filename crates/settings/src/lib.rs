@@ -13,7 +13,7 @@
 //!
 //! - Text that has passed a check ([`TopicOverrides`], the layers of [`BrokerSettings`]) is
 //!   converted to typed values without errors.
-//! - Unknown settings are never ignored silently.
+//! - Unknown settings, and settings without effect, are never ignored silently.
 //!
 //! # Reading order
 //!
@@ -27,9 +27,12 @@
 //! - `overrides`: the names of settings that apply to one listener.
 //! - `broker`: the layers of a broker's settings, from built-in defaults to AlterConfigs.
 //! - `listeners`: the listeners that the settings describe.
+//! - `effect`: the warning about a setting without effect.
+//! - `foreign`: names that are not settings: Kafka's other settings, and mistakes.
+//! - [`text`]: the encodings and line ends of files.
 //! - `error`: the errors of settings that are read at startup.
+//! - `properties`: the syntax of Kafka's configuration files.
 //! - `startup`: reading the configuration file, the environment and flags into layers.
-//! - `properties`: reading a configuration file of Apache Kafka.
 //! - `topic`: a topic's overrides and its resulting configuration.
 //! - `group`: a group's overrides, and the broker's defaults and bounds for them.
 //! - [`re2`]: the syntax of the regular expressions that clients send.
@@ -41,7 +44,9 @@
 mod alter;
 mod broker;
 mod describe;
+mod effect;
 mod error;
+mod foreign;
 mod group;
 mod listeners;
 mod overrides;
@@ -55,6 +60,7 @@ mod source;
 mod startup;
 mod subscription;
 pub mod table;
+pub mod text;
 mod topic;
 mod typed;
 mod value;
@@ -67,12 +73,14 @@ pub use broker::{BrokerSettings, Layer, Profile};
 pub use describe::{
     ConfigEntry, describe_broker, describe_cluster, describe_group, describe_subscription, describe_topic,
 };
+pub use effect::NoEffect;
 pub use error::StartupError;
 pub use listeners::ListenerSetting;
 pub use properties::{Property, parse_properties};
 pub use secret::Secret;
 pub use setting::{Invalid, Kind, Scope, Setting, Unit, Valid};
 pub use source::{ConfigSource, ConfigSynonym};
+pub use startup::kafka_variables_warning;
 pub use subscription::{ClientProperty, Subscription};
 pub use table::{BrokerConfig, GroupConfig, SubscriptionConfig, TopicConfig};
 pub use topic::TopicOverrides;

@@ -59,13 +59,24 @@ impl<'a> Override<'a> {
         }
     }
 
+    /// Returns the name as Kafka spells it, if this is a setting of the listener or of one of its
+    /// mechanisms.
+    pub(crate) fn spelled_for(&self, listener: &str) -> Option<String> {
+        let scope = match MECHANISMS.iter().find(|mechanism| self.is_for(listener, Some(mechanism))) {
+            Some(mechanism) => format!("{listener}.{mechanism}"),
+            None => self.is_for(listener, None).then(|| listener.to_owned())?,
+        };
+        Some(format!("{PREFIX}{}.{}", scope.to_ascii_lowercase(), self.row.name))
+    }
+
     /// Returns whether this is a setting of the listener or of any of its mechanisms.
     pub(crate) fn concerns(&self, listener: &str) -> bool {
         self.is_for(listener, None) || MECHANISMS.iter().any(|mechanism| self.is_for(listener, Some(mechanism)))
     }
 }
 
-fn is_overridable(name: &str) -> bool {
+/// Returns whether a listener can have its own value of this setting.
+pub(crate) fn is_overridable(name: &str) -> bool {
     name.starts_with("ssl.") || name.starts_with("sasl.") || OVERRIDABLE.contains(&name)
 }
 

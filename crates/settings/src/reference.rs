@@ -27,8 +27,8 @@ Sizes and times may have a unit in all of these and in the commands of `ailurus`
 refused, because it is ambiguous: a megabyte can be 1000 or 1024 kilobytes. Other Kafka tools send plain numbers. In a TOML file,
 put a name in quotes if another name begins with it: `\"max.connections\" = 1000`.
 
-A file whose name ends in `.properties` is read in the same way as by Apache Kafka. The broker logs the settings that have no
-effect in Ailurus. It refuses settings that it would be unsafe to ignore, such as those of TLS, SASL and ACLs.
+A file whose name ends in `.properties` is read in the same way as by Apache Kafka. In each source, a setting without effect
+causes a warning, and an unknown setting of security stops the start: see [the rules](../operations/settings.md#mistakes).
 ";
 
 /// Returns the complete page in Markdown.
@@ -56,8 +56,8 @@ pub fn page() -> String {
         broker,
     );
     defaults(&mut out);
-    let text =
-        "Kafka's tools set and read these settings. The broker checks, stores and shows them, but they have no effect.";
+    let text = "Kafka's tools set and read these settings. The broker checks, stores and shows them, but they have no effect. \
+         Setting one causes a warning.";
     section(&mut out, "Accepted without effect: topics", text, topic_settings().filter(|row| !row.active));
     section(&mut out, "Accepted without effect: groups", text, group_settings().filter(|row| !row.active));
     let broker = broker_settings().filter(|row| !row.active && !is_behind(row));

@@ -86,7 +86,7 @@ pub fn nearest(name: &str, among: impl Iterator<Item = &'static Setting>) -> Opt
 
 /// The maximum length in bytes of a text that is compared with names. No name comes near it, even
 /// with typos.
-const TYPO_BYTES_MAX: usize = 120;
+pub(crate) const TYPO_BYTES_MAX: usize = 120;
 
 /// Returns the rows of the broker settings behind one topic setting. The first one can be changed
 /// while the broker runs; the last one has the default.

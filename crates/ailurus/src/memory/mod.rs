@@ -5,6 +5,7 @@
 //! among all uses whose size depends on clients.
 
 pub(crate) mod plan;
+pub(crate) mod shortfall;
 
 use ailurus_settings::{BrokerSettings, Layer};
 

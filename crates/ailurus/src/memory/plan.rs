@@ -334,7 +334,7 @@ impl fmt::Display for MemoryPlan {
 
 impl TooLittle {
     /// Returns the smallest sufficient limit in bytes, rounded up to whole MiB.
-    fn needed(&self) -> u64 {
+    pub(super) fn needed(&self) -> u64 {
         let fixed = self.least.total() - allocator_slack(self.least.limit);
         let part = fixed.div_ceil(ALLOCATOR_PART - 1).min(ALLOCATOR_MAX);
         (fixed + part).next_multiple_of(MIB)

@@ -97,7 +97,7 @@ pub const TOPIC_ACCEPTED: &[Setting] = &[
         default: Some("false"),
         broker: &[("unclean.leader.election.enable", 1)],
         example: "false",
-        doc: "Only a replica with all acknowledged records can become the leader; the value is stored and has no effect.",
+        doc: "Only a replica with all acknowledged records can become the leader. A partition that has lost the majority of its replicas has no leader until they return, or until an operator runs `ailurus partition recover`; the value is stored and has no effect.",
         ..TOPIC_ROW
     },
     Setting {
@@ -230,7 +230,7 @@ pub const TOPIC_ACCEPTED: &[Setting] = &[
     },
 ];
 
-const FOR_TOOLS: &str = "Tools read this setting. It cannot be changed.";
+const FOR_TOOLS: &str = "Each broker is also a controller; the value is only shown to tools, and has no effect.";
 const THREADS: &str = "Work runs on shards, not on thread pools; the value is stored and has no effect.";
 const AT_ONCE: &str = "Assignments are computed at once, on the group's shard; the value has no effect.";
 const STREAMS: &str = "Streams groups (KIP-1071) are not supported yet; the value has no effect.";

@@ -124,18 +124,18 @@ settings! {
     ssl_keystore_key: Option<Secret> = "ssl.keystore.key" {}
     "The broker's certificate and the intermediate certificates as PEM text, instead of a file."
     ssl_keystore_certificate_chain: Option<Secret> = "ssl.keystore.certificate.chain" {}
-    "Has no effect, because a PEM file has no password."
-    ssl_keystore_password: Option<Secret> = "ssl.keystore.password" {}
-    "Has no effect, because encrypted keys are refused."
-    ssl_key_password: Option<Secret> = "ssl.key.password" {}
+    "A PEM file has no password; the value has no effect."
+    ssl_keystore_password: Option<Secret> = "ssl.keystore.password" { active: false }
+    "Encrypted keys are refused; the value has no effect."
+    ssl_key_password: Option<Secret> = "ssl.key.password" { active: false }
     "Format of the truststore. Only `PEM` is supported; Kafka's default is `JKS`."
     ssl_truststore_type: String = "ssl.truststore.type" { default: Some("PEM"), example: "PEM" }
     "PEM file with the CAs that issue the certificates of clients. It is reloaded when it changes. The CAs of the operating system are never trusted for clients."
     ssl_truststore_location: Option<String> = "ssl.truststore.location" { example: "/etc/ailurus/ca.pem" }
     "The trusted CAs as PEM text, instead of a file."
     ssl_truststore_certificates: Option<Secret> = "ssl.truststore.certificates" {}
-    "Has no effect, because a PEM file has no password."
-    ssl_truststore_password: Option<Secret> = "ssl.truststore.password" {}
+    "A PEM file has no password; the value has no effect."
+    ssl_truststore_password: Option<Secret> = "ssl.truststore.password" { active: false }
     "Whether clients of a listener with TLS are asked for a certificate. With `requested`, a client without one is `User:ANONYMOUS`. For a listener with `SASL_SSL`, only `listener.name.NAME.ssl.client.auth` applies."
     ssl_client_auth: String = "ssl.client.auth" { default: Some("none"), valid: OneOfAnyCase(&["none", "requested", "required"]), example: "required" }
     "Versions of TLS that clients may use. `TLSv1.2` and `TLSv1.3` are available."

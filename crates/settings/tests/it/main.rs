@@ -2,7 +2,10 @@
 
 mod alter;
 mod describe;
+mod encodings;
+mod forms;
 mod listeners;
+mod mistakes;
 mod named;
 mod properties;
 mod rows;

@@ -3,9 +3,10 @@
 
 use ailurus_settings::BrokerSettings;
 
-fn load(text: &str) -> Result<(BrokerSettings, Vec<String>), String> {
+fn load(text: &str) -> Result<(BrokerSettings, String), String> {
     let mut settings = BrokerSettings::default();
-    let idle = settings.load_properties("server.properties", text.as_bytes()).map_err(|error| error.to_string())?;
+    settings.load_properties("server.properties", text.as_bytes()).map_err(|error| error.to_string())?;
+    let idle = settings.warnings().join("\n");
     Ok((settings, idle))
 }
 
@@ -39,8 +40,9 @@ fn the_file_of_a_single_broker_is_applied() {
     assert_eq!(listener.endpoint.to_string(), "PLAINTEXT://:9092");
     assert_eq!(listener.advertised.as_ref().unwrap().to_string(), "PLAINTEXT://broker.example.net:9092");
     assert_eq!((settings.check(), config.protection_between_brokers()), (Ok(()), None));
-    assert!(idle.contains(&"num.network.threads".to_owned()) && idle.contains(&"socket.send.buffer.bytes".to_owned()));
-    assert!(!idle.contains(&"num.partitions".to_owned()), "{idle:?}");
+    assert!(idle.contains("num.network.threads") && idle.contains("socket.send.buffer.bytes"));
+    assert!(!idle.contains("num.partitions"), "{idle:?}");
+    assert_eq!(settings.kafka_membership(), None);
 }
 
 #[test]

@@ -51,6 +51,8 @@ fn a_file_may_use_every_notation_of_toml() {
         storage.min.free.bytes = "2GiB"
         journal = { file.bytes = 0x800000 }
         max.connections.per.ip = 7
+        [ssl]
+        # client.auth = "required"
         [log]
         retention.hours = 2
         cleaner.min.cleanable.ratio = 0.25
@@ -128,7 +130,7 @@ fn errors_name_the_line_or_variable() {
     assert_eq!(found, ["AILURUS_NUM_PARTITION: unknown setting num.partition; did you mean num.partitions?"]);
     let injected = ["SERVICE_HOST", "SERVICE_PORT", "PORT", "PORT_9092_TCP", "PORT_9092_TCP_ADDR"];
     let injected = injected.map(|name| (format!("AILURUS_{name}"), "tcp://10.0.0.7:9092".to_owned()));
-    assert_eq!(settings.load_environment(injected, &[]).unwrap().len(), 5);
+    assert_eq!(settings.load_environment(injected, &[]), Ok(Vec::new()));
     let wrong = [("AILURUS_NUM_PARTITIONS".to_owned(), "four".to_owned())];
     let error = settings.load_environment(wrong, &[]).unwrap_err().to_string();
     assert!(error.starts_with("AILURUS_NUM_PARTITIONS: num.partitions must be a whole number"), "{error}");
@@ -202,6 +204,7 @@ proptest! {
     #[test]
     fn random_files_never_cause_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..80), text in "[a-z.\"=0-9\\[\\]\n{} ]{0,60}") {
         let _ = BrokerSettings::default().load_file("f", &bytes);
+        let _ = BrokerSettings::default().load_properties("f", &bytes);
         let _ = file(&text);
         let _ = file(&format!("log = {{ {text} }}"));
     }

@@ -1,0 +1,70 @@
+//! Reads the configuration file, the environment and flags into layers.
+//!
+//! Each form is only a syntax for pairs of a name and a value. One function judges all pairs, so a
+//! setting means the same in each form. A pair is applied, noted for a warning, or refused with its
+//! place. An unknown setting of security is always refused, because a broker that ignored it might
+//! be open.
+//!
+//! - `environment` and `toml_file`: the forms that need more than a few lines.
+//! - `membership`: recognizing the settings of a member of a Kafka cluster.
+//! - `warnings`: the settings that do not do what they seem to say.
+
+mod environment;
+mod membership;
+mod pair;
+mod toml_file;
+mod warnings;
+
+pub use environment::kafka_variables_warning;
+
+use self::pair::Form;
+use crate::{BrokerSettings, Invalid, StartupError, TopicOverrides, group, listeners, parse_properties};
+
+impl BrokerSettings {
+    /// Applies a `NAME=VALUE` argument of `--set`.
+    pub fn set_pair(&mut self, pair: &str) -> Result<(), StartupError> {
+        let (name, value) = pair.split_once('=').ok_or_else(|| StartupError::NotAPair(pair.to_owned()))?;
+        self.apply(Form::Flag, name.trim(), value)
+    }
+
+    /// Applies a configuration file of Apache Kafka. `file` is the name of the file for error
+    /// messages.
+    ///
+    /// # Errors
+    /// All properties that cannot be applied, each with the reason.
+    pub fn load_properties(&mut self, file: &str, bytes: &[u8]) -> Result<(), StartupError> {
+        let mut errors = Vec::new();
+        for property in parse_properties(file, bytes)? {
+            let applied = self.apply(Form::Properties, &property.name, &property.value);
+            errors.extend(applied.err().map(|error| error.at(format!("{file}:{}", property.line))));
+        }
+        StartupError::all(errors)
+    }
+
+    /// Checks rules that concern several settings, possibly of different layers. Called at the end
+    /// of startup.
+    pub fn check(&self) -> Result<(), StartupError> {
+        let config = self.config();
+        if config.group_min_session_timeout_ms > config.group_max_session_timeout_ms {
+            let (min, max) = (config.group_min_session_timeout_ms, config.group_max_session_timeout_ms);
+            let reason = format!("is {min}, which is more than group.max.session.timeout.ms ({max})");
+            return Err(Invalid { name: "group.min.session.timeout.ms".into(), reason }.into());
+        }
+        let (heartbeat, election) = (config.raft_heartbeat_interval_ms, config.raft_election_timeout_ms);
+        if heartbeat > election / 3 {
+            let reason = format!("is {heartbeat}, which is more than a third of raft.election.timeout.ms ({election})");
+            return Err(Invalid { name: "raft.heartbeat.interval.ms".into(), reason }.into());
+        }
+        if config.group_consumer_assignors.is_empty() {
+            return Err(Invalid { name: "group.consumer.assignors".into(), reason: "must have a value".into() }.into());
+        }
+        let (sessions, size) = (config.group_share_max_share_sessions, config.group_share_max_size);
+        if sessions < size {
+            let reason = format!("is {sessions}, which is less than group.share.max.size ({size})");
+            return Err(Invalid { name: "group.share.max.share.sessions".into(), reason }.into());
+        }
+        listeners::check(self, &config)?;
+        group::check_defaults(self)?;
+        TopicOverrides::default().check_with(self).map_err(StartupError::from)
+    }
+}

@@ -1,0 +1,90 @@
+//! Judges one pair of a name and a value, in whichever form it was written.
+
+use crate::overrides::row_of;
+use crate::value::list;
+use crate::{BrokerSettings, Layer, StartupError, foreign};
+
+pub(super) const ZOOKEEPER: &str = "zookeeper.connect";
+pub(super) const VOTERS: &str = "controller.quorum.voters";
+pub(super) const CONTROLLERS: &str = "controller.quorum.bootstrap.servers";
+
+/// The syntax in which a setting was written.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Form {
+    Toml,
+    Properties,
+    Environment,
+    Flag,
+}
+
+impl Form {
+    fn layer(self) -> Layer {
+        match self {
+            Form::Toml | Form::Properties => Layer::File,
+            Form::Environment => Layer::Environment,
+            Form::Flag => Layer::Flags,
+        }
+    }
+}
+
+impl BrokerSettings {
+    /// Sets a setting, or notes one of Kafka's settings that this broker does not have.
+    pub(super) fn apply(&mut self, form: Form, name: &str, value: &str) -> Result<(), StartupError> {
+        let value = value.trim();
+        if let Some(reason) = refusal(form, name, value) {
+            return Err(StartupError::unsupported(name, reason));
+        }
+        if row_of(name).is_none() {
+            return self.apply_foreign(form, name, value);
+        }
+        let earlier = self.layer(Layer::File).get(name).cloned();
+        self.set(form.layer(), name, value)?;
+        if earlier.is_some() && earlier.as_ref() != self.layer(Layer::File).get(name) {
+            let name = name.escape_default();
+            self.remarks.push(format!("{name} is in the file more than once; only the last value has an effect"));
+        }
+        Ok(())
+    }
+
+    fn apply_foreign(&mut self, form: Form, name: &str, value: &str) -> Result<(), StartupError> {
+        if foreign::is_without_effect(name) {
+            match foreign::typo_of(name) {
+                None => {}
+                // Kafka's files may have the settings of any version and of any plugin.
+                Some(near) if form == Form::Properties && !foreign::protects(near) => {
+                    self.remarks.push(format!("{} (ignored)", StartupError::unknown(name)));
+                    return Ok(());
+                }
+                Some(_) => return Err(StartupError::unknown(name)),
+            }
+        } else if foreign::advice(name).is_some() || !(foreign::is_of_security(name) || foreign::needs_java(name)) {
+            return Err(StartupError::unknown(name));
+        } else if !value.is_empty() {
+            return Err(match foreign::needs_java(name) {
+                true => StartupError::unsupported(name, "Ailurus cannot load Java classes; remove the setting"),
+                false => StartupError::unknown_security(name),
+            });
+        }
+        // Other values are not needed, and may be secrets.
+        let kept = if [ZOOKEEPER, VOTERS, CONTROLLERS].contains(&name) { value } else { "" };
+        self.foreign.insert(name.to_owned(), kept.to_owned());
+        Ok(())
+    }
+}
+
+/// Returns why a value of one of Kafka's settings stops every start. The settings of a Kafka
+/// cluster that pass here stop only a first start: see `membership`.
+fn refusal(form: Form, name: &str, value: &str) -> Option<&'static str> {
+    match name {
+        "process.roles" if form == Form::Properties && !list(value).any(|role| role == "broker") => {
+            Some("this is the file of a controller; Ailurus needs none, use the file of the broker")
+        }
+        VOTERS | CONTROLLERS if form != Form::Environment && list(value).count() > 1 => Some(
+            "brokers find each other through cluster.listener and cluster.seeds; set them, and remove this setting",
+        ),
+        "remote.log.storage.system.enable" if value.eq_ignore_ascii_case("true") => {
+            Some("Ailurus has no tiered storage yet; remove the setting to keep all data on the disk")
+        }
+        _ => None,
+    }
+}

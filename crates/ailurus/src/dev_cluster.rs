@@ -63,7 +63,7 @@ pub(crate) async fn run(plan: Plan, count: u16, output: Output) -> Result<(), Br
         let mut command = command(&plan, id, &ports, &seeds).map_err(system)?;
         processes.push(Process { id, ports, child: command.spawn().map_err(system)?, command, restart_at: None });
     }
-    let outcome = supervise(&mut processes, output).await;
+    let outcome = supervise(&mut processes, &plan.config.log_dirs.join(","), output).await;
     for process in &mut processes {
         if process.child.try_wait().map_err(system)?.is_none() {
             kill_process(Pid::from_child(&process.child), Signal::TERM).map_err(|error| system(error.into()))?;
@@ -142,7 +142,7 @@ fn command(plan: &Plan, id: u16, ports: &Ports, seeds: &str) -> io::Result<Comma
     Ok(command)
 }
 
-async fn supervise(processes: &mut [Process], output: Output) -> Result<(), Broken> {
+async fn supervise(processes: &mut [Process], data_dir: &str, output: Output) -> Result<(), Broken> {
     let mut signal = std::pin::pin!(rt::shutdown_signal());
     let mut serving = 0;
     while rt::timeout(INTERVAL, signal.as_mut()).await.is_err() {
@@ -151,7 +151,7 @@ async fn supervise(processes: &mut [Process], output: Output) -> Result<(), Brok
             serving += 1;
             if serving == processes.len() {
                 // The brokers also serve if the banner cannot be written.
-                let _ = print(banner(processes, output).as_bytes());
+                let _ = print(banner(processes, data_dir, output).as_bytes());
             }
         }
     }
@@ -188,7 +188,7 @@ impl Process {
     }
 }
 
-fn banner(processes: &[Process], output: Output) -> String {
+fn banner(processes: &[Process], data_dir: &str, output: Output) -> String {
     let bootstrap = processes.iter().map(|process| process.ports.kafka.to_string()).collect::<Vec<_>>().join(",");
     if output.is_json() {
         let value = |Process { id, ports, child, .. }: &Process| {
@@ -214,6 +214,7 @@ fn banner(processes: &[Process], output: Output) -> String {
         Section::line(format!("Ailurus {} is running in dev mode, on loopback only", env!("CARGO_PKG_VERSION"))),
         Section::Table { headings, rows: processes.iter().map(row).collect() },
         Section::Facts(vec![
+            ("data", format!("{data_dir}/broker-N; this cluster does not have the topics of a single broker")),
             ("connect", format!("export AILURUS_BOOTSTRAP={bootstrap}")),
             ("break", format!("kill -9 {} (it returns after {} s)", processes[0].child.id(), RESTART_AFTER.as_secs())),
             ("stop", "Ctrl-C".to_owned()),

@@ -44,6 +44,10 @@ impl KeySet {
     /// # Errors
     /// The reason why the bytes are not a key set.
     pub fn parse(bytes: &[u8]) -> Result<KeySet, String> {
+        if bytes.contains(&0) {
+            return Err("the key set is UTF-16 or binary; save it as UTF-8".to_owned());
+        }
+        let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
         let set: Value = serde_json::from_slice(bytes).map_err(|error| format!("the key set is not JSON: {error}"))?;
         let keys = set["keys"].as_array().ok_or("the key set has no list `keys`")?;
         if keys.len() > KEYS_MAX {

@@ -228,6 +228,8 @@ fn only_the_signature_of_a_known_key_is_accepted() {
     // OpenSSL has made the key and the signature. The modulus begins with a zero byte.
     let (set, token) = (include_str!("../../testdata/jwks.json"), include_str!("../../testdata/rs256.jwt").trim());
     let keys = KeySet::parse(set.as_bytes()).unwrap();
+    assert_eq!(KeySet::parse(format!("\u{feff}{set}").as_bytes()).unwrap().count(), keys.count());
+    assert!(KeySet::parse(b"{\0}\0").is_err_and(|error| error.contains("UTF-16")));
     let user = |token: &str| rules().verify(token, &keys, 0).map(|(user, _)| user);
     assert_eq!(user(token), Ok("alice".into()));
 

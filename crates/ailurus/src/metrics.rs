@@ -690,6 +690,8 @@ pub(crate) mod tests {
         let health = Health {
             own,
             brokers,
+            modes: Default::default(),
+            emptied: Default::default(),
             relays: Default::default(),
             controller: None,
             voters: Vec::new(),

@@ -1,6 +1,7 @@
 //! Requests about replicas: their placement, their health, their balance, and the recovery of a
 //! lost majority. Only Ailurus brokers support the last three, and they do not advertise them.
 
+use ailurus_wire::ErrorCode;
 use ailurus_wire::alter_balance::AlterBalanceRequest;
 use ailurus_wire::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
@@ -66,13 +67,35 @@ impl Client {
         topic: Option<&str>,
         is_forced: bool,
     ) -> Result<DescribeBalanceResponse, ClientError> {
-        let request = DescribeBalanceRequest { topic: topic.map(Into::into), is_forced };
+        let request = DescribeBalanceRequest { topic: topic.map(Into::into), is_forced, ..Default::default() };
         let what = || topic.map_or_else(|| "the balance of the cluster".to_owned(), |topic| format!("topic {topic}"));
+        self.ask_planner(&what(), &request).await
+    }
+
+    /// Returns the moves that a decommission of `broker` would cause or could not make. Returns
+    /// `None` if the controller is too old to tell.
+    ///
+    /// # Errors
+    /// Also the refusal that the decommission would get.
+    pub async fn foresee_decommission(&self, broker: i32) -> Result<Option<DescribeBalanceResponse>, ClientError> {
+        let request = DescribeBalanceRequest { leaving_broker_id: broker, ..Default::default() };
+        let response = self.ask_planner("the balance of the cluster", &request).await?;
+        match &response.refusal {
+            Some(why) => Err(ClientError::refused("decommission", ErrorCode::InvalidRequest, Some(why))),
+            None => Ok(Some(response).filter(|response| response.leaving_broker_id == broker)),
+        }
+    }
+
+    async fn ask_planner(
+        &self,
+        what: &str,
+        request: &DescribeBalanceRequest,
+    ) -> Result<DescribeBalanceResponse, ClientError> {
         let attempt = async || {
-            let response = self.call_unadvertised(Target::Controller, 0, &request).await?;
-            check(what, response.error_code, None).map(|()| response)
+            let response = self.call_unadvertised(Target::Controller, 0, request).await?;
+            check(|| what.to_owned(), response.error_code, None).map(|()| response)
         };
-        self.retry(&what(), attempt).await
+        self.retry(what, attempt).await
     }
 
     /// Sends a command to the planner.

@@ -5,6 +5,7 @@
 //! which sends a command through shard 0 to the controller, on whichever broker it is, and returns
 //! when this shard's view contains the result.
 
+use std::borrow::Cow;
 use std::cell::{Cell, OnceCell, Ref, RefCell};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,6 +22,7 @@ use ailurus_security::acl::{Authorizer, Caller, Operation, ResourceType};
 use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Subscription, TopicConfig};
 use ailurus_storage::{DataDir, Storage};
 
+use crate::audit_topic;
 use crate::balancing::shard_state::Balancing;
 use crate::change::{CONTROLLER, Delta};
 use crate::command::{Command, ConfigChange, ConfigRefusal, MorePartitions, Reply, alter_configs};
@@ -34,13 +36,15 @@ use crate::peers::messages::{ITEMS_MAX, ReplicaPosition, Request, call};
 use crate::plan::{self, Defaults, NewTopic, TopicRefusal};
 use crate::reconciler::Reconciler;
 use crate::replica_ids::ReplicaIds;
-use crate::state::{ClusterState, Topic};
+use crate::state::{ClusterState, PartitionState, Topic};
 use crate::status::{BrokerStatus, PartitionStatus, Presence};
 use crate::transport::Transport;
 use crate::view::View;
 
 /// Time within which other brokers must tell the positions of their replicas.
 const POSITIONS_TIME_MAX: Duration = Duration::from_secs(2);
+/// Time after which a broker that has just started again is known to be reachable.
+const RECONNECT_TIME: Duration = Duration::from_secs(2);
 /// Time limit of [`Cluster::catch_up`]. It is short, because clients wait meanwhile.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(500);
 
@@ -262,15 +266,16 @@ impl Cluster {
         self.sharded().on_async(ShardId(0), Lane::Cluster, ask_all).await
     }
 
-    /// Returns the other brokers, except the unreachable ones. Must be called on shard 0.
+    /// Returns whether `broker` has answered this broker's latest request for its status.
+    pub fn reaches(&self, broker: NodeId) -> bool {
+        self.broker_status(broker).is_some_and(|status| status.presence != Presence::Unreachable)
+    }
+
+    /// Returns the other brokers that this one reaches. Must be called on shard 0.
     pub(crate) fn reachable_peers(&self) -> BTreeMap<NodeId, Rc<Peer>> {
-        let (gateway, unreachable, state) =
-            (self.gateway().expect("this is shard 0"), self.view.unreachable(), self.state());
+        let (gateway, state) = (self.gateway().expect("this is shard 0"), self.state());
         let others = state.known_brokers().map(|known| known.broker).filter(|broker| *broker != self.node());
-        others
-            .filter(|broker| !unreachable.contains(broker))
-            .map(|broker| (broker, gateway.addresses.peer(broker)))
-            .collect()
+        others.filter(|broker| self.reaches(*broker)).map(|broker| (broker, gateway.addresses.peer(broker))).collect()
     }
 
     /// Returns the positions of this broker's open replicas of `partitions`.
@@ -399,15 +404,21 @@ impl Cluster {
         internal_topic(crate::TRANSACTIONS_TOPIC, partitions, factor, settings.transaction_state_log_segment_bytes)
     }
 
-    /// Validates the creation of `topics`, each on its own, without creating them.
+    /// Validates the creation of `topics` without creating them. Each one is validated as if those
+    /// before it had been created, because they may use up a limit or a name.
     pub fn check_create(&self, topics: &[NewTopic]) -> Vec<Result<TopicId, TopicRefusal>> {
-        let (state, layers) = (self.state(), self.layers());
-        let defaults = Defaults::new(&layers);
-        let check = |topic| {
-            let mut ids = ReplicaIds::unused();
-            plan::create_topic(&state, topic, TopicId::NONE, &mut ids, &defaults).map(|_| TopicId::NONE)
+        let (applied, layers, unreachable) = (self.state(), self.layers(), self.view.unreachable());
+        let (mut state, defaults) = (Cow::Borrowed(&*applied), Defaults::new(&layers).avoiding(&unreachable));
+        let mut ids = ReplicaIds::after(applied.last_replica());
+        let check = |(place, topic): (usize, &NewTopic)| {
+            let topic = audit_topic::as_defined(topic.clone(), defaults.broker());
+            let changes = plan::create_topic(&state, &topic, TopicId(rt::random_u128()), &mut ids, &defaults)?;
+            if place + 1 < topics.len() {
+                state.to_mut().stage(&changes);
+            }
+            Ok(TopicId::NONE)
         };
-        topics.iter().map(check).collect()
+        topics.iter().enumerate().map(check).collect()
     }
 
     /// Validates an alteration of settings without applying it.
@@ -430,8 +441,15 @@ impl Cluster {
     }
 
     /// Waits until every partition of the topic has a leader. Returns false if the topic does not
-    /// exist, or if not all partitions have a leader after `limit`.
+    /// exist, or if not all partitions have a leader after `limit`. The wait is short if most
+    /// replicas of a partition are on unreachable brokers.
     pub async fn until_led(&self, name: &str, limit: Duration) -> bool {
+        let unreachable = self.view.unreachable();
+        let is_stranded = |placed: &PartitionState| {
+            2 * placed.brokers().filter(|broker| unreachable.contains(broker)).count() >= placed.replicas.len()
+        };
+        let has_stranded = self.state().topic(name).is_some_and(|topic| topic.partitions.iter().any(is_stranded));
+        let limit = if has_stranded { limit.min(RECONNECT_TIME) } else { limit };
         let led = || {
             let state = self.state();
             let Some(topic) = state.topic(name) else { return Some(false) };

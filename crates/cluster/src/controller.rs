@@ -41,6 +41,7 @@ use ailurus_storage::Log;
 
 use crate::change::{DecodeError, Delta};
 use crate::command::{Command, Reply, decide};
+use crate::emptied::Emptied;
 use crate::state::ClusterState;
 
 /// Bytes of the log that one read requests.
@@ -115,6 +116,7 @@ struct History {
     delta_bytes: u64,
     /// Whether records were deleted before they were added. Only a snapshot can follow then.
     has_gap: bool,
+    emptied: Emptied,
 }
 
 /// The whole log of a leader, including entries that are not committed.
@@ -138,6 +140,7 @@ impl History {
     /// Adds a record.
     fn push(&mut self, record: &Record) {
         if self.is_changed_by(&record.delta) {
+            self.emptied.note(&self.state, &record.delta, record.time_ms);
             self.state.apply(&record.delta);
         }
         let is_snapshot = record.delta.snapshot().is_some();
@@ -192,6 +195,11 @@ impl Controller {
     /// Borrows the state to which the published deltas lead.
     pub(crate) fn state(&self) -> Ref<'_, ClusterState> {
         Ref::map(self.applied.borrow(), |applied| &applied.state)
+    }
+
+    /// Borrows the partitions that the published deltas have emptied.
+    pub(crate) fn emptied(&self) -> Ref<'_, Emptied> {
+        Ref::map(self.applied.borrow(), |applied| &applied.emptied)
     }
 
     /// Waits until the published deltas have led to `revision`.
@@ -416,6 +424,8 @@ fn new_topic_id() -> TopicId {
 /// A record of the log.
 struct Record {
     offset: Offset,
+    /// The time of the decision, in milliseconds since 1970.
+    time_ms: i64,
     bytes: u64,
     delta: Arc<Delta>,
 }
@@ -429,7 +439,7 @@ async fn read(log: &Rc<Log>, from: Offset, below: Offset) -> Result<Vec<Record>,
             let record = record?;
             let value = record.value.unwrap_or_default();
             let delta = Arc::new(Delta::decode(&value)?);
-            found.push(Record { offset: record.offset, bytes: value.len() as u64, delta });
+            found.push(Record { offset: record.offset, time_ms: record.timestamp, bytes: value.len() as u64, delta });
         }
     }
     Ok(found)

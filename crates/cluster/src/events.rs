@@ -11,6 +11,7 @@ use ailurus_settings::{BrokerSettings, ConfigEntry, NoEffect, TopicOverrides, de
 
 use crate::brokers::KnownBroker;
 use crate::change::{Change, Delta};
+use crate::emptied;
 use crate::moves::{BrokerMode, PlanChange};
 use crate::named::NamedKind;
 use crate::state::{ClusterState, is_internal};
@@ -30,7 +31,7 @@ pub(crate) enum Event {
     BrokerRemoved { broker: NodeId },
     BrokerMode { broker: NodeId, mode: Option<BrokerMode> },
     Moves { reason: String, partitions: usize },
-    PartitionsRefounded { partitions: usize, emptied: usize },
+    PartitionsRefounded { partitions: usize, emptied: Vec<String> },
 }
 
 impl Event {
@@ -47,15 +48,16 @@ impl Event {
             Event::DirectoryReplaced { broker } => {
                 tracing::warn!(%broker, "broker has lost its data directory; its replicas are replaced by new ones");
             }
-            Event::PartitionsRefounded { partitions, emptied: 0 } => {
+            Event::PartitionsRefounded { partitions, emptied } if emptied.is_empty() => {
                 tracing::warn!(partitions, "partitions have lost their majority and continue with one replica");
             }
             Event::PartitionsRefounded { partitions, emptied } => {
                 tracing::error!(
                     partitions,
-                    emptied,
+                    emptied = emptied.len(),
                     "partitions have lost their majority; those without any replica begin empty"
                 );
+                emptied::log(emptied);
             }
             Event::TopicCreated { topic, partitions, settings } if settings.is_empty() => {
                 tracing::info!(%topic, partitions, "topic created");
@@ -153,13 +155,8 @@ fn of_brokers(state: &ClusterState, delta: &Delta) -> Vec<Event> {
         None => Some(Event::BrokerJoined { broker: known.broker }),
         Some(replica) => (replica != known.replica).then_some(Event::DirectoryReplaced { broker: known.broker }),
     };
-    let (mut partitions, mut emptied) = (0, 0);
-    for change in &delta.changes {
-        if let Change::PartitionRefounded { founder, .. } = change {
-            partitions += 1;
-            emptied += usize::from(founder.id > state.last_replica().0);
-        }
-    }
+    let partitions = delta.changes.iter().filter(|change| matches!(change, Change::PartitionRefounded { .. })).count();
+    let emptied = emptied::names(state, emptied::emptied_by(state, delta));
     let refounded = (partitions > 0).then_some(Event::PartitionsRefounded { partitions, emptied });
     delta.known_brokers().filter_map(event).chain(refounded).collect()
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use ailurus_model::{NodeId, TopicIdPartition};
 
+use crate::moves::BrokerMode;
 use crate::peers::messages::ReplicaPosition;
 use crate::status::Presence;
 
@@ -21,6 +22,8 @@ pub struct Health {
     pub own: NodeId,
     /// What each broker is doing, and for how long.
     pub brokers: BTreeMap<NodeId, (Presence, Duration)>,
+    /// The brokers that an operator has taken out of normal service.
+    pub modes: BTreeMap<NodeId, BrokerMode>,
     /// The brokers to which this one cannot connect, each with a broker that reaches both.
     pub relays: BTreeMap<NodeId, NodeId>,
     /// The controller, if there is one.
@@ -29,6 +32,8 @@ pub struct Health {
     pub voters: Vec<NodeId>,
     /// All partitions.
     pub partitions: Vec<PartitionHealth>,
+    /// The partitions that have recently lost all their replicas, each with the time since then.
+    pub emptied: BTreeMap<TopicIdPartition, Duration>,
 }
 
 /// One partition as a broker sees it.
@@ -110,13 +115,50 @@ fn majority(voters: usize) -> usize {
 }
 
 impl Health {
-    /// Returns the findings about brokers, the controller and partitions, in this order.
+    /// Returns the findings about brokers, the controller and partitions, in this order. See also
+    /// [`Health::obstacles`].
     pub fn findings(&self) -> Vec<Finding> {
         let of_brokers = self.brokers.iter().filter_map(|(broker, (presence, age))| {
             Some(self.diagnose_broker(*broker, *presence)?.finding(Some(*age)))
         });
         let of_controller = self.diagnose_controller().map(|diagnosis| diagnosis.finding(None));
-        of_brokers.chain(of_controller).chain(self.group(PartitionHealth::diagnose)).collect()
+        let of_modes = self.modes.iter().map(|(broker, mode)| diagnose_mode(*broker, *mode).finding(None));
+        let of_partitions = self.group(PartitionHealth::diagnose);
+        let of_single = self.group(|partition| self.diagnose_single(partition));
+        of_brokers
+            .chain(of_modes)
+            .chain(of_controller)
+            .chain(self.losses())
+            .chain(of_partitions)
+            .chain(of_single)
+            .collect()
+    }
+
+    /// Returns the findings about decommissions that cannot end. `blocked` has the partitions that
+    /// are unable to move, each with the broker that it must leave and the planner's reason.
+    pub fn obstacles(&self, blocked: &BTreeMap<TopicIdPartition, (NodeId, String)>) -> Vec<Finding> {
+        self.group(|partition| {
+            let (broker, why) = blocked.get(&partition.id)?;
+            let next = "the decommission continues when the cause is gone; `ailurus cluster resume` stops it";
+            Some(Diagnosis::risk(&format!("the decommission of broker {broker} is blocked"), why, next))
+        })
+    }
+
+    fn losses(&self) -> Option<Finding> {
+        let diagnosis = Diagnosis::risk(
+            "a lost disk has emptied the log",
+            "no replica was left, so the earlier records are lost and the offsets have begun at 0 again",
+            "check the offsets of consumers with `ailurus group describe`; this note ends after seven days",
+        );
+        let age = |partition: &PartitionHealth| self.emptied.get(&partition.id).copied();
+        let finding = self.group(|partition| age(partition).map(|_| diagnosis.clone())).pop()?;
+        Some(Finding { age: self.partitions.iter().filter_map(age).max(), ..finding })
+    }
+
+    fn diagnose_single(&self, partition: &PartitionHealth) -> Option<Diagnosis> {
+        let next = "`ailurus topic alter TOPIC --set replication.factor=N` adds replicas; use three";
+        (partition.replicas.len() == 1 && self.brokers.len() > 1)
+            .then(|| Diagnosis::risk("one lost disk loses all records", "there is only one replica", next))
     }
 
     /// Returns what a restart of this broker would interrupt now. A finding is a problem if waiting
@@ -172,11 +214,14 @@ impl Health {
         }
         let answers = |voter: &&NodeId| !matches!(self.brokers.get(*voter), Some((Presence::Unreachable, _)));
         let (present, all) = (self.voters.iter().filter(answers).count(), self.voters.len());
-        let next = match present >= majority(all) {
-            true => "the voters elect a controller within seconds",
-            false => "start the missing brokers; if their data is lost for good, see `ailurus start --rescue`",
+        let reach = format!("broker {} reaches {present} of {all} voters", self.own);
+        let (why, next) = match present >= majority(all) {
+            true => (reach, "the voters elect a controller within seconds"),
+            false => (
+                format!("no majority: {reach}"),
+                "start the missing brokers; if their data is lost for good, see `ailurus start --rescue`",
+            ),
         };
-        let why = format!("broker {} reaches {present} of {all} voters", self.own);
         Some(Diagnosis::problem("there is no controller, so topics cannot change and brokers cannot start", why, next))
     }
 
@@ -194,6 +239,21 @@ impl Health {
             }
         }
         findings.into_values().rev().collect()
+    }
+}
+
+fn diagnose_mode(broker: NodeId, mode: BrokerMode) -> Diagnosis {
+    match mode {
+        BrokerMode::Drained => Diagnosis::risk(
+            &format!("broker {broker} is drained"),
+            "an operator has moved its leaderships away, and nothing is evened out meanwhile",
+            "`ailurus cluster resume` returns it to normal service",
+        ),
+        BrokerMode::Decommissioning => Diagnosis::risk(
+            &format!("broker {broker} is being decommissioned"),
+            "an operator has ordered it to give up its replicas and to leave",
+            "`ailurus cluster moves` shows the progress",
+        ),
     }
 }
 
@@ -324,7 +384,8 @@ mod tests {
         let replicas = voters.iter().copied().zip(conditions.iter().copied()).collect();
         let partitions = vec![PartitionHealth { id: AT, topic: "t".into(), replicas, in_sync_min, age: None }];
         let brokers = voters.iter().map(|broker| (*broker, (Presence::Serving, Duration::ZERO))).collect();
-        Health { own: NodeId(1), brokers, relays: BTreeMap::new(), controller: Some(NodeId(2)), voters, partitions }
+        let (modes, relays, emptied) = Default::default();
+        Health { own: NodeId(1), brokers, modes, relays, controller: Some(NodeId(2)), voters, partitions, emptied }
     }
 
     /// Returns the effects. Those of risks are in parentheses.
@@ -343,11 +404,18 @@ mod tests {
             (&[Leader, InSync, Offline], 3, "no writes with acks=all", "no writes"),
             (&[Behind, Offline, Offline], 1, "no leader", "no writes"),
             (&[Leader, InSync], 1, "(one failure stops writes)", "(no writes)"),
-            (&[Leader], 1, "", "(no writes)"),
+            (&[Leader], 1, "(one lost disk loses all records)", "(no writes)"),
         ] {
             let health = health(conditions, in_sync_min);
             assert_eq!([health.findings(), health.against_restart()].map(effects), [now, without], "{conditions:?}");
         }
+    }
+
+    #[test]
+    fn one_replica_is_no_finding_on_a_single_broker() {
+        let mut health = health(&[Leader], 1);
+        health.brokers.retain(|broker, _| *broker == health.own);
+        assert_eq!(health.findings(), []);
     }
 
     #[test]

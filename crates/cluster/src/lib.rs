@@ -20,7 +20,7 @@
 //! 1. The state and its changes: [`state`], [`brokers`], [`moves`], [`named`], [`change`].
 //! 2. Pure decisions: [`plan`] with `spread`, `admission`, [`command`], `replica_ids`, `voters`,
 //!    [`placement`], [`health`], [`orders`], [`planner`] with [`load`].
-//! 3. The log: [`controller`], `events` (log lines about changes).
+//! 3. The log: [`controller`], `events` (log lines about changes), `emptied` (lost partitions).
 //! 4. One shard: `view` (its read copy of the metadata, with [`status`] and `configs`),
 //!    `reconciler` (brings the shard to the desired state), [`cluster`] (its part of the service),
 //!    `leading` (the duties of its leaders).
@@ -37,6 +37,7 @@ pub mod command;
 mod configs;
 pub mod controller;
 pub mod damage;
+mod emptied;
 mod events;
 pub mod health;
 mod housekeeping;

@@ -136,7 +136,8 @@ fn begin(
     Ok(vec![plan::place_replicas(partition, placed, &all, ids), Change::Plan(begun)])
 }
 
-fn set_mode(state: &ClusterState, broker: NodeId, mode: Option<BrokerMode>) -> Result<Vec<Change>, String> {
+/// Returns the changes that take a broker out of normal service, or back into it.
+pub(crate) fn set_mode(state: &ClusterState, broker: NodeId, mode: Option<BrokerMode>) -> Result<Vec<Change>, String> {
     state.broker(broker).ok_or_else(|| format!("there is no broker {broker}"))?;
     match mode {
         _ if state.plan().modes.get(&broker) == mode.as_ref() => Ok(Vec::new()),

@@ -34,6 +34,12 @@ impl ReplicaIds {
         ReplicaIds::at(Index(1))
     }
 
+    /// Like [`ReplicaIds::unused`], for changes that are applied to a copy of a state whose highest
+    /// id is `last`.
+    pub(crate) fn after(last: ReplicaId) -> Self {
+        ReplicaIds { next: last.0 + 1, end: last.0 + 1 + PER_RECORD }
+    }
+
     /// Returns the next id.
     pub fn take(&mut self) -> ReplicaId {
         assert!(self.next < self.end, "a record has at most {PER_RECORD} new replicas");

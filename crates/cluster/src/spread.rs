@@ -7,7 +7,7 @@
 use ailurus_model::{NodeId, PartitionId, TopicId, TopicIdPartition};
 
 use crate::moves::BrokerMode;
-use crate::planner::{self, BrokerFacts, Facts, Fitness, PartitionFacts, Policy, TopicFacts};
+use crate::planner::{self, Absence, BrokerFacts, Facts, Fitness, PartitionFacts, Policy, TopicFacts};
 use crate::state::{ClusterState, Topic};
 
 /// The brokers among which replicas are spread.
@@ -64,7 +64,7 @@ pub(crate) fn even_out(state: &ClusterState, topic: Option<&Topic>, new: &mut [V
         rack: state.broker(id).and_then(|broker| broker.rack.clone()),
         fitness: match state.plan().modes.get(&id) {
             Some(BrokerMode::Decommissioning) => Fitness::Leaving,
-            Some(BrokerMode::Drained) => Fitness::Away,
+            Some(BrokerMode::Drained) => Fitness::Away(Absence::Drained),
             None => Fitness::Fit,
         },
         shards: if are_counted { shards[&id] } else { 1 },

@@ -1,9 +1,10 @@
 //! Collects the facts that [`crate::health`] judges from the view of one shard.
 
+use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_model::{NodeId, TopicIdPartition};
-use ailurus_rt as rt;
+use ailurus_model::{NodeId, ShardId, TopicIdPartition};
+use ailurus_rt::{self as rt, Lane};
 
 use crate::cluster::Cluster;
 use crate::controller::Unavailable;
@@ -28,14 +29,18 @@ pub async fn health(cluster: &Cluster) -> Result<Health, Unavailable> {
         partitions.extend(partition(cluster, id));
         rt::yield_if_needed().await;
     }
+    let recent = |first: &Rc<Cluster>| Some(first.controller()?.emptied().recent(rt::unix_ms()));
+    let emptied = cluster.sharded().on(ShardId(0), Lane::Cluster, recent).await.ok_or(Unavailable)?;
     let brokers = cluster.state().nodes().map(|broker| (broker, presence(cluster, broker))).collect();
     Ok(Health {
         own: cluster.node(),
         brokers,
+        modes: cluster.state().plan().modes.clone(),
         relays: cluster.view().relays(),
         controller: quorum.leader,
         voters: quorum.voters,
         partitions,
+        emptied,
     })
 }
 

@@ -87,10 +87,11 @@ impl<'a> Brokers<'a> {
         lacking.flat_map(node_ids).collect()
     }
 
-    /// Returns whether clients can use `broker`, as far as this broker knows.
+    /// Returns whether clients can use `broker`, as far as this broker knows. A broker that has not
+    /// answered since this one has started may never do so.
     pub(crate) fn is_alive(self, broker: NodeId) -> bool {
         let presence = || self.cluster.broker_status(broker).map(|status| status.presence);
-        broker == self.cluster.node() || !matches!(presence(), Some(Presence::Starting | Presence::Unreachable))
+        broker == self.cluster.node() || !matches!(presence(), None | Some(Presence::Starting | Presence::Unreachable))
     }
 
     /// Returns the node to which clients should send commands. Every broker forwards them, so this

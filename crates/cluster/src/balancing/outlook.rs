@@ -13,8 +13,11 @@ use super::shard_state::THROTTLE_MIN;
 use crate::cluster::Cluster;
 use crate::load::LoadReport;
 use crate::moves::{BrokerMode, Move};
+use crate::orders;
 use crate::planner::pace::{self, Pace};
-use crate::planner::{self, BrokerFacts, Facts, Fitness, PartitionFacts, Policy, Proposal, TopicFacts, UnderWay};
+use crate::planner::{
+    self, Absence, BrokerFacts, Facts, Fitness, PartitionFacts, Policy, Proposal, TopicFacts, UnderWay,
+};
 use crate::state::Topic;
 use crate::status::Presence;
 
@@ -42,6 +45,25 @@ pub struct Outlook {
 pub async fn present(cluster: &Cluster, is_forced: bool) -> Outlook {
     let look = async move |first: Rc<Cluster>| take(&first, Duration::ZERO, is_forced).await;
     cluster.sharded().on_async(ShardId(0), Lane::Cluster, look).await
+}
+
+/// Returns the outlook as it would be if `leaving` were being decommissioned. It has only the
+/// necessary moves.
+///
+/// # Errors
+/// The reason for which the controller would refuse the decommission.
+pub async fn without(cluster: &Cluster, leaving: NodeId) -> Result<Outlook, String> {
+    orders::set_mode(&cluster.state(), leaving, Some(BrokerMode::Decommissioning))?;
+    let mut outlook = present(cluster, false).await;
+    for broker in &mut outlook.facts.brokers {
+        match broker.fitness {
+            _ if broker.id == leaving => broker.fitness = Fitness::Leaving,
+            // The probation ends long before a decommission counts as blocked.
+            Fitness::Away(Absence::JustStarted) => broker.fitness = Fitness::Fit,
+            _ => {}
+        }
+    }
+    Ok(rt::run_blocking(move || Outlook { proposal: planner::forecast(&outlook.facts), ..outlook }).await)
 }
 
 /// Returns the present load without planning.
@@ -103,10 +125,16 @@ fn broker(cluster: &Cluster, id: NodeId, load: Option<&LoadReport>) -> BrokerFac
     let fitness = match state.plan().modes.get(&id) {
         Some(BrokerMode::Decommissioning) => Fitness::Leaving,
         // Maintenance may take longer than a failure is tolerated.
-        Some(BrokerMode::Drained) => Fitness::Away,
+        Some(BrokerMode::Drained) => Fitness::Away(Absence::Drained),
         None if view.has_been(id, Presence::Unreachable, dead_after) => Fitness::Dead,
         None if load.is_some() && (is_full || view.has_been(id, Presence::Serving, PROBATION)) => Fitness::Fit,
-        None => Fitness::Away,
+        None => Fitness::Away(match cluster.broker_status(id).map(|status| status.presence) {
+            None | Some(Presence::Unreachable) => Absence::Unreachable,
+            Some(Presence::Starting) => Absence::Starting,
+            Some(Presence::Stopping) => Absence::Stopping,
+            Some(Presence::Serving | Presence::DiskFull) if load.is_none() => Absence::Silent,
+            Some(Presence::Serving | Presence::DiskFull) => Absence::JustStarted,
+        }),
     };
     let disk_bytes = load.and_then(|load| load.disk_bytes);
     BrokerFacts {

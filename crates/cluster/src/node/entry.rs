@@ -101,7 +101,7 @@ impl Entry<'_> {
     async fn open_stores(&self) -> Result<Stores, StartError> {
         let config = &self.options.storage;
         match Stores::open(config).await {
-            Err(error @ StorageError::Corrupt { .. }) => {
+            Err(error @ StorageError::Corrupt { .. }) if self.rescue() == Rescue::No => {
                 let Ok(Some(stored)) = PartialIdentity::load(&config.dir, self.wanted()).await else {
                     return Err(error.into());
                 };

@@ -40,7 +40,7 @@ use crate::state::ClusterState;
 use crate::status::Presence;
 use crate::transport::Transport;
 use crate::view::View;
-use crate::{admission, housekeeping, leading};
+use crate::{admission, emptied, housekeeping, leading};
 use entry::{Entered, Entry};
 
 /// Limit for the time that a start waits for partitions. A partition that cannot be opened is
@@ -84,6 +84,8 @@ async fn run(options: ClusterOptions, transport: Transport, entered: Entered) ->
     if state.broker(identity.node).is_none() {
         exit_as_decommissioned(identity.node);
     }
+    // The deltas so far were applied without events, also those that have admitted this broker.
+    emptied::log(&emptied::names(&state, controller.emptied().recent(rt::unix_ms()).into_keys()));
     let removal = async { stores.data_dir.remove_logs(stores.leftovers(&state, &identity).await?).await };
     if let Err(error) = removal.await {
         tracing::error!(%error, "files of removed replicas could not be deleted");

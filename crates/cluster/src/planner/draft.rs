@@ -24,6 +24,7 @@ pub(super) struct Draft<'a> {
     used_bytes: Vec<i64>,
     replicas: Vec<u64>,
     moves: usize,
+    moves_max: usize,
 }
 
 struct Row {
@@ -48,9 +49,15 @@ impl<'a> Draft<'a> {
             used_bytes: facts.brokers.iter().map(|broker| broker.used_bytes as i64).collect(),
             replicas: facts.brokers.iter().map(|broker| broker.other_replicas).collect(),
             moves: 0,
+            moves_max: MOVES_MAX,
         };
         facts.partitions.iter().for_each(|partition| draft.add(partition));
         draft
+    }
+
+    /// Lifts the limit of concurrent moves.
+    pub(super) fn without_queue(self) -> Self {
+        Draft { moves_max: usize::MAX, ..self }
     }
 
     fn add(&mut self, partition: &PartitionFacts) {
@@ -120,13 +127,13 @@ impl<'a> Draft<'a> {
 
     /// Returns whether the limit of concurrent moves is reached.
     pub(super) fn is_exhausted(&self) -> bool {
-        self.moves >= MOVES_MAX
+        self.moves >= self.moves_max
     }
 
     /// Returns whether half the limit of concurrent moves is reached. The other half is reserved
     /// for repairs.
     pub(super) fn is_busy(&self) -> bool {
-        self.moves >= MOVES_MAX / 2
+        self.moves >= self.moves_max / 2
     }
 
     /// Returns the number of replicas of a partition in the rack of `broker`, without the replica
@@ -172,8 +179,11 @@ impl<'a> Draft<'a> {
     /// Returns the reason why moves for evenness are paused, if they are. They wait for a broker
     /// that is away, because its return would undo them.
     pub(super) fn pause(&self) -> Option<Restraint> {
-        let away = self.facts.brokers.iter().find(|broker| broker.fitness == Fitness::Away);
-        self.facts.policy.is_off.then_some(Restraint::Off).or(away.map(|broker| Restraint::Waiting(broker.id)))
+        let away = self.facts.brokers.iter().find_map(|broker| match broker.fitness {
+            Fitness::Away(absence) => Some(Restraint::Waiting(broker.id, absence)),
+            _ => None,
+        });
+        self.facts.policy.is_off.then_some(Restraint::Off).or(away)
     }
 
     /// Returns the goals of evenness for which a partition may move.

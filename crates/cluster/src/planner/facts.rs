@@ -64,12 +64,24 @@ pub enum Fitness {
     /// The broker takes replicas.
     #[default]
     Fit,
-    /// The broker is drained, restarts, or has failed recently. It keeps its replicas.
-    Away,
+    /// The broker takes no replicas for the time being, and keeps its own.
+    Away(Absence),
     /// The broker has been unreachable for `balance.dead.broker.ms`.
     Dead,
     /// The broker is being decommissioned.
     Leaving,
+}
+
+/// The reason why a broker is [`Fitness::Away`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[expect(missing_docs, reason = "`Display` describes each variant")]
+pub enum Absence {
+    Drained,
+    Starting,
+    JustStarted,
+    Stopping,
+    Silent,
+    Unreachable,
 }
 
 /// One topic.
@@ -166,7 +178,7 @@ pub enum Restraint {
     Queued,
     Pinned,
     Off,
-    Waiting(NodeId),
+    Waiting(NodeId, Absence),
     OutOfSync,
     Resting(Duration),
     Even,
@@ -208,6 +220,19 @@ impl Restraint {
     }
 }
 
+impl fmt::Display for Absence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Absence::Drained => "is drained",
+            Absence::Starting => "is starting",
+            Absence::JustStarted => "has only just started",
+            Absence::Stopping => "is stopping",
+            Absence::Silent => "has not reported its load",
+            Absence::Unreachable => "is unreachable",
+        })
+    }
+}
+
 impl fmt::Display for Restraint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -227,7 +252,7 @@ impl fmt::Display for Restraint {
                 write!(f, "an operator has placed the partition; `ailurus partition release` ends this")
             }
             Restraint::Off => write!(f, "balance.enable is false"),
-            Restraint::Waiting(broker) => write!(f, "broker {broker} is drained, restarting or unreachable"),
+            Restraint::Waiting(broker, absence) => write!(f, "broker {broker} {absence}"),
             Restraint::OutOfSync => write!(f, "a replica is not in sync"),
             Restraint::Resting(left) => {
                 write!(f, "the partition rests for another {} s after its last move", left.as_secs())

@@ -17,7 +17,8 @@ mod safety;
 pub mod shards;
 
 pub use facts::{
-    BrokerFacts, FULL_LOAD, Facts, Fitness, PartitionFacts, Policy, Proposal, Restraint, Step, TopicFacts, UnderWay,
+    Absence, BrokerFacts, FULL_LOAD, Facts, Fitness, PartitionFacts, Policy, Proposal, Restraint, Step, TopicFacts,
+    UnderWay,
 };
 
 /// Returns the moves that should begin now.
@@ -27,5 +28,12 @@ pub fn propose(facts: &Facts) -> Proposal {
     if draft.pause().is_none() {
         evenness::even_out(&mut draft);
     }
+    draft.finish()
+}
+
+/// Returns the necessary moves, including those that would have to wait for others to end.
+pub fn forecast(facts: &Facts) -> Proposal {
+    let mut draft = draft::Draft::new(facts).without_queue();
+    safety::repair(&mut draft);
     draft.finish()
 }

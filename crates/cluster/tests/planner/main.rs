@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! new                        begins with an empty cluster
-//! broker 1 shards=4 rack=a disk=50 replicas-max=9 fit|away|dead|leaving
+//! broker 1 shards=4 rack=a disk=50 replicas-max=9 fit|away|drained|dead|leaving
 //! topic t 1,2 2,1            the brokers of each partition
 //! set t factor=3 default=3 racks=a internal
 //! set t/0 load=30/10 size=5 in-sync=1 pinned from=1,3 leaves=1 stuck
@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use ailurus_cluster::moves::Reason;
 use ailurus_cluster::planner::{
-    self, BrokerFacts, FULL_LOAD, Facts, Fitness, PartitionFacts, Policy, Step, UnderWay, pace, shards,
+    self, Absence, BrokerFacts, FULL_LOAD, Facts, Fitness, PartitionFacts, Policy, Step, UnderWay, pace, shards,
 };
 use ailurus_model::{NodeId, PartitionId, TopicId, TopicIdPartition};
 
@@ -109,7 +109,8 @@ impl Stage {
                 ("disk", percent) => broker.used_bytes = number(percent) * PERCENT,
                 ("replicas-max", count) => broker.replicas_max = Some(number(count)),
                 ("fit", _) => broker.fitness = Fitness::Fit,
-                ("away", _) => broker.fitness = Fitness::Away,
+                ("away", _) => broker.fitness = Fitness::Away(Absence::Unreachable),
+                ("drained", _) => broker.fitness = Fitness::Away(Absence::Drained),
                 ("dead", _) => broker.fitness = Fitness::Dead,
                 ("leaving", _) => broker.fitness = Fitness::Leaving,
                 _ => panic!("unknown option {option:?}"),

@@ -1,5 +1,7 @@
 //! Handles DescribeBalance and AlterBalance, two requests that only Ailurus has.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use ailurus_base::HashMap;
 use ailurus_cluster::Cluster;
 use ailurus_cluster::balancing::balancer;
@@ -9,7 +11,7 @@ use ailurus_cluster::moves::BrokerMode;
 use ailurus_cluster::orders::Order;
 use ailurus_cluster::plan::TopicRefusal;
 use ailurus_cluster::planner::{BrokerFacts, PartitionFacts, Restraint, Step};
-use ailurus_model::{NodeId, TopicIdPartition};
+use ailurus_model::{NodeId, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_security::acl;
 use ailurus_settings::{Alteration, Operation};
@@ -35,17 +37,48 @@ pub(crate) async fn describe_balance(request: &mut Request, body: DescribeBalanc
     if request.close_if_cut_off() {
         return refused(ErrorCode::BrokerNotAvailable);
     }
-    let outlook = outlook::present(cluster, body.is_forced).await;
+    let leaving_broker_id = body.leaving_broker_id;
+    let outlook = match leaving_broker_id {
+        ..0 => Ok(outlook::present(cluster, body.is_forced).await),
+        broker => outlook::without(cluster, NodeId(broker)).await,
+    };
+    match outlook {
+        Ok(outlook) => DescribeBalanceResponse { leaving_broker_id, ..describe(cluster, &outlook, topic).await },
+        Err(why) => DescribeBalanceResponse { leaving_broker_id, refusal: Some(why.into()), ..Default::default() },
+    }
+}
+
+/// Returns the partitions that are unable to leave a broker that is being decommissioned, each with
+/// this broker and the reason.
+pub(crate) async fn blocked_decommissions(cluster: &Cluster) -> BTreeMap<TopicIdPartition, (NodeId, String)> {
+    let (outlook, mut blocked) = (outlook::present(cluster, false).await, BTreeMap::new());
+    let proposed: BTreeSet<_> = outlook.proposal.steps.iter().map(|step| step.partition).collect();
+    for (facts, restraint) in outlook.facts.partitions.iter().zip(&outlook.proposal.restraints) {
+        let before = facts.under_way.iter().flat_map(|under_way| &under_way.origin);
+        let leaving = facts.target.iter().chain(before).find(|broker| cluster.state().plan().is_leaving(**broker));
+        if let Some(leaving) = leaving.filter(|_| !proposed.contains(&facts.id)) {
+            let PartitionBalance { state, reason, .. } = partition(cluster, &outlook, facts, None, *restraint);
+            if matches!(&*state, "blocked" | "waiting") {
+                blocked.insert(facts.id, (*leaving, reason.to_string()));
+            }
+        }
+        rt::yield_if_needed().await;
+    }
+    blocked
+}
+
+/// Describes the brokers, and the partitions of `topic` or else those that move or should move.
+async fn describe(cluster: &Cluster, outlook: &Outlook, topic: Option<TopicId>) -> DescribeBalanceResponse {
     let steps: HashMap<_, _> = outlook.proposal.steps.iter().map(|step| (step.partition, step)).collect();
-    let mut brokers: Vec<_> = outlook.facts.brokers.iter().map(|facts| broker(cluster, &outlook, facts)).collect();
+    let mut brokers: Vec<_> = outlook.facts.brokers.iter().map(|facts| broker(cluster, outlook, facts)).collect();
     let mut partitions = Vec::new();
     for (facts, restraint) in outlook.facts.partitions.iter().zip(&outlook.proposal.restraints) {
         count(cluster, facts, &mut brokers);
         let step = steps.get(&facts.id).copied();
         let should_move = step.is_some() || facts.under_way.is_some() || restraint.and_then(Restraint::unmet).is_some();
         if topic.map_or(should_move, |topic| topic == facts.id.topic) {
-            let replicas = topic.map(|_| replicas(cluster, &outlook, facts.id)).unwrap_or_default();
-            partitions.push(PartitionBalance { replicas, ..partition(cluster, &outlook, facts, step, *restraint) });
+            let replicas = topic.map(|_| replicas(cluster, outlook, facts.id)).unwrap_or_default();
+            partitions.push(PartitionBalance { replicas, ..partition(cluster, outlook, facts, step, *restraint) });
         }
         rt::yield_if_needed().await;
     }

@@ -41,7 +41,7 @@ pub(crate) async fn skip_damage(request: &mut Request, body: SkipDamageRequest) 
 }
 
 async fn look_or_skip(partition: Rc<Partition>, (at, only_look): (Option<Offset>, bool)) -> Result<Outcome, ErrorCode> {
-    if !only_look && partition.replica().voters_count() > 1 {
+    if partition.replica().voters_count() > 1 {
         let known = partition.damage(at).await.map_err(|_| ErrorCode::KafkaStorageError)?;
         if known.iter().any(|damage| partition.replica().may_repair(damage)) {
             return Ok(Err("the records are being copied from another broker; look again in a moment".to_owned()));

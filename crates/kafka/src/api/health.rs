@@ -5,6 +5,7 @@ use std::time::Duration;
 use ailurus_base::HashMap;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::health::{Finding, Health};
+use ailurus_cluster::moves::BrokerMode;
 use ailurus_cluster::status::Presence;
 use ailurus_cluster::{Cluster, survey};
 use ailurus_model::NodeId;
@@ -15,6 +16,7 @@ use ailurus_wire::describe_health::{
 };
 use ailurus_wire::recover_partition::{RecoverPartitionRequest, RecoverPartitionResponse};
 
+use crate::api::balance::blocked_decommissions;
 use crate::request::Request;
 use crate::{errors, partitions};
 
@@ -30,11 +32,16 @@ pub(crate) async fn describe_health(request: &mut Request, body: DescribeHealthR
         Some(topic) => replicas(cluster, &health, topic).await,
         None => Vec::new(),
     };
+    let mut findings = health.findings();
+    // Without a controller, nothing moves in any case.
+    if health.controller.is_some() && health.modes.values().any(|mode| *mode == BrokerMode::Decommissioning) {
+        findings.extend(health.obstacles(&blocked_decommissions(cluster).await));
+    }
     DescribeHealthResponse {
         broker_id: health.own.0,
         controller_id: health.controller.map_or(-1, |controller| controller.0),
         brokers: health.brokers.iter().map(|(id, status)| broker(cluster, &health, *id, *status)).collect(),
-        findings: health.findings().into_iter().map(finding).collect(),
+        findings: findings.into_iter().map(finding).collect(),
         replicas,
         ..Default::default()
     }
@@ -52,6 +59,7 @@ fn broker(cluster: &Cluster, health: &Health, id: NodeId, (presence, age): (Pres
         is_voter: health.voters.contains(&id),
         leaders: health.partitions.iter().filter(|partition| partition.leader() == Some(id)).count() as i32,
         replicas: health.partitions.iter().filter_map(|partition| partition.condition_on(id)).count() as i32,
+        mode: health.modes.get(&id).map(|mode| mode.to_string().into()),
     }
 }
 

@@ -86,7 +86,8 @@ fn a_move_is_listed_and_can_be_cancelled() {
         assert_eq!((listed.replicas, listed.adding_replicas, listed.removing_replicas), (vec![2, 1], vec![2], vec![1]));
         let moving = explain("t").await;
         assert!(&*moving.state == "copying" && moving.bytes_left > 0 && moving.time_left_ms >= 0, "{moving:?}");
-        assert_eq!(client().describe_health(None).await.unwrap().unwrap().findings, []);
+        let findings = client().describe_health(None).await.unwrap().unwrap().findings;
+        assert!(matches!(&findings[..], [only] if &*only.why == "there is only one replica"), "{findings:?}");
 
         client().reassign("t", 0, None).await.unwrap();
         until_on(1, "t", &[1]).await;

@@ -22,12 +22,20 @@ impl Request for DescribeBalanceRequest {
 
 /// Only Ailurus has this request. It describes the load, the moves, and the reasons of the
 /// planner.
-#[derive(Debug, Clone, PartialEq, Default)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct DescribeBalanceRequest {
     /// A topic whose partitions are described. Null means those that move or should move.
     pub topic: Option<Str>,
     /// Whether the planner ignores `balance.enable`.
     pub is_forced: bool,
+    /// A broker whose decommission the planner assumes, or -1. Nothing is changed.
+    pub leaving_broker_id: i32,
+}
+
+impl Default for DescribeBalanceRequest {
+    fn default() -> Self {
+        Self { topic: None, is_forced: false, leaving_broker_id: -1 }
+    }
 }
 
 impl DescribeBalanceRequest {
@@ -35,14 +43,26 @@ impl DescribeBalanceRequest {
         let mut m = Self::default();
         m.topic = r.opt_str()?;
         m.is_forced = r.bool()?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                0 => m.leaving_broker_id = r.i32()?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
     fn write_fields(&self, w: &mut Writer, _version: i16) {
         w.opt_str(&self.topic);
         w.bool(self.is_forced);
-        w.tags(0);
+        let tag0 = self.leaving_broker_id != -1;
+        w.tags(u32::from(tag0));
+        if tag0 {
+            w.tag(0, |w| {
+                w.i32(self.leaving_broker_id);
+            });
+        }
     }
 }
 
@@ -81,6 +101,10 @@ pub struct DescribeBalanceResponse {
     pub brokers: Vec<BrokerBalance>,
     /// The partitions.
     pub partitions: Vec<PartitionBalance>,
+    /// The broker whose decommission was assumed. -1 from brokers that cannot assume one.
+    pub leaving_broker_id: i32,
+    /// The reason why this decommission would be refused.
+    pub refusal: Option<Str>,
 }
 
 impl Default for DescribeBalanceResponse {
@@ -91,6 +115,8 @@ impl Default for DescribeBalanceResponse {
             pause: Some(Str::new()),
             brokers: Vec::new(),
             partitions: Vec::new(),
+            leaving_broker_id: -1,
+            refusal: None,
         }
     }
 }
@@ -103,7 +129,14 @@ impl DescribeBalanceResponse {
         m.pause = r.opt_str()?;
         m.brokers = r.array(26, |r| BrokerBalance::read_fields(r, version))?;
         m.partitions = r.array(39, |r| PartitionBalance::read_fields(r, version))?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                0 => m.leaving_broker_id = r.i32()?,
+                1 => m.refusal = r.opt_str()?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
@@ -113,7 +146,19 @@ impl DescribeBalanceResponse {
         w.opt_str(&self.pause);
         w.array(&self.brokers, |w, x| x.write_fields(w, version));
         w.array(&self.partitions, |w, x| x.write_fields(w, version));
-        w.tags(0);
+        let tag0 = self.leaving_broker_id != -1;
+        let tag1 = self.refusal.is_some();
+        w.tags(u32::from(tag0) + u32::from(tag1));
+        if tag0 {
+            w.tag(0, |w| {
+                w.i32(self.leaving_broker_id);
+            });
+        }
+        if tag1 {
+            w.tag(1, |w| {
+                w.opt_str(&self.refusal);
+            });
+        }
     }
 }
 

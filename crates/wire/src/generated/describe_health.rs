@@ -139,6 +139,8 @@ pub struct BrokerHealth {
     pub leaders: i32,
     /// The number of its replicas.
     pub replicas: i32,
+    /// `drained` or `decommissioning`.
+    pub mode: Option<Str>,
 }
 
 impl Default for BrokerHealth {
@@ -151,6 +153,7 @@ impl Default for BrokerHealth {
             is_voter: false,
             leaders: 0,
             replicas: 0,
+            mode: None,
         }
     }
 }
@@ -165,7 +168,13 @@ impl BrokerHealth {
         m.is_voter = r.bool()?;
         m.leaders = r.i32()?;
         m.replicas = r.i32()?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                0 => m.mode = r.opt_str()?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
@@ -177,7 +186,13 @@ impl BrokerHealth {
         w.bool(self.is_voter);
         w.i32(self.leaders);
         w.i32(self.replicas);
-        w.tags(0);
+        let tag0 = self.mode.is_some();
+        w.tags(u32::from(tag0));
+        if tag0 {
+            w.tag(0, |w| {
+                w.opt_str(&self.mode);
+            });
+        }
     }
 }
 

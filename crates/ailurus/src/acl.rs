@@ -298,7 +298,9 @@ impl Remove {
         }
         // Denials come last, so that they outlast the permissions that they limit.
         acls.sort_by_key(|acl| !acl.allows);
-        if !self.consent.dry_run {
+        if self.consent.dry_run {
+            crate::dry_run::change_of_cluster(session).await?;
+        } else {
             self.consent.ask("remove the ACLs", &[table(&acls)]).await?;
             session.client.delete_acls(&acls).await?;
         }

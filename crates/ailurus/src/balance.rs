@@ -1,16 +1,23 @@
 //! `ailurus cluster balance`, `ailurus cluster moves` and `ailurus explain`: show what moves, what
 //! does not, and why.
 
+use std::collections::BTreeMap;
+
+use ailurus_cluster::state::is_internal;
 use ailurus_wire::alter_balance::AlterBalanceRequest;
 use ailurus_wire::describe_balance::{BrokerBalance, DescribeBalanceResponse, PartitionBalance, ReplicaBalance};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use crate::dry_run;
 use crate::fault::Fault;
 use crate::report::Section;
 use crate::resolve::{parse_topic_partitions, partitions_of};
 use crate::session::Session;
-use crate::units::{show_age, show_bytes, show_ids};
+use crate::units::{counted, show_age, show_bytes, show_ids};
+
+/// Maximum number of topics that a summary names.
+const TOPICS_NAMED_MAX: usize = 20;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus cluster balance --dry-run\n\n\
@@ -35,9 +42,16 @@ pub(crate) enum Explain {
 
 impl Balance {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+        session.client.require_majority().await?;
         let balance = session.client.describe_balance(None, true).await?;
         let (json, mut sections) = report(&balance);
-        if !self.dry_run && balance.partitions.iter().any(|partition| &*partition.state == "proposed") {
+        let has_proposals = balance.partitions.iter().any(|partition| &*partition.state == "proposed");
+        if has_proposals && self.dry_run {
+            // The plan is also of use to a person who may not begin it.
+            session.output.show(&json, &sections)?;
+            return dry_run::change_of_cluster(session).await;
+        }
+        if has_proposals {
             session
                 .client
                 .alter_balance(&AlterBalanceRequest { action: "balance".into(), ..Default::default() })
@@ -57,13 +71,54 @@ pub(crate) fn report(balance: &DescribeBalanceResponse) -> (Value, Vec<Section>)
     });
     let headings = vec!["#BROKER", "MODE", "#SHARDS", "#LEADERS", "#REPLICAS", "#CPU", "#DISK"];
     let mut sections = vec![Section::Table { headings, rows: balance.brokers.iter().map(broker_row).collect() }];
-    let headings = vec!["PARTITION", "FROM", "TO", "STATE", "#LEFT", "#ENDS IN", "REASON"];
-    sections.push(match balance.partitions.is_empty() {
-        true => Section::line("no partition is moving"),
-        false => Section::Table { headings, rows: balance.partitions.iter().map(move_row).collect() },
-    });
+    sections.extend(move_sections(&balance.partitions));
     sections.extend(balance.pause.iter().map(|why| Section::line(format!("nothing is evened out, because {why}"))));
     (json, sections)
+}
+
+/// Returns whether a partition should move, and does not before something else has changed.
+pub(crate) fn is_held_up(partition: &PartitionBalance) -> bool {
+    matches!(&*partition.state, "blocked" | "waiting")
+}
+
+/// Returns a row for each partition. Partitions that are held up for the same reason share a
+/// summary instead.
+pub(crate) fn move_sections(partitions: &[PartitionBalance]) -> Vec<Section> {
+    if partitions.is_empty() {
+        return vec![Section::line("no partition is moving")];
+    }
+    let mut by_reason: BTreeMap<(&str, &str), Vec<&PartitionBalance>> = BTreeMap::new();
+    for partition in partitions.iter().filter(|partition| is_held_up(partition)) {
+        by_reason.entry((&partition.state, &partition.reason)).or_default().push(partition);
+    }
+    by_reason.retain(|_, alike| alike.len() > 1);
+    let single = partitions.iter().filter(|it| !by_reason.contains_key(&(&*it.state, &*it.reason)));
+    let rows: Vec<_> = single.map(move_row).collect();
+    let headings = vec!["PARTITION", "FROM", "TO", "STATE", "#LEFT", "#ENDS IN", "REASON"];
+    let table = (!rows.is_empty()).then_some(Section::Table { headings, rows });
+    let summary = |((state, reason), alike): (&(&str, &str), &Vec<&PartitionBalance>)| {
+        let names = summarize(alike.iter().map(|it| (&*it.topic, it.partition_index)));
+        [Section::line(format!("{} partitions are {state}: {names}", alike.len())), Section::Text((*reason).to_owned())]
+    };
+    table.into_iter().chain(by_reason.iter().flat_map(summary)).collect()
+}
+
+/// Names partitions by topic and ranges, as in `orders:0-2,5`. Internal topics come last.
+fn summarize<'a>(partitions: impl Iterator<Item = (&'a str, i32)>) -> String {
+    let mut topics: BTreeMap<(bool, &str), Vec<i32>> = BTreeMap::new();
+    partitions.for_each(|(topic, number)| topics.entry((is_internal(topic), topic)).or_default().push(number));
+    let range = |run: &[i32]| match run {
+        [first, .., last] => format!("{first}-{last}"),
+        one => show_ids(one),
+    };
+    let name = |((_, topic), numbers): (&(bool, &str), &Vec<i32>)| {
+        format!("{topic}:{}", show_ids(&numbers.chunk_by(|one, next| one + 1 == *next).map(range).collect::<Vec<_>>()))
+    };
+    let named = topics.iter().take(TOPICS_NAMED_MAX).map(name).collect::<Vec<_>>().join(", ");
+    match topics.len().saturating_sub(TOPICS_NAMED_MAX) {
+        0 => named,
+        more => format!("{named} and {}, which --format json lists", counted(more as i64, "more topic")),
+    }
 }
 
 pub(crate) fn broker_value(broker: &BrokerBalance) -> Value {
@@ -95,7 +150,7 @@ pub(crate) fn show_cpu(micros: i64) -> String {
     format!("{:.1} %", micros as f64 / 10_000.0)
 }
 
-fn partition_value(partition: &PartitionBalance) -> Value {
+pub(crate) fn partition_value(partition: &PartitionBalance) -> Value {
     let replica = |replica: &ReplicaBalance| {
         json!({
             "broker": replica.broker_id, "shard": u32::try_from(replica.shard).ok(), "cpu_micros": replica.cpu_micros,
@@ -160,4 +215,32 @@ fn explanation(partition: &PartitionBalance) -> [Section; 2] {
     };
     let headings = vec!["#BROKER", "#SHARD", "LEADS", "#CPU", "#IN/S", "#OUT/S", "#SIZE", "RELOCATED BECAUSE"];
     [Section::Facts(facts), Section::Table { headings, rows: partition.replicas.iter().map(row).collect() }]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::render;
+
+    #[test]
+    fn partitions_that_are_blocked_alike_share_a_summary() {
+        let partition = |topic: &str, partition_index, reason: &str| PartitionBalance {
+            topic: topic.into(),
+            partition_index,
+            state: "blocked".into(),
+            reason: reason.into(),
+            ..Default::default()
+        };
+        let mut all: Vec<_> = (0..50).map(|number| partition("__consumer_offsets", number, "no broker")).collect();
+        all.extend([0, 1, 2, 5].map(|number| partition("orders", number, "no broker")));
+        all.push(partition("single", 0, "no leader"));
+        let expected = "\
+PARTITION  FROM  TO  STATE    LEFT  ENDS IN  REASON
+single:0             blocked   0 B           no leader
+
+54 partitions are blocked: orders:0-2,5, __consumer_offsets:0-49
+    no broker
+";
+        assert_eq!(render(&move_sections(&all)), expected);
+    }
 }

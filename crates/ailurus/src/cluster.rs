@@ -83,6 +83,8 @@ impl Cluster {
             Cluster::Shards(shards) => return shards.run(session).await,
             Cluster::Info => info(session).await?,
             Cluster::Metadata(show) => {
+                // Notes the brokers that the metadata leaves out.
+                session.client.present_brokers().await?;
                 let mut metadata = session.client.metadata(None, false).await?;
                 metadata.topics.retain(|topic| show.internal || !topic.internal);
                 metadata_report(&metadata)
@@ -104,7 +106,7 @@ async fn info(session: &Session) -> Result<(Value, Vec<Section>), Fault> {
     let (mut json, mut sections) = info_report(&session.client.metadata(Some(&[]), false).await?);
     if let Some(health) = session.client.describe_health(None).await? {
         json["members"] = health.brokers.iter().map(member_value).collect();
-        let headings = vec!["#BROKER", "CLUSTER ADDRESS", "STATE", "#FOR", "VOTER", "#LEADERS", "#REPLICAS"];
+        let headings = vec!["#BROKER", "CLUSTER ADDRESS", "STATE", "#FOR", "VOTER", "#LEADERS", "#REPLICAS", "MODE"];
         sections.push(Section::Table { headings, rows: health.brokers.iter().map(member_row).collect() });
     }
     Ok((json, sections))
@@ -114,6 +116,7 @@ fn member_value(broker: &BrokerHealth) -> Value {
     json!({
         "id": broker.broker_id, "cluster_addr": broker.cluster_address.as_deref(), "state": &*broker.presence,
         "age_ms": broker.age_ms, "voter": broker.is_voter, "leaders": broker.leaders, "replicas": broker.replicas,
+        "mode": broker.mode.as_deref(),
     })
 }
 
@@ -126,6 +129,7 @@ fn member_row(broker: &BrokerHealth) -> Vec<String> {
         if broker.is_voter { "yes" } else { "no" }.to_owned(),
         broker.leaders.to_string(),
         broker.replicas.to_string(),
+        broker.mode.as_deref().unwrap_or_default().to_owned(),
     ]
 }
 
@@ -183,14 +187,11 @@ fn metadata_report(metadata: &Metadata) -> (Value, Vec<Section>) {
 
 impl LogDirs {
     async fn report(self, session: &Session) -> Result<(Value, Vec<Section>), Fault> {
-        let brokers = match self.broker {
-            Some(id) => vec![id],
-            None => session.client.metadata(Some(&[]), false).await?.brokers.iter().map(|broker| broker.id).collect(),
+        let ask = async |broker| session.client.describe_log_dirs(broker).await;
+        let dirs = match self.broker {
+            Some(id) => ask(id).await?,
+            None => session.client.ask_each_broker(ask).await?.into_iter().flat_map(|(_, dirs)| dirs).collect(),
         };
-        let mut dirs = Vec::new();
-        for broker in brokers {
-            dirs.extend(session.client.describe_log_dirs(broker).await?);
-        }
         let topics = session.client.metadata(None, false).await?.topics;
         let is_shown = |name: &str| self.internal || !topics.iter().any(|topic| topic.internal && topic.name == name);
         Ok(log_dirs_report(&dirs, self.partitions.then_some(&is_shown)))

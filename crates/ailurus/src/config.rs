@@ -231,7 +231,7 @@ impl Describe {
             (_, Some(name)) => name,
             (Kind::Broker, None) => {
                 let metadata = session.client.metadata(Some(&[]), false).await?;
-                metadata.controller.to_string()
+                metadata.broker(metadata.controller).or(metadata.brokers.first()).map_or(-1, |it| it.id).to_string()
             }
             (kind, None) => return Err(missing_name(kind)),
         };

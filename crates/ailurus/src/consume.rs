@@ -409,6 +409,7 @@ impl Notices {
             session.client.observe_connection(|change| match change {
                 ConnectionChange::Lost(why) => tell(&format!("connection lost ({why}); trying again")),
                 ConnectionChange::Restored => tell(&"connected again"),
+                ConnectionChange::NoMajority(_) => {}
             });
         }
         Notices { is_shown, has_told_to_wait: false }

@@ -7,6 +7,12 @@ use ailurus_base::text::escaped;
 use ailurus_client::ClientError;
 use ailurus_wire::ErrorCode;
 
+/// What every command says if most of the brokers are missing.
+pub(crate) const NO_MAJORITY: &str = "no majority; see `ailurus cluster health`";
+
+/// The address at which a developer's first broker would be.
+const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
+
 /// The reason why a command failed. Shown as one or two lines on standard error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fault {
@@ -31,7 +37,7 @@ pub(crate) enum Class {
     Refused,
     /// 2: the command line or the input is wrong. clap uses 2 as well.
     Usage,
-    /// 3: no broker could be reached.
+    /// 3: no broker could be reached, or not the brokers that the command needs.
     Unreachable,
     /// 4: it took longer than `--timeout`.
     Timeout,
@@ -67,6 +73,11 @@ impl Fault {
     /// Returns whether there is no message to print.
     pub(crate) fn is_silent(&self) -> bool {
         self.sentence.is_empty()
+    }
+
+    /// Returns whether the message says that the cluster has no majority.
+    pub(crate) fn names_lost_majority(&self) -> bool {
+        self.sentence == NO_MAJORITY
     }
 
     /// Adds advice on what the user can do.
@@ -124,6 +135,8 @@ impl fmt::Display for Fault {
 impl From<ClientError> for Fault {
     fn from(error: ClientError) -> Self {
         let class = match &error {
+            ClientError::NoMajority(why) => return Fault::new(Class::Unreachable, NO_MAJORITY).hint(why),
+            ClientError::NoLeader { .. } => Class::Unreachable,
             ClientError::Unreachable { .. } | ClientError::Lost { .. } => Class::Unreachable,
             ClientError::Timeout { .. } => Class::Timeout,
             ClientError::Address(_) => Class::Usage,
@@ -172,9 +185,18 @@ fn hint(error: &ClientError) -> Option<&'static str> {
         ClientError::Authentication { .. } => {
             "--sasl-mechanism, --sasl-user and AILURUS_SASL_PASSWORD, or --command-config, say how to authenticate"
         }
-        ClientError::Unreachable { .. } => {
-            "start a broker with `ailurus start --mode dev`, or specify another address with --bootstrap"
+        ClientError::Unreachable { addresses, .. } if addresses == DEFAULT_BOOTSTRAP => {
+            "start a broker with `ailurus start --mode dev`, or specify another address with --bootstrap; \
+             a broker that waits for its seeds or for a majority accepts no clients yet, and its log says so"
         }
+        ClientError::Unreachable { last, .. } if last.contains("handshake") => {
+            "the process at this address is stopped or overloaded, or no broker; --bootstrap takes several addresses"
+        }
+        ClientError::Unreachable { .. } => {
+            "a broker accepts no clients while it waits for its seeds or for a majority, and its log says so; \
+             if none runs, see `ailurus start --help`, or specify another address with --bootstrap"
+        }
+        ClientError::NoLeader { .. } => "see `ailurus cluster health`",
         ClientError::Timeout { last: Some(last), .. } => return hint(last),
         ClientError::Timeout { .. } => "--timeout sets a longer limit",
         ClientError::Unsupported { .. } => "`ailurus cluster versions` shows which requests the broker supports",
@@ -185,6 +207,7 @@ fn hint(error: &ClientError) -> Option<&'static str> {
                 Some(_) => "`ailurus topic list` shows all topics",
                 None => "`ailurus topic describe` shows the partitions of a topic",
             },
+            ErrorCode::RequestTimedOut => "there may be no majority; see `ailurus cluster health`",
             ErrorCode::ListenerNotFound => "the partition's leader lacks the listener that this client uses",
             ErrorCode::BrokerNotAvailable => "`ailurus cluster info` shows the brokers with their ids",
             ErrorCode::InvalidReplicationFactor => {
@@ -238,6 +261,7 @@ mod tests {
         let fault = Fault::from(ClientError::Unreachable { addresses: "localhost:1".into(), last });
         assert_eq!(fault.class, Class::Unreachable);
         assert!(fault.to_string().contains("ailurus start"), "{fault}");
+        assert!(fault.to_string().contains("waits for its seeds") && !fault.to_string().contains("dev"), "{fault}");
     }
 
     #[test]

@@ -134,6 +134,13 @@ pub(crate) struct DeleteOffsets {
 
 impl Group {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+        if let Group::Delete(Names { consent, .. })
+        | Group::Reset(Reset { consent, .. })
+        | Group::DeleteOffsets(DeleteOffsets { consent, .. }) = &self
+            && consent.dry_run
+        {
+            session.client.create_nothing();
+        }
         match self {
             Group::List(list) => list.run(session).await,
             Group::Describe(describe) => describe.run(session).await,
@@ -354,11 +361,17 @@ fn member_row(member: &GroupMember) -> Vec<String> {
 }
 
 impl Names {
-    async fn delete(self, session: &Session) -> Result<(), Fault> {
+    async fn delete(mut self, session: &Session) -> Result<(), Fault> {
+        let mut seen = std::collections::BTreeSet::new();
+        self.groups.retain(|name| seen.insert(name.clone()));
         // A group that is missing or active fails by itself, and the other groups are deleted.
         let (mut names, mut rows, mut outcomes) = (Vec::new(), Vec::new(), Vec::new());
         for name in &self.groups {
-            match deletable(session, name).await? {
+            let mut row = deletable(session, name).await?;
+            if self.consent.dry_run && row.is_ok() {
+                row = crate::dry_run::deletion_of_group(session, name).await.and(row);
+            }
+            match row {
                 Ok(row) => {
                     names.push(name.clone());
                     rows.push(row);
@@ -434,6 +447,7 @@ impl Reset {
         position.into_iter().for_each(|position| tell_replaced(position, &bounds, &goals));
         let (json, preview) = reset_report(&self.group, &committed, &goals, true);
         if self.consent.dry_run {
+            crate::dry_run::commit(session, &self.group, goals.keys()).await?;
             return session.output.show(&json, &preview);
         }
         self.consent.for_explicit_names().ask(&format!("move the offsets of group `{}`", self.group), &preview).await?;
@@ -529,13 +543,15 @@ impl DeleteOffsets {
             return Err(Fault::refused(format!("group `{}` has no committed offsets there", self.group)));
         }
         if self.consent.dry_run {
+            let mut partitions = partitions;
+            let outcome = crate::dry_run::deletion_of_offsets(session, &self.group, &mut partitions).await?;
             let json = partitions
                 .iter()
                 .map(|(topic, partition)| json!({ "topic": topic, "partition": partition, "dry_run": true }));
             let line = |(topic, partition): &TopicPartition| {
                 Section::line(format!("would delete the offset of topic {topic}, partition {partition}"))
             };
-            return session.output.show(&json.collect(), &partitions.iter().map(line).collect::<Vec<_>>());
+            return session.output.show(&json.collect(), &partitions.iter().map(line).collect::<Vec<_>>()).and(outcome);
         }
         let count = counted(partitions.len() as i64, "offset");
         self.consent.for_explicit_names().ask(&format!("delete {count} of group `{}`", self.group), &[]).await?;
@@ -555,6 +571,19 @@ mod tests {
 
     fn committed(offset: i64) -> Committed {
         Committed { offset, leader_epoch: -1, metadata: String::new() }
+    }
+
+    #[test]
+    fn describe_remarks_on_an_offset_after_the_end() {
+        let (id, state, protocol_type, protocol, members) = Default::default();
+        let group = DescribedGroup { id, group_type: "classic", state, protocol_type, protocol, members };
+        let place = ("t".to_owned(), 0);
+        let bounds = Bounds { start: [(place.clone(), 0)].into(), end: [(place.clone(), 5)].into() };
+        for (offset, has_note) in [(5, false), (6, true)] {
+            let offsets = [(place.clone(), committed(offset))].into();
+            let text = render(&describe_report(&group, 1, &offsets, &Offsets::new(), &bounds, false).1);
+            assert_eq!(text.contains("beyond the end"), has_note, "{text}");
+        }
     }
 
     #[test]

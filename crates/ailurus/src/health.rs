@@ -1,8 +1,8 @@
 //! `ailurus cluster health`: reports whether the cluster is healthy, with the reasons if it is not.
 
 use ailurus_client::admin::{ConfigEntry, LogDir, Resource};
-use ailurus_client::{Metadata, PartitionMetadata, TopicMetadata};
-use ailurus_wire::describe_health::Finding;
+use ailurus_client::{Client, Metadata, PartitionMetadata, TopicMetadata};
+use ailurus_wire::describe_health::{DescribeHealthResponse, Finding};
 use serde_json::{Value, json};
 
 use crate::boot::disk_reserve;
@@ -17,29 +17,30 @@ const NAMED_MAX: usize = 5;
 /// Prints the report. If the cluster is unhealthy, fails without a message, so that only the exit
 /// code is added.
 pub(crate) async fn run(session: &Session) -> Result<(), Fault> {
-    let health = session.client.describe_health(None).await?;
-    // A broker without a controller may be cut off, and then refuses to describe the topics.
+    let client = &session.client;
+    client.keep_to_first_broker();
+    let mut health = client.describe_health(None).await?;
+    // Without a controller, the topics of this broker may be out of date.
     let metadata = match &health {
         Some(health) if health.controller_id < 0 => None,
-        _ => Some(session.client.metadata(None, false).await?),
+        _ => Some(client.metadata(None, false).await?),
     };
+    let mut of_disks = Vec::new();
+    let brokers = metadata.iter().flat_map(|metadata| &metadata.brokers);
+    for broker in brokers.filter(|broker| !is_unreachable(health.as_ref(), broker.id)) {
+        of_disks.extend(check_disks(client, broker.id).await);
+    }
+    if health.is_some() && !of_disks.is_empty() {
+        // A broker may have failed while it was asked.
+        health = client.describe_health(None).await?;
+    }
     let findings = health.as_ref().map_or(&[][..], |health| &health.findings);
     let mut reasons: Vec<String> = match health {
         Some(_) => findings.iter().filter(|finding| finding.is_problem).map(explain).collect(),
         // Other brokers than Ailurus tell only which partitions are affected.
         None => metadata.iter().flat_map(partition_reasons).collect(),
     };
-    for broker in metadata.iter().flat_map(|metadata| &metadata.brokers) {
-        // A broker that does not answer makes the cluster unhealthy, but does not make this command
-        // fail.
-        match session.client.describe_log_dirs(broker.id).await {
-            Ok(dirs) => {
-                let settings = session.client.describe_configs(&Resource::Broker(broker.id), false).await;
-                reasons.extend(disk_reasons(&dirs, reserve(&settings.unwrap_or_default())));
-            }
-            Err(error) => reasons.push(format!("broker {} did not report the state of its disks: {error}", broker.id)),
-        }
-    }
+    reasons.extend(of_disks);
     let (mut json, mut sections) = match &metadata {
         Some(metadata) => report(metadata, &reasons),
         None => (json!({ "healthy": false, "reasons": reasons }), unhealthy(&reasons)),
@@ -49,6 +50,24 @@ pub(crate) async fn run(session: &Session) -> Result<(), Fault> {
     sections.extend(risks.map(|risk| Section::Lines(format!("note: {}", explain(risk)))));
     session.output.show(&json, &sections)?;
     if reasons.is_empty() { Ok(()) } else { Err(Fault::reported()) }
+}
+
+/// Returns whether `health` calls a broker unreachable. Brokers without a majority still list such
+/// a broker in their metadata, and so do older ones right after their start.
+fn is_unreachable(health: Option<&DescribeHealthResponse>, broker: i32) -> bool {
+    health.iter().flat_map(|health| &health.brokers).any(|it| it.broker_id == broker && &*it.presence == "unreachable")
+}
+
+/// Returns the reasons that concern the disks of a broker. A broker that does not answer makes the
+/// cluster unhealthy, but does not make this command fail.
+async fn check_disks(client: &Client, broker: i32) -> Vec<String> {
+    match client.describe_log_dirs(broker).await {
+        Ok(dirs) => {
+            let settings = client.describe_configs(&Resource::Broker(broker), false).await;
+            disk_reasons(&dirs, reserve(&settings.unwrap_or_default()))
+        }
+        Err(error) => vec![format!("broker {broker} did not report the state of its disks: {error}")],
+    }
 }
 
 fn explain(finding: &Finding) -> String {

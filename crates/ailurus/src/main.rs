@@ -11,7 +11,7 @@
 //! Reading order:
 //! - The argument parser: [`cli`].
 //! - Shared by all commands: [`flags`], [`client_options`], [`fault`], [`report`], [`session`],
-//!   [`consent`].
+//!   [`consent`], [`dry_run`].
 //! - The syntax of arguments: [`units`], [`position`], [`template`], [`message`], [`resolve`],
 //!   [`names`].
 //! - The commands: [`topic`] with [`damage`], [`group`], [`transaction`], [`produce`], [`consume`],
@@ -46,6 +46,7 @@ mod consume;
 mod damage;
 mod dev_cluster;
 mod doctor;
+mod dry_run;
 mod fault;
 mod flags;
 mod gather;

@@ -8,8 +8,9 @@ use ailurus_wire::describe_balance::{BrokerBalance, DescribeBalanceResponse, Par
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::balance::{self, broker_value, show_cpu};
+use crate::balance::{self, broker_value, is_held_up, show_cpu};
 use crate::consent::Consent;
+use crate::dry_run;
 use crate::fault::{Class, Fault};
 use crate::report::{Section, tell};
 use crate::session::Session;
@@ -127,10 +128,7 @@ impl Decommission {
         let broker = self.which.find(&session.client.describe_balance(None, false).await?)?;
         let replicas = counted(broker.replicas.into(), "replica");
         if self.consent.dry_run {
-            return self.which.show(
-                session,
-                &format!("would give up {replicas} and leave the cluster, if other brokers can take them"),
-            );
+            return self.foresee(session, &replicas).await;
         }
         self.consent.ask(&format!("move {replicas} away and remove broker {} for good", broker.broker_id), &[]).await?;
         self.which.send(session, "decommission", 0).await?;
@@ -139,6 +137,34 @@ impl Decommission {
         }
         self.until_gone(session, broker.replicas).await?;
         self.which.show(session, "has left the cluster")
+    }
+
+    /// Shows what the planner would do, and fails if the decommission would.
+    async fn foresee(&self, session: &Session, replicas: &str) -> Result<(), Fault> {
+        dry_run::change_of_cluster(session).await?;
+        let (id, leaves) = (self.which.broker, format!("would give up {replicas} and leave the cluster"));
+        let Some(mut balance) = session.client.foresee_decommission(id).await? else {
+            tell(&"warning: the controller is too old to check whether the replicas can move");
+            return self.which.show(session, &format!("{leaves}, if other brokers can take them"));
+        };
+        // A partition that is proposed to move for another reason may still keep its replica.
+        let stays = |it: &PartitionBalance| it.origin.contains(&id) && (is_held_up(it) || it.target.contains(&id));
+        balance.partitions.retain(stays);
+        let blocked = counted(balance.partitions.len() as i64, "replica");
+        let outcome = match balance.partitions.is_empty() {
+            true => leaves,
+            false => format!("would stay in the cluster, because {blocked} cannot leave it"),
+        };
+        let mut sections = vec![Section::line(format!("broker {id} {outcome}"))];
+        if !balance.partitions.is_empty() {
+            sections.extend(balance::move_sections(&balance.partitions));
+        }
+        let values: Vec<_> = balance.partitions.iter().map(balance::partition_value).collect();
+        session.output.show(&json!({ "broker": id, "outcome": outcome, "blocked": values }), &sections)?;
+        match balance.partitions.is_empty() || self.no_wait {
+            true => Ok(()),
+            false => Err(Fault::refused(format!("{blocked} cannot leave broker {id}"))),
+        }
     }
 
     async fn until_gone(&self, session: &Session, mut left: i32) -> Result<(), Fault> {
@@ -157,8 +183,7 @@ impl Decommission {
                 tell(&format!("{} left", counted(left.into(), "replica")));
             }
             balance.partitions.retain(|partition| partition.origin.contains(&id) || partition.target.contains(&id));
-            let is_blocked = |partition: &PartitionBalance| matches!(&*partition.state, "blocked" | "waiting");
-            if balance.partitions.is_empty() || !balance.partitions.iter().all(is_blocked) {
+            if balance.partitions.is_empty() || !balance.partitions.iter().all(is_held_up) {
                 unblocked_at = rt::now();
             } else if unblocked_at.elapsed() > BLOCKED_AFTER {
                 let (json, sections) = balance::report(&balance);
@@ -190,6 +215,12 @@ impl Shards {
                 vec![which.until(session, "still relocates replicas", is_done).await?]
             }
         };
+        for silent in brokers.iter().filter(|broker| broker.shards.is_empty()) {
+            let id = silent.broker_id;
+            tell(&format!(
+                "warning: broker {id} is left out, because it does not answer; see `ailurus cluster health`"
+            ));
+        }
         let table = Section::Table {
             headings: vec!["#BROKER", "#SHARD", "STATE", "#REPLICAS", "#CPU"],
             rows: brokers.iter().flat_map(shard_rows).collect(),

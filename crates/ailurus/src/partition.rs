@@ -304,6 +304,7 @@ impl Recover {
 
     /// Returns at least one plan, and a failure if other partitions were refused.
     async fn plan(&self, client: &Client) -> Result<(Vec<Planned>, Result<(), Fault>), Fault> {
+        client.require_majority().await?;
         let is_named = matches!(self.choice, Some((_, Some(_))));
         let (mut plans, mut outcome) = (Vec::new(), Ok(()));
         let partitions = chosen(client, self.choice.as_ref(), true).await?;

@@ -182,7 +182,7 @@ fn show_limit(quota: &str, value: f64) -> String {
 async fn explain(session: &Session) -> Result<(), Fault> {
     // With `shard.direct`, several nodes answer for the same broker.
     let (mut by_broker, mut is_complete) = (BTreeMap::new(), true);
-    for node in session.client.metadata(Some(&[]), false).await?.brokers {
+    for node in session.client.present_brokers().await? {
         match session.client.describe_throttling(node.id).await {
             Ok(response) => _ = by_broker.insert(response.broker_id, response.clients),
             Err(error) if error.code().is_some() => return Err(error.into()),

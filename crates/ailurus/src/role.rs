@@ -96,7 +96,9 @@ async fn delete(session: &Session, role: &str, consent: Consent) -> Result<(), F
     let members = members_of(session, role).await?;
     let rows = members.iter().map(|member| vec![member.clone()]).collect();
     let mut sections = vec![Section::Table { headings: vec!["MEMBER"], rows }];
-    if !consent.dry_run {
+    if consent.dry_run {
+        crate::dry_run::change_of_cluster(session).await?;
+    } else {
         consent.ask(&format!("delete role `{role}`"), &sections).await?;
         session.client.alter_role(role, &members, false).await?;
     }

@@ -2,11 +2,11 @@
 
 use std::process::ExitCode;
 
-use ailurus_client::{Client, ClientConfig};
+use ailurus_client::{Client, ClientConfig, ConnectionChange};
 use ailurus_rt as rt;
 use serde_json::{Value, json};
 
-use crate::fault::Fault;
+use crate::fault::{Fault, NO_MAJORITY};
 use crate::flags::Global;
 use crate::names;
 use crate::report::{Output, Section, tell};
@@ -31,6 +31,7 @@ pub(crate) fn client_config(global: &Global) -> Result<ClientConfig, Fault> {
         timeout: global.timeout,
         security: options.security()?,
         probes_for_sasl: true,
+        watches_cluster: true,
         ..ClientConfig::default()
     })
 }
@@ -43,11 +44,34 @@ where
     finish(on_one_shard(async move || {
         let session = Session { client: Client::new(client_config(&global)?), output: Output::new(global.format) };
         let client = session.client.clone();
-        match verb(session).await {
+        client.observe_connection(|change| {
+            if let ConnectionChange::NoMajority(why) = change {
+                warn_of_minority(why, "waiting for it until --timeout");
+            }
+        });
+        let outcome = verb(session).await;
+        tell_gaps(&client, &outcome);
+        match outcome {
             Ok(()) => Ok(()),
             Err(fault) => Err(names::suggest(&client, fault).await),
         }
     }))
+}
+
+/// Tells what the output of a command lacks because brokers are missing.
+fn tell_gaps(client: &Client, outcome: &Result<(), Fault>) {
+    for (broker, why) in client.take_left_out() {
+        tell(&format!("warning: broker {broker} is left out, because {why}; see `ailurus cluster health`"));
+    }
+    // `cluster health` keeps to its broker, and has the whole story in its report.
+    let is_told = client.keeps_to_first_broker() || outcome.as_ref().is_err_and(Fault::names_lost_majority);
+    if let Some(why) = client.lost_majority().filter(|_| !is_told) {
+        warn_of_minority(why, "this broker's own state may be out of date");
+    }
+}
+
+fn warn_of_minority(why: String, consequence: &str) {
+    tell(&format!("warning: {NO_MAJORITY}\n   note: {why}; {consequence}"));
 }
 
 /// Runs `main` on a single shard that is not pinned to a CPU.

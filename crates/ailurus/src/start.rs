@@ -347,8 +347,9 @@ fn on_reactor<T: Send + 'static>(
 /// Plans a rescue, and performs it if the user agrees. Each step opens the data directory anew.
 fn run_rescue(mut plan: Plan, consent: Consent, output: Output) -> Result<ExitCode, Broken> {
     plan.config.admin_listener = None;
-    let broker = plan.clone();
-    let ask = async move || Ok(rescue::confirm(&rescue::plan(&broker).await?, consent, output).await);
+    let stand_in = consent.dry_run.then(rescue::StandIn::new).transpose()?;
+    let (broker, copy) = (plan.clone(), stand_in.as_ref().map(rescue::StandIn::dir));
+    let ask = async move || Ok(rescue::confirm(&rescue::plan(&broker, copy).await?, consent, output).await);
     let confirmed = on_reactor(reactor(&plan.config, &plan.memory), ask)?;
     if confirmed == Ok(true) {
         on_reactor(reactor(&plan.config, &plan.memory), async move || rescue::perform(&plan).await)?;

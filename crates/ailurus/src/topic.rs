@@ -385,9 +385,12 @@ impl Delete {
         let (found, missing): (Vec<_>, Vec<_>) = described.into_iter().partition(|topic| topic.error.is_none());
         let mut results: Vec<_> = missing.iter().map(|topic| (topic.name.clone(), existing(topic).map(drop))).collect();
         if self.consent.dry_run {
+            let mut found = found;
+            let refused = crate::dry_run::deletion_of_topics(session, &mut found).await?;
             let (json, sections) = self.preview(session, &found).await?;
-            let failed = results.into_iter().map(|result| self.outcome(result));
-            return session.show_preview(json, &sections, failed.collect()).await;
+            let others = results.into_iter().map(|result| self.outcome(result));
+            let refused = refused.into_iter().map(|(name, fault)| (json!({ "topic": name }), Err(fault)));
+            return session.show_preview(json, &sections, others.chain(refused).collect()).await;
         }
         if !found.is_empty() {
             self.confirm(session, &found).await?;
@@ -489,6 +492,8 @@ impl Trim {
         }
         let outcomes = match self.consent.dry_run {
             true => {
+                goals.iter().try_for_each(|(place, offset)| would_begin(&bounds, place, *offset).map(drop))?;
+                crate::dry_run::trim(session, &self.topic).await?;
                 goals.into_iter().map(|(place, offset)| (place.clone(), would_begin(&bounds, &place, offset))).collect()
             }
             false => {

@@ -130,6 +130,7 @@ impl Delete {
     async fn run(self, session: &Session) -> Result<(), Fault> {
         let Stored { name, credentials } = existing(session, &self.name).await?;
         if self.consent.dry_run {
+            crate::dry_run::change_of_cluster(session).await?;
             return done(session, &name, "would delete");
         }
         self.consent.ask(&format!("delete user {name}"), &[]).await?;

@@ -2,6 +2,8 @@
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests look at the brokers from outside")]
 
 mod certificates;
+mod dry_runs;
+mod outages;
 mod support;
 
 use std::net::TcpStream;

@@ -204,7 +204,11 @@ impl Client {
         let response = self.retry("creating topics", async || self.call(Target::Controller, &request).await).await?;
         let outcomes = response.topics.iter().map(|topic| {
             let what = || format!("topic {}", topic.name);
-            let outcome = check(what, topic.error_code, topic.error_message.as_deref());
+            let mut outcome = check(what, topic.error_code, topic.error_message.as_deref());
+            if validate_only && outcome.is_ok() && self.is_too_small_for(topic.replication_factor.max(0) as usize) {
+                let why = "the topic would be created, but too few brokers are reachable to elect its leaders";
+                outcome = Err(ClientError::refused(what(), ErrorCode::RequestTimedOut, Some(why)));
+            }
             let created = Created { partitions: topic.num_partitions, replicas: topic.replication_factor };
             (topic.name.to_string(), outcome.map(|()| created))
         });

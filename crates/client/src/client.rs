@@ -1,10 +1,15 @@
 //! The client of a cluster: bootstrapping, one connection per broker, routing to leaders and
 //! coordinators, and retries until a deadline.
 
+mod watch;
+
 use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
+use std::pin::{Pin, pin};
 use std::rc::Rc;
+use std::task::Poll;
 use std::time::Duration;
 
 use ailurus_base::HashMap;
@@ -14,10 +19,12 @@ use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic};
 use ailurus_wire::{ApiKey, ErrorCode, Request};
 
+use crate::availability::Watch;
 use crate::connection::Connection;
 use crate::error::check;
 use crate::interceptor::{HeldRequest, Interceptor};
 use crate::metadata::{Cache, Metadata, TopicMetadata};
+use crate::obstacle::unless;
 use crate::{ClientError, Security, address};
 
 /// Configuration of a client.
@@ -42,6 +49,9 @@ pub struct ClientConfig {
     /// Whether the client asks a broker that has closed a new connection whether it requires SASL.
     /// This gives people a better error than a timeout.
     pub probes_for_sasl: bool,
+    /// Whether the client asks which brokers are missing, and fails at once if it needs them.
+    /// Otherwise it retries until its time limit.
+    pub watches_cluster: bool,
 }
 
 impl Default for ClientConfig {
@@ -56,6 +66,7 @@ impl Default for ClientConfig {
             security: Security::default(),
             honors_throttle: true,
             probes_for_sasl: false,
+            watches_cluster: false,
         }
     }
 }
@@ -75,12 +86,23 @@ pub enum ConnectionChange {
     Lost(String),
     /// A request has succeeded after the connection had been lost.
     Restored,
+    /// The cluster has lost its majority while records are produced or fetched, and the client
+    /// waits for its return. Holds the evidence.
+    NoMajority(String),
 }
 
 type Observer = Rc<dyn Fn(ConnectionChange)>;
 
 /// The longest pause between two attempts.
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// Time after which a client that watches its cluster tries the next bootstrap address as well.
+const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(500);
+
+/// The internal topic whose leaders coordinate groups.
+pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
+/// The internal topic whose leaders coordinate transactions.
+const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// The broker that a request is sent to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,8 +146,13 @@ struct Inner {
     cache: RefCell<Cache>,
     coordinators: RefCell<HashMap<(KeyType, String), i32>>,
     interceptor: RefCell<Option<Rc<dyn Interceptor>>>,
-    observer: RefCell<Option<Observer>>,
+    observers: RefCell<Vec<Observer>>,
     is_lost: Cell<bool>,
+    /// Whether a broker has answered a request that a listener with SASL serves only after a login.
+    was_served: Cell<bool>,
+    /// See [`Client::create_nothing`].
+    creates_nothing: Cell<bool>,
+    watch: Watch,
 }
 
 impl Client {
@@ -140,8 +167,11 @@ impl Client {
             cache: RefCell::default(),
             coordinators: RefCell::default(),
             interceptor: RefCell::default(),
-            observer: RefCell::default(),
+            observers: RefCell::default(),
             is_lost: Cell::new(false),
+            was_served: Cell::new(false),
+            creates_nothing: Cell::new(false),
+            watch: Watch::new(),
         }))
     }
 
@@ -152,7 +182,17 @@ impl Client {
 
     /// Calls `observer` whenever the connection to the cluster is lost and whenever it is restored.
     pub fn observe_connection(&self, observer: impl Fn(ConnectionChange) + 'static) {
-        self.0.observer.replace(Some(Rc::new(observer)));
+        self.0.observers.borrow_mut().push(Rc::new(observer));
+    }
+
+    /// Keeps questions about groups from creating the topic of their coordinators, as the first
+    /// search for a coordinator does.
+    pub fn create_nothing(&self) {
+        self.0.creates_nothing.set(true);
+    }
+
+    pub(crate) fn creates_nothing(&self) -> bool {
+        self.0.creates_nothing.get()
     }
 
     /// Lets `interceptor` hold requests of this client.
@@ -168,9 +208,13 @@ impl Client {
         };
         let is_lost = failure.is_some();
         if self.0.is_lost.replace(is_lost) != is_lost {
-            let observer = self.0.observer.borrow().clone();
-            observer.into_iter().for_each(|observer| observer(change.clone()));
+            self.notify(&change);
         }
+    }
+
+    fn notify(&self, change: &ConnectionChange) {
+        let observers = self.0.observers.borrow().clone();
+        observers.into_iter().for_each(|observer| observer(change.clone()));
     }
 
     /// Repeats `attempt` until it succeeds, fails with an error that is not retriable, or
@@ -200,6 +244,16 @@ impl Client {
         after: Duration,
         what: &str,
         retriable: impl Fn(&ClientError) -> bool,
+        attempt: impl AsyncFnMut() -> Result<T, ClientError>,
+    ) -> Result<T, ClientError> {
+        unless(pin!(self.repeat(after, what, retriable, attempt)), self.watching()).await
+    }
+
+    async fn repeat<T>(
+        &self,
+        after: Duration,
+        what: &str,
+        retriable: impl Fn(&ClientError) -> bool,
         mut attempt: impl AsyncFnMut() -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
         let deadline = rt::now() + after;
@@ -207,6 +261,8 @@ impl Client {
         let mut last = None;
         loop {
             let left = deadline - rt::now();
+            // An attempt that begins with this knowledge asks for the broker's own state.
+            let was_hopeless = self.0.watch.hopeless().is_some();
             let Ok(outcome) = rt::timeout(left, attempt()).await else {
                 return Err(ClientError::Timeout { what: what.to_owned(), after, last });
             };
@@ -218,6 +274,9 @@ impl Client {
                     return Ok(done);
                 }
             };
+            if let Some(why) = self.0.watch.hopeless().filter(|_| was_hopeless) {
+                return Err(ClientError::NoMajority(why));
+            }
             self.report_connection(Some(&error));
             self.distrust(&error);
             last = Some(Box::new(error));
@@ -242,6 +301,27 @@ impl Client {
         versions: RangeInclusive<i16>,
         request: &R,
     ) -> Result<R::Response, ClientError> {
+        self.prepare().await?;
+        let response = unless(pin!(self.exchange(target, versions, request)), self.majority_for(R::API)).await?;
+        self.note_success(R::API);
+        Ok(response)
+    }
+
+    /// Learns which brokers are missing before a request, if the client watches its cluster.
+    async fn prepare(&self) -> Result<(), ClientError> {
+        if self.0.config.watches_cluster { Box::pin(self.connect_and_refresh()).await } else { Ok(()) }
+    }
+
+    fn note_success(&self, api: ApiKey) {
+        self.0.watch.is_streaming.update(|is| is || matches!(api, ApiKey::Produce | ApiKey::Fetch));
+    }
+
+    async fn exchange<R: Request>(
+        &self,
+        target: Target<'_>,
+        versions: RangeInclusive<i16>,
+        request: &R,
+    ) -> Result<R::Response, ClientError> {
         let connection = self.connection(target).await?;
         let version = connection.version(R::API, &versions)?;
         let interceptor = self.0.interceptor.borrow().clone();
@@ -259,10 +339,12 @@ impl Client {
         self.explained(&connection, response).await
     }
 
-    /// Replaces the loss of a connection by its cause, if that is a missing login.
+    /// Replaces the loss of a connection by its cause, if that is a missing login. The broker logs
+    /// the probe as an attempt to use SASL, so a listener that has served this client gets none.
     async fn explained<T>(&self, connection: &Connection, outcome: Result<T, ClientError>) -> Result<T, ClientError> {
         let config = &self.0.config;
-        let is_suspect = config.probes_for_sasl && config.security.login.is_none() && !connection.has_served();
+        self.0.was_served.update(|was| was || outcome.is_ok());
+        let is_suspect = config.probes_for_sasl && config.security.login.is_none() && !self.0.was_served.get();
         if !is_suspect || !matches!(outcome, Err(ClientError::Lost { .. })) {
             return outcome;
         }
@@ -281,15 +363,19 @@ impl Client {
         version: i16,
         request: &R,
     ) -> Result<R::Response, ClientError> {
-        let connection = self.connection(target).await?;
-        self.explained(&connection, connection.call(version, request).await).await
+        self.prepare().await?;
+        let exchange = async {
+            let connection = self.connection(target).await?;
+            self.explained(&connection, connection.call(version, request).await).await
+        };
+        unless(pin!(exchange), self.majority_for(R::API)).await
     }
 
     /// Sends a request that is never answered (Produce with acks=0).
     pub async fn send<R: Request>(&self, target: Target<'_>, request: &R) -> Result<(), ClientError> {
         let connection = self.connection(target).await?;
         let version = connection.version(R::API, &R::API.versions())?;
-        connection.send(version, request).await
+        connection.send(version, request).await.inspect(|()| self.note_success(R::API))
     }
 
     /// Returns the address of one broker and the versions that it advertises, by API key.
@@ -342,6 +428,7 @@ impl Client {
         let known = found.partitions.iter().find(|known| known.partition == partition);
         let known = known.ok_or_else(|| ClientError::refused(what(), ErrorCode::UnknownTopicOrPartition, None))?;
         if known.leader < 0 {
+            Box::pin(self.check_electable(&what(), known)).await?;
             return Err(ClientError::refused(what(), ErrorCode::LeaderNotAvailable, None));
         }
         Ok((known.leader, known.leader_epoch))
@@ -350,10 +437,14 @@ impl Client {
     /// Clears the cached topics, controller and coordinators if `error` shows that they are old.
     pub(crate) fn distrust(&self, error: &ClientError) {
         if error.is_stale() {
-            self.0.cache.borrow_mut().topics.clear();
-            self.0.cache.borrow_mut().controller = -1;
-            self.0.coordinators.borrow_mut().clear();
+            self.forget_routes();
         }
+    }
+
+    fn forget_routes(&self) {
+        self.0.cache.borrow_mut().topics.clear();
+        self.0.cache.borrow_mut().controller = -1;
+        self.0.coordinators.borrow_mut().clear();
     }
 
     /// Closes the connection to a node that does not respond.
@@ -378,10 +469,19 @@ impl Client {
         };
         // Boxed because the futures are recursive: routing needs metadata, and a metadata request
         // is routed.
-        let response = Box::pin(self.call(Target::Any, &request)).await?;
-        let metadata = Metadata::from(response);
+        Box::pin(self.prepare()).await?;
+        let Some(why) = self.0.watch.hopeless() else {
+            let metadata = Metadata::from(Box::pin(self.call(Target::Any, &request)).await?);
+            self.0.cache.borrow_mut().learn(&metadata);
+            self.0.watch.abandoned.borrow_mut().clear();
+            return Ok(metadata);
+        };
+        let metadata = Box::pin(self.own_metadata(topics)).await?;
         self.0.cache.borrow_mut().learn(&metadata);
-        Ok(metadata)
+        match create && metadata.topics.iter().any(|topic| topic.error == ErrorCode::UnknownTopicOrPartition) {
+            true => Err(ClientError::NoMajority(why)),
+            false => Ok(metadata),
+        }
     }
 
     /// Returns the connection to `target`, once a request may be sent on it.
@@ -432,8 +532,15 @@ impl Client {
         let request = FindCoordinatorRequest { key: id.into(), key_type: key_type as i8, ..Default::default() };
         // From version 4 on, the request holds a list of keys.
         let found = Box::pin(self.call_in(Target::Any, 0..=3, &request)).await?;
-        let noun = if key_type == KeyType::Group { "group" } else { "transactional id" };
-        check(|| format!("the coordinator of {noun} {id}"), found.error_code, found.error_message.as_deref())?;
+        let (noun, topic) = match key_type {
+            KeyType::Group => ("group", OFFSETS_TOPIC),
+            KeyType::Transaction => ("transactional id", TRANSACTIONS_TOPIC),
+        };
+        let what = || format!("the coordinator of {noun} {id}");
+        if found.error_code == ErrorCode::CoordinatorNotAvailable {
+            Box::pin(self.check_coordinator(&what(), topic, id)).await?;
+        }
+        check(what, found.error_code, found.error_message.as_deref())?;
         let known = self.0.cache.borrow().brokers.contains_key(&found.node_id);
         if !known {
             self.ask_metadata(Some(&[]), false).await?;
@@ -455,10 +562,16 @@ impl Client {
         if let Some(open) = self.0.bootstrapped.borrow().as_ref().filter(alive) {
             return Ok(open.clone());
         }
-        self.bootstrap().await
+        let mut connection = self.dial_any().await?;
+        if self.0.config.watches_cluster {
+            connection = Box::pin(self.assess(connection)).await;
+        }
+        self.0.bootstrapped.replace(Some(connection.clone()));
+        Ok(connection)
     }
 
-    async fn bootstrap(&self) -> Result<Rc<Connection>, ClientError> {
+    /// Opens a connection to one of the bootstrap addresses, or to another known broker.
+    async fn dial_any(&self) -> Result<Rc<Connection>, ClientError> {
         let mut candidates = Vec::new();
         for text in &self.0.config.bootstrap {
             candidates.push(address::parse(text)?);
@@ -477,13 +590,20 @@ impl Client {
         // A broker that is cut off from its cluster accepts connections, and closes them later.
         let first = self.0.bootstraps.get() % candidates.len().max(1);
         candidates.rotate_left(first);
-        for (host, port) in &candidates {
-            self.0.bootstraps.update(|count| count + 1);
-            match self.dial(host, *port).await {
-                Ok(connection) => {
-                    self.0.bootstrapped.replace(Some(connection.clone()));
-                    return Ok(connection);
-                }
+        let (mut untried, mut attempts) = (candidates.iter(), Vec::new());
+        while untried.len() > 0 || !attempts.is_empty() {
+            if let Some((host, port)) = untried.next() {
+                self.0.bootstraps.update(|count| count + 1);
+                attempts.push(Box::pin(self.dial(host, *port)));
+            }
+            // A stopped process accepts connections and never answers.
+            let outcome = match self.0.config.watches_cluster && untried.len() > 0 {
+                true => rt::timeout(NEXT_ADDRESS_AFTER, take_first(&mut attempts)).await,
+                false => Ok(take_first(&mut attempts).await),
+            };
+            let Ok(outcome) = outcome else { continue };
+            match outcome {
+                Ok(connection) => return Ok(connection),
                 Err(error) if error.is_of_security() => return Err(error),
                 Err(ClientError::Lost { why, .. }) => last = why,
                 Err(error) => last = error.to_string(),
@@ -506,9 +626,10 @@ impl Client {
         let broker = match known {
             Some(broker) => broker,
             None => {
-                let metadata = self.ask_metadata(Some(&[]), false).await?;
-                let unknown = || ClientError::refused(format!("broker {id}"), ErrorCode::BrokerNotAvailable, None);
-                metadata.broker(id).cloned().ok_or_else(unknown)?
+                self.ask_metadata(Some(&[]), false).await?;
+                let unknown =
+                    || ClientError::refused(format!("broker {id}"), ErrorCode::BrokerNotAvailable, self.absence(id));
+                self.0.cache.borrow().brokers.get(&id).cloned().ok_or_else(unknown)?
             }
         };
         let _dialling = self.0.dialling.acquire(1).await;
@@ -518,7 +639,7 @@ impl Client {
         let port = u16::try_from(broker.port).map_err(|_| {
             ClientError::Address(format!("broker {id} advertises port {}, which does not exist", broker.port))
         })?;
-        let connection = self.dial(&broker.host, port).await?;
+        let connection = unless(pin!(self.dial(&broker.host, port)), self.reachability_of(id)).await?;
         self.0.nodes.borrow_mut().insert(id, connection.clone());
         Ok(connection)
     }
@@ -544,6 +665,20 @@ impl Client {
         let config = &self.0.config;
         Connection::open(host, addr, &config.client_id, config.frame_max, &config.security).await
     }
+}
+
+/// Waits for the first of `futures` to complete, and removes it.
+async fn take_first<F: Future>(futures: &mut Vec<Pin<Box<F>>>) -> F::Output {
+    poll_fn(|context| {
+        for place in 0..futures.len() {
+            if let Poll::Ready(output) = futures[place].as_mut().poll(context) {
+                futures.remove(place);
+                return Poll::Ready(output);
+            }
+        }
+        Poll::Pending
+    })
+    .await
 }
 
 /// Returns whether a broker that works answers requests of `api` within seconds. If it does not,

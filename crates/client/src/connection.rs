@@ -50,8 +50,6 @@ pub(crate) struct Connection {
     login_at: Cell<Option<rt::Instant>>,
     /// The end of the latest throttle time.
     throttled_until: Cell<rt::Instant>,
-    /// Whether the broker has answered a call.
-    has_served: Cell<bool>,
     _reader: rt::Task<()>,
 }
 
@@ -130,7 +128,6 @@ impl Connection {
             login: security.login.clone(),
             login_at: Cell::new(None),
             throttled_until: Cell::new(rt::Instant::ZERO),
-            has_served: Cell::new(false),
             _reader: reader,
         });
         connection.negotiate().await?;
@@ -144,11 +141,6 @@ impl Connection {
 
     pub(crate) fn address(&self) -> (&str, SocketAddr) {
         (&self.address.0, self.address.1)
-    }
-
-    /// Returns whether the broker has answered a request after the beginning of the connection.
-    pub(crate) fn has_served(&self) -> bool {
-        self.has_served.get()
     }
 
     /// Waits for the end of the throttle time that the broker has told.
@@ -200,7 +192,6 @@ impl Connection {
         let mut frame = self.exchange(version, request).await?;
         let decoded = decode_response::<R::Response>(&mut frame, version);
         let (_, response) = decoded.map_err(|error| self.malformed(R::API, error))?;
-        self.has_served.set(true);
         if let Ok(throttle_ms @ 1..) = u64::try_from(response.throttle_time_ms()) {
             self.throttled_until.update(|until| until.max(rt::now() + Duration::from_millis(throttle_ms)));
         }
@@ -308,7 +299,8 @@ impl Connection {
         self.versions.borrow().is_empty()
     }
 
-    fn lost(&self) -> ClientError {
+    /// Returns the error of a call on a connection that has ended.
+    pub(crate) fn lost(&self) -> ClientError {
         let why = self.waiting.ended.borrow().clone();
         let (peer, why) = (self.peer.clone(), why.unwrap_or_else(|| "a request was sent only in part".to_owned()));
         // With TLS 1.3, the client learns only from its first read that its certificate is refused.

@@ -24,6 +24,17 @@ pub enum ClientError {
         /// The reason, from the operating system or the protocol.
         why: String,
     },
+    /// Most of the brokers that elect the controller are unreachable. Holds the evidence.
+    #[error("the cluster has no majority ({0})")]
+    NoMajority(String),
+    /// A partition cannot elect a leader before unreachable brokers return.
+    #[error("{what} is unavailable, because {}", are_unreachable(unreachable))]
+    NoLeader {
+        /// The partition, or the coordinator that its leader would be.
+        what: String,
+        /// The unreachable brokers that have its replicas.
+        unreachable: Vec<i32>,
+    },
     /// The client and the broker do not agree on TLS, or on a certificate.
     #[error("TLS with {peer} failed: {why}")]
     Tls {
@@ -174,6 +185,13 @@ impl ClientError {
             ),
             None => matches!(self, ClientError::Lost { .. } | ClientError::Unreachable { .. }),
         }
+    }
+}
+
+fn are_unreachable(brokers: &[i32]) -> String {
+    match &brokers.iter().map(ToString::to_string).collect::<Vec<_>>()[..] {
+        [one] => format!("broker {one} is unreachable"),
+        several => format!("brokers {} are unreachable", several.join(", ")),
     }
 }
 

@@ -96,21 +96,22 @@ pub const OUTSIDER: Committer<'static> = Committer { generation: -1, member_id: 
 impl Client {
     /// Returns all groups of all brokers, sorted by id.
     pub async fn list_groups(&self) -> Result<Vec<ListedGroup>, ClientError> {
-        let brokers = self.metadata(Some(&[]), false).await?.brokers;
+        let ask = async |broker| {
+            let what = format!("the groups of broker {broker}");
+            let attempt = async || {
+                let response = self.call(Target::Node(broker), &ListGroupsRequest::default()).await?;
+                check(|| what.clone(), response.error_code, None).map(|()| response)
+            };
+            self.retry(&what, attempt).await
+        };
         let mut groups = Vec::new();
-        for broker in brokers {
-            let what = format!("the groups of broker {}", broker.id);
-            let response = self.retry(&what, async || {
-                let response = self.call(Target::Node(broker.id), &ListGroupsRequest::default()).await?;
-                check(|| what.clone(), response.error_code, None)?;
-                Ok(response)
-            });
-            groups.extend(response.await?.groups.iter().map(|group| ListedGroup {
+        for (coordinator, response) in self.ask_each_broker(ask).await? {
+            groups.extend(response.groups.iter().map(|group| ListedGroup {
                 id: group.group_id.to_string(),
                 state: group.group_state.to_string(),
                 protocol_type: group.protocol_type.to_string(),
                 group_type: group.group_type.to_string(),
-                coordinator: broker.id,
+                coordinator,
             }));
         }
         groups.sort_by(|a, b| a.id.cmp(&b.id));
@@ -120,6 +121,7 @@ impl Client {
     /// Returns one group with its members. If the group does not exist, older brokers report the
     /// state `Dead` and newer ones return an error.
     pub async fn describe_group(&self, group: &str) -> Result<DescribedGroup, ClientError> {
+        self.check_findable(group).await?;
         match self.describe_consumer_group(group).await {
             Err(error) if is_other_type(&error) => self.describe_classic_group(group).await,
             described => described,
@@ -188,6 +190,9 @@ impl Client {
 
     /// Returns all committed offsets of a group.
     pub async fn committed(&self, group: &str) -> Result<BTreeMap<TopicPartition, Committed>, ClientError> {
+        if !self.is_findable(group).await? {
+            return Ok(BTreeMap::new());
+        }
         self.fetch_offsets(&OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() }).await
     }
 

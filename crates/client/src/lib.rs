@@ -23,22 +23,26 @@
 //! (managing groups without being a member), [`member`] with [`assignor`] and `consumer_member`
 //! (membership with the two group protocols), `transactional` (the transactional producer) and
 //! [`transactions`] (their administration). With [`interceptor`], the simulator delays chosen
-//! requests.
+//! requests. `availability` and `client::watch` keep commands from waiting for missing brokers, and
+//! `foresight` serves their dry runs.
 
 mod acls;
 pub mod address;
 pub mod admin;
 pub mod assignor;
+mod availability;
 mod client;
 mod connection;
 mod consumer_member;
 pub mod damage;
 pub mod error;
 mod fetcher;
+mod foresight;
 pub mod groups;
 pub mod interceptor;
 pub mod member;
 mod metadata;
+mod obstacle;
 mod offsets;
 mod partitioner;
 mod producer;
@@ -54,6 +58,7 @@ pub use client::{Client, ClientConfig, ConnectionChange, Target};
 pub use consumer_member::ConsumerMember;
 pub use error::ClientError;
 pub use fetcher::{Fetched, Fetcher, FetcherConfig};
+pub use foresight::Rights;
 pub use member::{Member, MemberConfig, Sign};
 pub use metadata::{Broker, Metadata, PartitionMetadata, TopicMetadata};
 pub use offsets::{FoundOffset, Isolation, When};

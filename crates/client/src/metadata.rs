@@ -3,6 +3,7 @@
 use ailurus_base::HashMap;
 use ailurus_model::TopicId;
 use ailurus_wire::ErrorCode;
+use ailurus_wire::describe_topic_partitions::DescribeTopicPartitionsResponseTopic;
 use ailurus_wire::metadata::{MetadataResponse, MetadataResponsePartition, MetadataResponseTopic};
 
 /// A broker with its advertised address.
@@ -74,6 +75,29 @@ impl Metadata {
     /// Returns the topic with this name.
     pub fn topic(&self, name: &str) -> Option<&TopicMetadata> {
         self.topics.iter().find(|topic| topic.name == name)
+    }
+
+    /// Adds a page of DescribeTopicPartitions. Its first topic may continue the page before.
+    pub(crate) fn add_page(&mut self, page: &[DescribeTopicPartitionsResponseTopic]) {
+        for from in page {
+            let name = from.name.as_ref().map(ToString::to_string).unwrap_or_default();
+            let partitions = from.partitions.iter().map(|from| PartitionMetadata {
+                partition: from.partition_index,
+                leader: from.leader_id,
+                leader_epoch: from.leader_epoch,
+                replicas: from.replica_nodes.clone(),
+                isr: from.isr_nodes.clone(),
+                offline: from.offline_replicas.clone(),
+                error: from.error_code,
+            });
+            match self.topics.last_mut().filter(|last| last.name == name) {
+                Some(last) => last.partitions.extend(partitions),
+                None => {
+                    let (id, internal, error) = (from.topic_id, from.is_internal, from.error_code);
+                    self.topics.push(TopicMetadata { name, id, internal, error, partitions: partitions.collect() });
+                }
+            }
+        }
     }
 }
 

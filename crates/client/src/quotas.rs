@@ -57,7 +57,9 @@ impl Client {
 
     /// Returns the clients that the broker behind this node throttles. The request is not repeated.
     pub async fn describe_throttling(&self, node: i32) -> Result<DescribeThrottlingResponse, ClientError> {
-        let response = self.call_unadvertised(Target::Node(node), 0, &DescribeThrottlingRequest::default()).await?;
+        let attempt =
+            async || self.call_unadvertised(Target::Node(node), 0, &DescribeThrottlingRequest::default()).await;
+        let response = self.retry_if("asking for the throttled clients", |_| false, attempt).await?;
         check(|| "the throttled clients".to_owned(), response.error_code, None).map(|()| response)
     }
 }

@@ -26,6 +26,7 @@ pub struct ShareOffset {
 impl Client {
     /// Returns a share group with its members.
     pub async fn describe_share_group(&self, group: &str) -> Result<DescribedGroup, ClientError> {
+        self.check_findable(group).await?;
         let request = ShareGroupDescribeRequest { group_ids: vec![group.into()], include_authorized_operations: false };
         let what = format!("group {group}");
         self.retry(&what, async || {

@@ -46,19 +46,21 @@ impl Client {
         let duration_filter = older_than.map_or(-1, |age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX));
         let request = ListTransactionsRequest { duration_filter, ..Default::default() };
         let versions = i16::from(older_than.is_some())..=2;
+        let ask = async |broker| {
+            let what = format!("the transactions of broker {broker}");
+            let attempt = async || {
+                let response = self.call_in(Target::Node(broker), versions.clone(), &request).await?;
+                check(|| what.clone(), response.error_code, None).map(|()| response)
+            };
+            self.retry(&what, attempt).await
+        };
         let mut transactions = Vec::new();
-        for broker in self.metadata(Some(&[]), false).await?.brokers {
-            let what = format!("the transactions of broker {}", broker.id);
-            let response = self.retry(&what, async || {
-                let response = self.call_in(Target::Node(broker.id), versions.clone(), &request).await?;
-                check(|| what.clone(), response.error_code, None)?;
-                Ok(response)
-            });
-            transactions.extend(response.await?.transaction_states.iter().map(|found| ListedTransaction {
+        for (coordinator, response) in self.ask_each_broker(ask).await? {
+            transactions.extend(response.transaction_states.iter().map(|found| ListedTransaction {
                 id: found.transactional_id.to_string(),
                 state: found.transaction_state.to_string(),
                 producer_id: found.producer_id,
-                coordinator: broker.id,
+                coordinator,
             }));
         }
         transactions.sort_by(|a, b| a.id.cmp(&b.id));

@@ -88,7 +88,7 @@ fn only_rt_is_built_differently_for_the_simulation() {
 /// The places where an effect (time, randomness, disk, network) may be used without `rt`, which
 /// `clippy.toml` forbids elsewhere. Tests, examples and development tasks may also do so. Each
 /// place states its reason.
-const EFFECTS_ALLOWED: [&str; 16] = [
+const EFFECTS_ALLOWED: [&str; 17] = [
     "crates/rt/src/",
     "crates/base/src/hash.rs",
     // A thread beside the shards.
@@ -100,6 +100,7 @@ const EFFECTS_ALLOWED: [&str; 16] = [
     "crates/ailurus/src/boot.rs",
     "crates/ailurus/src/dev_cluster.rs",
     "crates/ailurus/src/metrics.rs",
+    "crates/ailurus/src/rescue/stand_in.rs",
     "crates/ailurus/src/start.rs",
     // Commands that run on a terminal, and a lookup of the users of the machine.
     "crates/ailurus/src/access.rs",

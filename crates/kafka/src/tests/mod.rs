@@ -19,6 +19,7 @@ mod denials_in_groups;
 mod failures;
 mod fetch;
 mod groups;
+mod health;
 mod lasting;
 mod listeners;
 mod memory;

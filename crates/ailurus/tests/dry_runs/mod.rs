@@ -1,0 +1,273 @@
+//! Every `--dry-run` changes nothing, and ends with the exit code of the real run that follows it.
+#![allow(clippy::disallowed_types, reason = "the scenes run on threads, beside the brokers")]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::Mutex;
+
+use ailurus_wire::describe_quorum::{DescribeQuorumRequest, PartitionData, TopicData};
+use serde_json::{Value, json};
+
+use super::{Site, until_health, words};
+use crate::support::client::Client;
+use crate::support::{BINARY, Broker, failed_start, fresh, until};
+
+/// The command lines that were compared, each with whether it has succeeded.
+type Compared = Mutex<Vec<(String, bool)>>;
+
+#[test]
+fn every_dry_run_predicts_its_real_run_and_changes_nothing() {
+    let compared = Compared::default();
+    std::thread::scope(|scope| {
+        for scenes in [topics, groups, rights, a_lost_broker, a_shrinking_cluster, a_lost_controller] {
+            scope.spawn({
+                let compared = &compared;
+                move || scenes(compared)
+            });
+        }
+    });
+    let (compared, commands) = (compared.into_inner().unwrap(), commands_with_the_flag());
+    assert!(commands.contains("start") && commands.contains("topic-delete"), "{commands:?}");
+    for (command, succeeds) in commands.iter().flat_map(|command| [(command, true), (command, false)]) {
+        let is_case = |line: &str| {
+            (1..=2).any(|count| words(line).into_iter().take(count).collect::<Vec<_>>().join("-") == *command)
+        };
+        let has_case = compared.iter().any(|(line, succeeded)| is_case(line) && *succeeded == succeeds);
+        assert!(has_case, "{command} has no case that {}", if succeeds { "succeeds" } else { "fails" });
+    }
+}
+
+/// Returns the commands as their manual pages are named. These are generated from the parser.
+fn commands_with_the_flag() -> BTreeSet<String> {
+    let dir = fresh("dry-run-pages");
+    assert!(Command::new(BINARY).arg("man").arg(&dir).status().unwrap().success());
+    let pages =
+        files(&dir).into_iter().filter(|(_, page)| String::from_utf8_lossy(page).contains(r"\fB\-\-dry\-run\fR"));
+    pages.map(|(path, _)| path.file_stem().unwrap().to_str().unwrap().replace("ailurus-", "")).collect()
+}
+
+fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    // A running broker may remove a file meanwhile.
+    let paths = std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+    let read = |path: PathBuf| match path.is_dir() {
+        true => files(&path),
+        false => BTreeMap::from([(path.clone(), std::fs::read(path).unwrap_or_default())]),
+    };
+    paths.flat_map(read).collect()
+}
+
+/// A broker against which commands are compared.
+struct Scene<'a> {
+    broker: &'a Broker,
+    dir: &'a Path,
+    compared: &'a Compared,
+}
+
+impl Scene<'_> {
+    fn prepare(&self, line: &str) {
+        self.broker.out(&words(line));
+    }
+
+    /// Compares the runs of each line, which begins with the expected exit code.
+    fn compare(&self, cases: &[&str]) {
+        for case in cases {
+            let (code, line) = case.split_once(' ').unwrap();
+            let run = |line: &str| {
+                let output = self.broker.run(&words(line), "");
+                let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+                assert_eq!(output.status.code(), code.parse().ok(), "{line}: {said}");
+                said
+            };
+            let (before, mut foreseen) = (self.state(), String::new());
+            // A broker also writes by itself for a while, for example segments. A change that only
+            // the first dry run makes shows in the state.
+            until(&format!("`{line} --dry-run` changes no byte"), || {
+                let bytes = files(self.dir);
+                foreseen = run(&format!("{line} --dry-run"));
+                files(self.dir) == bytes
+            });
+            assert_eq!(self.state(), before, "{line}");
+            let done = run(line);
+            if line.starts_with("topic create") && code == "0" {
+                assert_eq!(foreseen.replace("could create", "created"), done);
+            }
+            self.compared.lock().unwrap().push((line.to_owned(), code == "0"));
+        }
+    }
+
+    /// Returns the topics, and the end of the controller's log. A cluster of several brokers
+    /// extends this log by itself, so the modes of its brokers take its place.
+    fn state(&self) -> Value {
+        let members = self.broker.json(&words("cluster info"))["members"].as_array().unwrap().clone();
+        let topics = self.broker.json(&words("topic list --internal"));
+        if members.len() > 1 {
+            return json!([topics, members.iter().map(|member| &member["mode"]).collect::<Vec<_>>()]);
+        }
+        let log = TopicData { topic_name: "__cluster_metadata".into(), partitions: vec![PartitionData::default()] };
+        let quorum = Client::connect(self.broker.address()).call(0, &DescribeQuorumRequest { topics: vec![log] });
+        json!([topics, quorum.topics[0].partitions[0].high_watermark])
+    }
+}
+
+fn alone(name: &str, settings: &str, compared: &Compared, play: impl FnOnce(&Scene<'_>)) {
+    let dir = fresh(&format!("dry-run-{name}"));
+    let broker = Broker::start(&dir, &words(&format!("-s shards=1 -s offsets.topic.num.partitions=2 {settings}")));
+    play(&Scene { broker: &broker, dir: &dir, compared });
+}
+
+fn topics(compared: &Compared) {
+    alone("topics", "", compared, |scene| {
+        scene.compare(&[
+            "0 topic create t -p 2",
+            "0 topic create compacted -c cleanup.policy=compact",
+            "1 topic create t",
+            "1 topic create a.b a_b",
+            "1 topic create u -r 2",
+            "0 topic alter t --set retention.ms=1d",
+            "1 topic alter t --set cleanup.policy=never",
+            "0 config alter broker all --set log.retention.ms=1d",
+            "1 config alter topic missing --set retention.ms=1d",
+            "0 topic add-partitions t --add 1",
+            "1 topic add-partitions t --add 1000000",
+            "0 topic skip-damage t --yes",
+            "1 topic skip-damage missing --yes",
+        ]);
+        scene.broker.feed(&words("produce t -p 0"), "a\nb\n");
+        scene.compare(&[
+            "1 topic trim t -o 1 --yes",
+            "0 topic trim t -p 0 -o 1 --yes",
+            "1 topic trim compacted -o latest --yes",
+            "1 topic trim missing -o 0 --yes",
+            "1 topic delete compacted missing --yes",
+            "0 topic delete t missing --if-exists --yes",
+        ]);
+    });
+    alone("undeletable", "-s delete.topic.enable=false", compared, |scene| {
+        scene.prepare("topic create t");
+        scene.compare(&["1 topic delete t --yes"]);
+    });
+}
+
+fn groups(compared: &Compared) {
+    // Each of these is the first command that looks for a coordinator.
+    for first in ["1 group delete g --yes", "1 group delete-offsets g -t t --yes"] {
+        alone("no-groups", "", compared, |scene| scene.compare(&[first]));
+    }
+    alone("groups", "", compared, |scene| {
+        scene.prepare("topic create t u");
+        scene.compare(&[
+            "0 group reset g -t t -t u --to-earliest --yes",
+            "1 group reset g -t missing --to-earliest --yes",
+            "1 topic trim __consumer_offsets -o 0 --yes",
+            "0 group reset idle -t t --to-latest --yes",
+            "0 group delete idle idle --yes",
+        ]);
+        let mut consume = Command::new(BINARY);
+        consume.args(["consume", "t", "-g", "g", "-b", scene.broker.address()]).stdout(Stdio::null());
+        let mut member = consume.spawn().unwrap();
+        until("the group is stable", || scene.broker.json(&words("group describe g"))[0]["state"] == "Stable");
+        scene.compare(&[
+            "1 group reset g --to-earliest --yes",
+            "1 group delete g --yes",
+            "1 group delete-offsets g -t t --yes",
+            "0 group delete-offsets g -t u --yes",
+        ]);
+        member.kill().and_then(|()| member.wait()).unwrap();
+    });
+}
+
+fn rights(compared: &Compared) {
+    let settings = "-s authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
+        -s allow.everyone.if.no.acl.found=true";
+    alone("rights", settings, compared, |scene| {
+        scene.prepare("topic create t");
+        scene.prepare("group reset g -t t --to-earliest --yes");
+        for name in ["a", "b"] {
+            scene.broker.feed(&["user", "create", name, "--password-stdin"], "a long password\n");
+            scene.prepare(&format!("role add {name} User:{name}"));
+            scene.prepare(&format!("acl add --allow User:{name} --topic {name} --operation read"));
+        }
+        scene.compare(&["0 user delete a --yes", "0 role delete a --yes", "0 acl remove --allow User:a --yes"]);
+        scene.prepare("acl add --allow User:ANONYMOUS --topic t --group g --cluster --operation describe");
+        scene.compare(&[
+            "1 user delete b --yes",
+            "1 role delete b --yes",
+            "1 acl remove --allow User:b --yes",
+            "1 topic delete t --yes",
+            "1 topic trim t -o 0 --yes",
+            "1 topic alter t --set retention.ms=1d",
+            "1 group reset g --to-latest --yes",
+            "1 group delete-offsets g -t t --yes",
+            "1 group delete g --yes",
+        ]);
+    });
+}
+
+/// Starts two brokers. The first one is the only voter.
+fn pair(site: &Site) -> [Broker; 2] {
+    let brokers = site.start([1, 2]);
+    until_health(&brokers[0], "\nhealthy: 2 brokers");
+    brokers[0].out(&words("topic create t -r 2"));
+    brokers[0].feed(&words("produce t"), "a\nb\n");
+    brokers
+}
+
+fn a_lost_broker(compared: &Compared) {
+    let site = Site::new(7, 1);
+    let [one, two] = pair(&site);
+    let scene = Scene { broker: &one, dir: &site.dir, compared };
+    scene.compare(&["1 partition recover t:0 --yes"]);
+    drop(two);
+    until_health(&one, "no leader in 1 partition");
+    scene.compare(&["0 partition recover t --yes", "1 topic create u -r 2"]);
+
+    let rescue = |place: u16, code: i32| {
+        let flags = format!("{} --rescue --yes", site.flags(1, place));
+        let before = files(&site.dir);
+        // With another number of shards, opening the directory would move every log.
+        let foreseen = failed_start(&site.dir(1), &words(&format!("{flags} -s shards=2 --dry-run")));
+        // In the failing cases, the running broker writes to these files.
+        assert!(code != 0 || files(&site.dir) == before, "the dry run of a rescue has changed a file");
+        assert_eq!((foreseen.0, failed_start(&site.dir(1), &words(&flags)).0), (code, code), "{}", foreseen.1);
+        compared.lock().unwrap().push(("start".to_owned(), code == 0));
+    };
+    rescue(1, 69);
+    rescue(3, 67);
+    drop(one);
+    rescue(1, 0);
+}
+
+fn a_shrinking_cluster(compared: &Compared) {
+    let (blocked, site) = (Site::new(8, 1), Site::new(9, 1));
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let [one, _two] = pair(&blocked);
+            let scene = Scene { broker: &one, dir: &blocked.dir, compared };
+            scene.compare(&["1 cluster decommission 2 --yes", "0 cluster decommission 2 --no-wait --yes"]);
+        });
+        let [one, _two] = pair(&site);
+        let scene = Scene { broker: &one, dir: &site.dir, compared };
+        scene.prepare("topic alter t --set replication.factor=1");
+        scene.compare(&["0 cluster balance", "1 cluster decommission 9 --yes", "0 cluster decommission 2 --yes"]);
+        scene.compare(&["1 cluster decommission 1 --yes"]);
+    });
+}
+
+fn a_lost_controller(compared: &Compared) {
+    let site = Site::new(10, 1);
+    let [one, two] = pair(&site);
+    drop(one);
+    until_health(&two, "no majority");
+    Scene { broker: &two, dir: &site.dir, compared }.compare(&[
+        "3 topic create u",
+        "3 topic alter t --set retention.ms=1d",
+        "3 topic add-partitions t --add 1",
+        "3 topic delete t --yes",
+        "3 topic trim t -o 0 --yes",
+        "3 group reset g -t t --to-earliest --yes",
+        "3 partition recover --yes",
+        "3 cluster balance",
+        "3 cluster decommission 1 --yes",
+    ]);
+}

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 /// Small limits, so that decompression bombs are detected early and records cross window
 /// boundaries.
-const LIMITS: Limits = Limits { bytes_max: 1 << 20, ratio_max: 100, bytes_free: 64 << 10, window_bytes: 64 };
+const LIMITS: Limits = Limits { bytes_max: 1 << 20, record_bytes_max: 64 << 10, window_bytes: 64 };
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| {
     let _ = verify(Bytes::copy_from_slice(data), &LIMITS);

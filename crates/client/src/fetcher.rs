@@ -303,12 +303,24 @@ fn aborted_ranges(data: &PartitionData) -> Vec<(i64, i64)> {
     data.aborted_transactions.iter().flatten().map(|aborted| (aborted.producer_id, aborted.first_offset)).collect()
 }
 
+/// A batch is decompressed as a whole. This limit is enough for the largest record, and for the
+/// batch of any producer that compresses from one buffer.
+const BATCH_LIMITS: Limits = Limits { bytes_max: 4 << 30, ..Limits::STORED };
+
+/// Size of the keys and values after which the further batches of a partition are left to the next
+/// fetch. A response of one megabyte may decompress to gigabytes.
+const DECODED_BYTES_MAX: usize = 64 << 20;
+
 /// Returns the records at or after `from`, and the offset at which to continue.
 fn decode(bytes: &Bytes, from: i64, aborted: &[(i64, i64)]) -> Result<(Vec<Record>, i64), ailurus_record::RecordError> {
     let mut found = Vec::new();
     let mut next = from;
     let mut aborted: Vec<(i64, i64)> = aborted.to_vec();
+    let mut decoded_bytes = 0;
     for batch in Batches::new(bytes) {
+        if decoded_bytes >= DECODED_BYTES_MAX {
+            break;
+        }
         let (header, batch) = batch?;
         next = next.max(header.next_offset().0);
         let first = header.base_offset;
@@ -323,9 +335,10 @@ fn decode(bytes: &Bytes, from: i64, aborted: &[(i64, i64)]) -> Result<(Vec<Recor
         if header.is_transactional() && is_aborted(&aborted) {
             continue;
         }
-        for record in records(&bytes.slice_ref(batch), &Limits::STORED)? {
+        for record in records(&bytes.slice_ref(batch), &BATCH_LIMITS)? {
             let record = record?;
             if record.offset >= Offset(from) {
+                decoded_bytes += record.key.iter().chain(&record.value).map(Bytes::len).sum::<usize>();
                 found.push(record);
             }
         }
@@ -361,6 +374,14 @@ mod tests {
         bytes.truncate(bytes.len() - 1);
         assert_eq!(values(bytes, 11, &[]), (vec!["b".into(), "c".into()], 13));
         assert_eq!(values(Vec::new(), 11, &[]), (vec![], 11));
+    }
+
+    #[test]
+    fn well_compressed_batches_are_left_to_the_next_fetch() {
+        let half = "0".repeat(DECODED_BYTES_MAX / 2);
+        let bytes = [batch(0, &[&half, &half], |b| b.codec(Codec::Zstd)), batch(2, &["later"], |b| b)].concat();
+        let (records, next) = decode(&bytes.into(), 0, &[]).unwrap();
+        assert_eq!((records.len(), next), (2, 2));
     }
 
     #[test]

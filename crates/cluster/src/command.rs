@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::change::Change;
-use crate::limits::acl_copy_bytes;
+use crate::limits::security_capacity;
 use crate::named::{NamedConfig, NamedKind};
 use crate::orders::{self, Order};
 use crate::plan::{self, Defaults, NewTopic, TopicRefusal};
@@ -248,8 +248,8 @@ impl Decision<'_> {
             }),
             Command::KeepOnly(survivor) => self.take(|head, ids| admission::keep_only(head, survivor, ids)),
             Command::Security(all) => {
-                let acl_bytes_max = acl_copy_bytes(defaults.broker());
-                Reply::Security(all.into_iter().map(|command| self.secure(command, acl_bytes_max)).collect())
+                let capacity = security_capacity(defaults.broker());
+                Reply::Security(all.into_iter().map(|command| self.secure(command, &capacity)).collect())
             }
         }
     }
@@ -257,9 +257,9 @@ impl Decision<'_> {
     fn secure(
         &mut self,
         command: security::Command,
-        acl_bytes_max: usize,
+        capacity: &security::Capacity,
     ) -> Result<Vec<security::Change>, security::Refusal> {
-        let changes = self.head.security().decide(command, acl_bytes_max)?;
+        let changes = self.head.security().decide(command, capacity)?;
         self.stage(changes.iter().cloned().map(Change::Security).collect());
         Ok(changes)
     }
@@ -355,7 +355,7 @@ fn alter_named(
         (NamedKind::Subscription, HowToAlter::Replace(pairs)) => ailurus_settings::replace_subscription(pairs),
     };
     let new = NamedConfig { kind, name, configs: altered.map_err(ConfigRefusal::Refused)? };
-    all.check_room(&new).map_err(ConfigRefusal::Full)?;
+    all.check_room(&new, kind.count_max(&settings.config())).map_err(ConfigRefusal::Full)?;
     Ok(if new.configs == *now { Vec::new() } else { vec![Change::NamedConfigSet(new)] })
 }
 

@@ -6,7 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_settings::Texts;
+use ailurus_rt::Limit;
+use ailurus_settings::{BrokerConfig, Texts};
 use serde::{Deserialize, Serialize};
 
 /// Estimated memory for one setting or one name, in addition to its text.
@@ -22,20 +23,20 @@ pub enum NamedKind {
 }
 
 impl NamedKind {
-    /// Maximum number of resources. Each new client is matched against all subscriptions.
-    const fn count_max(self) -> usize {
+    /// Returns the maximum number of resources.
+    pub(crate) fn count_max(self, config: &BrokerConfig) -> usize {
         match self {
-            NamedKind::Group => 10_000,
-            NamedKind::Subscription => 100,
+            NamedKind::Group => config.max_group_configs as usize,
+            NamedKind::Subscription => config.telemetry_max_subscriptions as usize,
         }
     }
 
-    /// Maximum size of the names and settings of all resources, in bytes. It is enough for the
-    /// maximum number of resources with a few settings each.
-    const fn bytes_max(self) -> usize {
+    /// Returns the maximum size of the names and settings of all resources, in bytes. It is enough
+    /// for `count_max` resources with a few settings each.
+    fn bytes_max(self, count_max: usize) -> usize {
         match self {
-            NamedKind::Group => 4 << 20,
-            NamedKind::Subscription => 128 << 10,
+            NamedKind::Group => (420 * count_max).max(4 << 20),
+            NamedKind::Subscription => (1311 * count_max).max(128 << 10),
         }
     }
 
@@ -81,18 +82,22 @@ impl NamedConfigs {
     }
 
     /// Checks that `new` is within the limits. A change that needs no more room always is.
-    pub(crate) fn check_room(&self, new: &NamedConfig) -> Result<(), String> {
+    pub(crate) fn check_room(&self, new: &NamedConfig, count_max: usize) -> Result<(), String> {
         let (old_bytes, new_bytes) = (size(&new.name, self.get(&new.name)), size(&new.name, &new.configs));
-        let (noun, count_max, bytes_max) = (new.kind.noun(), new.kind.count_max(), new.kind.bytes_max());
-        if new_bytes <= old_bytes {
-            Ok(())
+        let (noun, bytes_max) = (new.kind.noun(), new.kind.bytes_max(count_max));
+        let why = if new_bytes <= old_bytes {
+            return Ok(());
         } else if old_bytes == 0 && self.by_name.len() >= count_max {
-            Err(format!("{count_max} {noun}s have settings, which is the limit; delete the settings of another one"))
+            format!("{count_max} {noun}s have settings, which is the limit")
         } else if self.bytes - old_bytes + new_bytes > bytes_max {
-            Err(format!("the settings of all {noun}s would take more than the limit of {bytes_max} bytes"))
+            format!("the settings of all {noun}s would take more than the limit of {bytes_max} bytes")
         } else {
-            Ok(())
-        }
+            return Ok(());
+        };
+        let limit = if new.kind == NamedKind::Group { Limit::GroupConfigs } else { Limit::Subscriptions };
+        limit.reached(&why);
+        let setting = limit.setting().expect("both limits have a setting");
+        Err(format!("{why}; raise {setting}, or delete the settings of another one"))
     }
 
     /// Replaces the settings of one resource.
@@ -122,7 +127,7 @@ mod tests {
 
     /// Adds subscriptions until one is refused, and returns their number.
     fn fill(all: &mut NamedConfigs, metrics: &str) -> usize {
-        let mut add = |new: NamedConfig| all.check_room(&new).map(|()| all.set(&new)).is_ok();
+        let mut add = |new: NamedConfig| all.check_room(&new, 100).map(|()| all.set(&new)).is_ok();
         (0..).take_while(|name| add(subscription(*name, Some(metrics)))).count()
     }
 
@@ -130,9 +135,9 @@ mod tests {
     fn the_number_is_limited_and_a_deletion_makes_room() {
         let mut all = NamedConfigs::default();
         assert_eq!(fill(&mut all, "*"), 100);
-        assert_eq!(all.check_room(&subscription(7, Some("longer"))), Ok(()));
+        assert_eq!(all.check_room(&subscription(7, Some("longer")), 100), Ok(()));
         all.set(&subscription(7, None));
-        assert_eq!(all.check_room(&subscription(100, Some("*"))), Ok(()));
+        assert_eq!(all.check_room(&subscription(100, Some("*")), 100), Ok(()));
     }
 
     #[test]

@@ -107,6 +107,7 @@ impl<'a> Defaults<'a> {
             "{added} more partitions would exceed the limit: broker {broker} has {present}, and max.partitions is \
              {most}{and_reserve}; unless it is set, it depends on memory.bytes (--memory)"
         );
+        ailurus_rt::Limit::Partitions.reached(&text);
         Err(TopicRefusal::PolicyViolation(text))
     }
 
@@ -372,6 +373,7 @@ fn choose_replicas(
 pub fn bound_partitions(count: usize) -> Result<(), TopicRefusal> {
     if count > PARTITIONS_PER_REQUEST_MAX {
         let text = format!("one request may create at most {PARTITIONS_PER_REQUEST_MAX} partitions, not {count}");
+        ailurus_rt::Limit::RequestChanges.reached(&text);
         return Err(TopicRefusal::PolicyViolation(text));
     }
     Ok(())

@@ -1,5 +1,6 @@
 //! The settings on which group decisions depend, already parsed.
 
+use ailurus_rt::Limit;
 use ailurus_settings::MigrationPolicy;
 
 use crate::assignor::Assignor;
@@ -19,6 +20,17 @@ pub struct GroupConfig {
     pub max_size: usize,
     /// `group.consumer.max.size`: maximum number of members per consumer group.
     pub consumer_max_size: usize,
+    /// `group.max.member.bytes`: maximum size of the subscription of a member. It stays in memory
+    /// as long as the member.
+    pub member_bytes_max: usize,
+    /// `group.max.member.protocols`. The cost of comparing protocols grows with their number.
+    pub protocols_max: usize,
+    /// `group.max.write.bytes`: maximum size of the records that one request causes. Each record
+    /// repeats the names of its group and topic, however few bytes the request needs for the entry.
+    pub write_bytes_max: usize,
+    /// `group.consumer.max.subscribed.topics`, summed over the different subscriptions of a group.
+    /// The time and the temporary memory for an assignment are proportional to it.
+    pub subscribed_topics_max: usize,
     /// `group.consumer.assignors`. There is at least one, and the first one is the default.
     pub assignors: Vec<Assignor>,
     /// `group.consumer.migration.policy`.
@@ -38,6 +50,21 @@ pub struct GroupConfig {
     pub offsets_retention_check_interval_ms: u64,
 }
 
+/// Returns whether a member's subscription of `bytes` is within `group.max.member.bytes`.
+pub(crate) fn admits_subscription(bytes: usize, bytes_max: usize) -> bool {
+    Limit::MemberBytes.admits(bytes <= bytes_max, format_args!("the subscription of a member has {bytes} bytes"))
+}
+
+/// Returns whether records of `bytes` are within `group.max.write.bytes`.
+pub(crate) fn admits_write(bytes: usize, bytes_max: usize) -> bool {
+    Limit::GroupWriteBytes.admits(bytes <= bytes_max, format_args!("the records for a group have {bytes} bytes"))
+}
+
+/// Returns `fits`, which says whether the shard's memory for groups suffices for a request.
+pub(crate) fn admits_memory(fits: bool) -> bool {
+    Limit::GroupMemory.admits(fits, "the memory for members, offsets and share sessions is used up")
+}
+
 impl Default for GroupConfig {
     fn default() -> Self {
         GroupConfig {
@@ -46,6 +73,10 @@ impl Default for GroupConfig {
             initial_rebalance_delay_ms: 3_000,
             max_size: i32::MAX as usize,
             consumer_max_size: i32::MAX as usize,
+            member_bytes_max: 1 << 20,
+            protocols_max: 100,
+            write_bytes_max: 32 << 20,
+            subscribed_topics_max: 2_000_000,
             assignors: vec![Assignor::Uniform, Assignor::Range],
             migration_policy: MigrationPolicy::Bidirectional,
             group_bytes_max: 256 << 20,

@@ -23,10 +23,11 @@ use std::rc::Rc;
 use ailurus_base::HashMap;
 use ailurus_model::{PartitionId, TopicId};
 use ailurus_partition::Outcome;
+use ailurus_rt::Limit;
 
 use crate::catalog::{Catalog, MemoryCatalog};
 use crate::clock::{Now, Tick};
-use crate::config::GroupConfig;
+use crate::config::{GroupConfig, admits_memory, admits_subscription, admits_write};
 use crate::consumer_request::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,
 };
@@ -53,12 +54,6 @@ pub fn slice_of(group_id: &str, partitions: i32) -> PartitionId {
     PartitionId(hash.checked_abs().unwrap_or(0) % partitions)
 }
 
-/// Maximum number of protocols of a member. No real client has more, and the cost of comparing them
-/// by name grows with their number.
-const PROTOCOLS_MAX: usize = 100;
-/// Maximum size of the records that one request may cause, in bytes. Each record repeats the names
-/// of its group and topic, no matter how few bytes the request needs for the entry.
-const STORED_BYTES_MAX: usize = 32 << 20;
 /// Maximum number of groups whose deadlines are processed in one step. A consumer group may need
 /// milliseconds to assign partitions or to match topics, and other work must get its turn.
 const DUE_GROUPS_MAX: usize = 4;
@@ -66,9 +61,9 @@ const DUE_GROUPS_MAX: usize = 4;
 const RECORD_BYTES: usize = 64;
 
 /// Returns whether records for this number of partitions of each topic may be written at once.
-fn is_storable<'a>(group: &str, topics: impl Iterator<Item = (&'a str, usize)>) -> bool {
+fn is_storable<'a>(config: &GroupConfig, group: &str, topics: impl Iterator<Item = (&'a str, usize)>) -> bool {
     let bytes = topics.map(|(topic, partitions)| partitions * (group.len() + topic.len() + RECORD_BYTES));
-    bytes.sum::<usize>() <= STORED_BYTES_MAX
+    admits_write(bytes.sum(), config.write_bytes_max)
 }
 
 /// The groups of one partition of `__consumer_offsets`, as described in the [module
@@ -181,15 +176,17 @@ impl Slice {
             return Err(CoordinatorError::InvalidSessionTimeout);
         }
         let fits_id = |name: &str| name.len() + UUID_SUFFIX_LEN <= i16::MAX as usize;
+        let (protocols, config) = (&request.protocols, &self.config);
         let fits = string_fits(&request.group_id)
             && string_fits(&request.member_id)
             && fits_id(&request.client_id)
             && request.instance_id.as_deref().is_none_or(fits_id)
             && string_fits(&request.client_host)
             && string_fits(&request.protocol_type)
-            && request.protocols.len() <= PROTOCOLS_MAX
-            && request.protocols.iter().all(|protocol| string_fits(&protocol.name))
-            && request.protocols.iter().map(|protocol| protocol.metadata.len()).sum::<usize>() <= METADATA_BYTES_MAX;
+            && Limit::MemberProtocols
+                .admits(protocols.len() <= config.protocols_max, "a member offers too many protocols")
+            && protocols.iter().all(|protocol| string_fits(&protocol.name))
+            && admits_subscription(protocols.iter().map(|it| it.metadata.len()).sum(), config.member_bytes_max);
         if !fits {
             return Err(CoordinatorError::InvalidRequest);
         }
@@ -200,8 +197,13 @@ impl Slice {
         if self.has_space(more) { Ok(()) } else { Err(CoordinatorError::GroupMaxSizeReached) }
     }
 
+    /// Returns `group.max.write.bytes`.
+    pub(crate) fn write_bytes_max(&self) -> usize {
+        self.config.write_bytes_max
+    }
+
     fn has_space(&self, more: u64) -> bool {
-        more <= self.space()
+        admits_memory(more <= self.space())
     }
 
     /// Returns the memory that the groups of the shard may still take, in bytes.
@@ -302,7 +304,7 @@ impl Slice {
             Some(slot) => slot.group.offsets().commit_bytes_added(&request),
             None => group_bytes(&request.group_id) + Group::new(Rc::from("")).offsets().commit_bytes_added(&request),
         };
-        let storable = is_storable(&request.group_id, topics) && self.has_space(more);
+        let storable = is_storable(&self.config, &request.group_id, topics) && self.has_space(more);
         let checked = checked.and(if storable { Ok(()) } else { Err(CoordinatorError::InvalidCommitOffsetSize) });
         if let Err(error) = checked {
             let refuse = |partition: crate::request::CommitPartition| (partition.partition, Some(error));
@@ -350,7 +352,8 @@ impl Slice {
             return Err(CoordinatorError::InvalidGroupId);
         }
         self.check_exists(&group_id)?;
-        if !is_storable(&group_id, request.topics.iter().map(|(topic, all)| (topic.as_str(), all.len()))) {
+        let topics = request.topics.iter().map(|(topic, all)| (topic.as_str(), all.len()));
+        if !is_storable(&self.config, &group_id, topics) {
             return Err(CoordinatorError::InvalidRequest);
         }
         self.with_group(now, &group_id, effects, |group, cx| group.delete_offsets(cx, request))
@@ -673,7 +676,7 @@ impl Slice {
     pub(crate) fn has_space_for_pending(&self, request: &CommitRequest) -> bool {
         let offsets = request.topics.iter().flat_map(|(topic, all)| all.iter().map(move |offset| (topic, offset)));
         let more: u64 = offsets.map(|(topic, offset)| pending_bytes(&request.group_id, topic, &offset.metadata)).sum();
-        self.has_space(more) || self.pending.bytes() + more <= self.config.group_bytes_max / PENDING_RESERVE_PART
+        self.pending.bytes() + more <= self.config.group_bytes_max / PENDING_RESERVE_PART || self.has_space(more)
     }
 
     /// Withholds the offsets that an open transaction may replace, if the request asks for that.
@@ -699,11 +702,6 @@ impl Drop for Slice {
         self.held.set(self.held.get() - bytes - self.pending.bytes());
     }
 }
-
-/// Maximum size of a member's metadata for all of its protocols together, in bytes. The metadata
-/// stays in memory as long as the member. Kafka's limit for the record of a whole group has the
-/// same size.
-const METADATA_BYTES_MAX: usize = 1 << 20;
 
 /// Length of `-` and a UUID.
 const UUID_SUFFIX_LEN: usize = 37;

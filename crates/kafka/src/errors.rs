@@ -190,7 +190,8 @@ pub(crate) fn of_append(refusal: &Refusal) -> (ErrorCode, Option<String>) {
         Refusal::InvalidTimestamp { timestamp } => (
             ErrorCode::InvalidTimestamp,
             format!(
-                "timestamp {timestamp} is outside message.timestamp.before.max.ms and message.timestamp.after.max.ms"
+                "timestamp {timestamp} is outside message.timestamp.before.max.ms and message.timestamp.after.max.ms, \
+                 or message.timestamp.difference.max.ms"
             ),
         ),
         Refusal::OutOfOrderSequence { expected, got } => {

@@ -27,7 +27,7 @@ use bytes::Bytes;
 use crate::admission::{FrameMemory, Incomplete, SMALL};
 use crate::liveness::Liveness;
 use crate::origin::Origin;
-use crate::refusals::why_too_large;
+use crate::refusals::{other_protocol, why_too_large};
 use crate::shard::KafkaShard;
 
 /// Size of the parts in which a frame is received, in bytes. The kernel's receive buffer holds this
@@ -69,6 +69,7 @@ pub(crate) async fn next_frame(
     let length =
         usize::try_from(i32::from_be_bytes(prefix)).map_err(|_| End::Refused("a frame has a negative length"))?;
     if length > frame_bytes_max(shard) {
+        log_too_large(shard, length, prefix);
         return Err(End::Refused(why_too_large(prefix)));
     }
     if shard.accounts().is_active() && origin.throttle().may_delay(length) {
@@ -87,6 +88,16 @@ pub(crate) async fn next_frame(
 /// Returns the size in bytes of the largest frame that is read.
 fn frame_bytes_max(shard: &KafkaShard) -> usize {
     (shard.settings().socket_request_max_bytes as usize).min(shard.admission().frame_bytes_max() as usize)
+}
+
+/// Logs the limit that a request of `length` bytes exceeds.
+#[cold]
+fn log_too_large(shard: &KafkaShard, length: usize, prefix: [u8; LENGTH_BYTES]) {
+    if other_protocol(prefix).is_none() {
+        let is_allowed = length <= shard.settings().socket_request_max_bytes as usize;
+        let limit = if is_allowed { rt::Limit::RequestMemory } else { rt::Limit::RequestBytes };
+        limit.reached(format_args!("a request has {length} bytes, and {} are allowed", frame_bytes_max(shard)));
+    }
 }
 
 async fn read(

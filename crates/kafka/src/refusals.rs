@@ -33,14 +33,19 @@ impl Refusals {
     }
 }
 
-/// Returns the reason why a request with this length prefix is not read. A client of another
-/// protocol sends text in the place of the length.
+/// Returns the reason why a request with this length prefix is not read.
 pub(crate) fn why_too_large(length: [u8; LENGTH_BYTES]) -> &'static str {
+    other_protocol(length)
+        .unwrap_or("a request is larger than socket.request.max.bytes or than the memory of a shard allows")
+}
+
+/// Recognizes a client of another protocol, which sends other bytes in the place of the length.
+pub(crate) fn other_protocol(length: [u8; LENGTH_BYTES]) -> Option<&'static str> {
     match &length {
         // The start of a TLS record: a handshake of protocol version 3.x.
-        [0x16, 0x03, ..] => "the client speaks TLS, and this listener does not",
-        b"GET " | b"POST" | b"HEAD" | b"PUT " => "the client speaks HTTP, and this is the port for Kafka clients",
-        _ => "a request is larger than socket.request.max.bytes or than the memory of a shard allows",
+        [0x16, 0x03, ..] => Some("the client speaks TLS, and this listener does not"),
+        b"GET " | b"POST" | b"HEAD" | b"PUT " => Some("the client speaks HTTP, and this is the port for Kafka clients"),
+        _ => None,
     }
 }
 

@@ -355,7 +355,12 @@ impl Request {
         let (len, most) = (body.len() as u64, Reader::budget_for(body.len()) as u64);
         let memory = self.shard.admission().for_decoded(most);
         let mut permit = memory.acquire(most.min(memory.largest())).await;
-        let (message, spent) = M::decode_within(&mut body, self.header.api_version, permit.bytes() as usize)?;
+        let decoded = M::decode_within(&mut body, self.header.api_version, permit.bytes() as usize);
+        let (message, spent) = decoded.inspect_err(|error| {
+            if matches!(error, WireError::TooMuchMemory { .. }) && permit.bytes() < most {
+                ailurus_rt::Limit::RequestMemory.reached(error);
+            }
+        })?;
         // Handlers copy what they need of the decoded request once more, so it counts twice. The
         // memory of the frame is granted already, so it is subtracted.
         let held = (2 * spent as u64).saturating_sub(len).min(permit.bytes());

@@ -374,7 +374,10 @@ impl Partition {
     pub(crate) fn admits_transaction(&self) -> bool {
         let open = self.producers().transactions().open().len();
         let has_budget = self.state.share.get().is_none_or(|share| share.admits_transaction());
-        open == 0 || (open < OPEN_TRANSACTIONS_MAX && has_budget)
+        let reason = "a batch that opens a transaction is refused until others have ended";
+        open == 0
+            || (rt::Limit::PartitionProducers.admits(open < OPEN_TRANSACTIONS_MAX, reason)
+                && rt::Limit::ProducerMemory.admits(has_budget, reason))
     }
 
     /// Returns when the oldest open transaction began, in milliseconds since 1970.

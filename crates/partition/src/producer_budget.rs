@@ -170,7 +170,9 @@ mod tests {
         (0..15).for_each(|id| busy.append(id));
         other.append(7);
         assert_eq!((budget.known(), busy.known().len()), (16, 15));
+        let logged = ailurus_rt::Limit::ProducerMemory.count();
         other.append(8);
+        assert_eq!(ailurus_rt::Limit::ProducerMemory.count(), logged + 3);
         assert_eq!((budget.known(), quiet.known(), other.known()), (14, vec![1, 2, 3], vec![7, 8]));
         assert_eq!(busy.known(), (3..15).collect::<Vec<_>>());
         drop(busy);

@@ -32,7 +32,7 @@
 //! raises are truncated, stored and expired like all others. A producer with an open transaction is
 //! never forgotten.
 //!
-//! Invariants: at most [`PRODUCERS_LIMIT`] producers without an open transaction are known. Each
+//! Invariants: at most [`PRODUCERS_MAX`] producers without an open transaction are known. Each
 //! producer has at least one batch, oldest first: the last [`BATCHES_KEPT`] committed ones, as far
 //! as they are known, and all later ones. Their epochs never decrease. Within an epoch, their
 //! sequence numbers follow each other, except where the log lost batches or compaction removed one,
@@ -43,6 +43,7 @@ use std::collections::{BTreeMap, VecDeque};
 use ailurus_model::Offset;
 use ailurus_record::header::sequence_plus;
 use ailurus_record::{BatchHeader, MarkerRecord};
+use ailurus_rt::Limit;
 
 use crate::fields::take;
 use crate::transactions::{Transaction, Transactions};
@@ -70,26 +71,26 @@ const _: () = assert!(
     size_of::<Producer>() + BATCHES_KEPT.next_power_of_two() * size_of::<KeptBatch>() <= PRODUCER_BYTES as usize
 );
 
-/// Producers remembered per partition. Beyond this limit the least recently active ones are
-/// forgotten, if they were inactive for [`SILENCE_MS`].
+/// Maximum number of producers per partition, beyond which the least recently active ones are
+/// forgotten. With its open transactions, the state then takes up to 85 MB, and it must fit a
+/// message between brokers. The shard's budget (`producer_budget`) usually allows fewer.
 ///
-/// A limit is necessary because a client may use a new producer id for each batch, and each id is
-/// remembered for a day. A forgotten producer may continue with any sequence number, as after its
-/// expiry. The only loss is that a duplicate of its last batches is not recognized.
-pub const PRODUCERS_MAX: usize = 1000;
+/// A forgotten producer may continue with any sequence number, as after its expiry. The only loss
+/// is that a duplicate of its last batches is not recognized.
+pub const PRODUCERS_MAX: usize = 200_000;
 
-/// Time in milliseconds after which clients no longer repeat a batch. The default of
-/// `delivery.timeout.ms` is two minutes.
+/// Time in milliseconds for which a refused batch holds back the later ones of its producer, which
+/// may have given the batch up. The default of `delivery.timeout.ms` is two minutes.
 pub const SILENCE_MS: i64 = 10 * 60 * 1000;
-
-/// Maximum number of producers per partition. Beyond this limit even producers that were active
-/// recently are forgotten.
-pub const PRODUCERS_LIMIT: usize = 20 * PRODUCERS_MAX;
 
 /// Refused batches that are remembered per partition, at most one for each producer. Clients can
 /// use a new producer id for each batch, so there must be a limit. A producer whose refused batch
 /// is forgotten must send it once more.
-pub const REFUSED_MAX: usize = PRODUCERS_MAX;
+pub const REFUSED_MAX: usize = 1000;
+
+/// The reason in the log when a limit makes a partition forget a producer.
+const FORGOTTEN: &str =
+    "a producer is forgotten before producer.id.expiration.ms, and a batch that it repeats is stored twice";
 
 /// The fields of an idempotent producer's batch that identify it and are remembered.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -242,6 +243,7 @@ impl Producers {
             self.refused.clear();
         }
         while self.by_last.len() > count + 1 {
+            Limit::ProducerMemory.reached(FORGOTTEN);
             self.forget_oldest();
         }
     }
@@ -438,16 +440,10 @@ impl Producers {
         if self.transactions.of(producer_id).is_none() {
             self.by_last.insert(last, producer_id);
         }
-        while self.by_last.len() > PRODUCERS_MAX
-            && let Some((_, oldest)) = self.by_last.first_key_value()
-            && (self.is_silent(*oldest, now_ms) || self.by_last.len() > PRODUCERS_LIMIT)
-        {
+        while self.by_last.len() > PRODUCERS_MAX {
+            Limit::PartitionProducers.reached(FORGOTTEN);
             self.forget_oldest();
         }
-    }
-
-    fn is_silent(&self, producer: i64, now_ms: i64) -> bool {
-        self.by_id.get(&producer).is_none_or(|producer| now_ms - producer.last_append_ms >= SILENCE_MS)
     }
 
     /// Returns to the state before the records from `end` on were appended, because the log was
@@ -500,10 +496,13 @@ impl Producers {
     /// Forgets producers that have appended nothing for `expiration_ms` (Kafka's
     /// `producer.id.expiration.ms`), unless they have an open transaction.
     pub fn expire(&mut self, now_ms: i64, expiration_ms: i64) {
-        let is_expired = |id: &i64| now_ms - self.by_id[id].last_append_ms >= expiration_ms;
-        let expired: Vec<(Offset, i64)> = self.by_last.extract_if(.., |_, id| is_expired(id)).collect();
-        for (last, id) in expired {
-            self.by_id.remove(&id);
+        let transactions = &self.transactions;
+        let is_expired = |id: &i64, producer: &mut Producer| {
+            now_ms - producer.last_append_ms >= expiration_ms && transactions.of(*id).is_none()
+        };
+        for (_, producer) in self.by_id.extract_if(.., is_expired) {
+            let last = producer.last().last;
+            self.by_last.remove(&last);
             self.forgotten_below = self.forgotten_below.max(last.next());
         }
         self.refused.retain(|_, refused| now_ms - refused.refused_ms < SILENCE_MS);

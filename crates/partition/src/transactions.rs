@@ -26,7 +26,7 @@ use crate::fields::take;
 
 /// Open transactions per partition. They cannot be forgotten, and each one is a part of every
 /// checkpoint, so further ones are refused until some have ended.
-pub const OPEN_TRANSACTIONS_MAX: usize = 20_000;
+pub const OPEN_TRANSACTIONS_MAX: usize = 200_000;
 
 /// The decision about a transaction, as it is sent to each of its partitions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

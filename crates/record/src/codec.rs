@@ -1,5 +1,4 @@
-//! The compression codecs of record batches: gzip, snappy, lz4 and zstd (KIP-110). The size of
-//! decompressed data is always bounded.
+//! The compression codecs of record batches: gzip, snappy, lz4 and zstd (KIP-110).
 //!
 //! Decompression supports all variants that clients write: gzip with several members, snappy with
 //! or without the framing of xerial's snappy-java, lz4 frames with linked or independent blocks and
@@ -16,7 +15,8 @@ mod lz4;
 mod need;
 mod snappy;
 
-pub(crate) use compressor::Compressor;
+pub use compressor::Compression;
+pub(crate) use compressor::{Compressor, with_growing_buffer};
 pub(crate) use decompressor::Decompressor;
 
 /// The compression codec of a batch.
@@ -39,14 +39,11 @@ pub enum Codec {
 /// compressed bytes declare.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// Maximum size in bytes.
+    /// Maximum size of all records in bytes. Only readers that hold all of them need a limit.
     pub bytes_max: u64,
-    /// Maximum ratio of the decompressed to the compressed size. It applies only above
-    /// `bytes_free`.
-    pub ratio_max: u64,
-    /// Size in bytes up to which `ratio_max` does not apply, because a small batch of equal records
-    /// can legitimately have a ratio of a thousand.
-    pub bytes_free: u64,
+    /// Maximum size in bytes of one record of a compressed batch, without its length field: Kafka's
+    /// `max.decompressed.message.bytes`.
+    pub record_bytes_max: u32,
     /// Size in bytes of the window, which is the part of the decompressed records that a stream
     /// holds at a time. Larger records are read in pieces.
     pub window_bytes: usize,
@@ -57,18 +54,11 @@ pub struct Limits {
 const WINDOW_BYTES: usize = 16 << 10;
 
 impl Limits {
-    /// Limits for batches from clients: 128 MiB, and a ratio of 200 above 16 MiB. They bound the
-    /// CPU time; memory is bounded by streaming.
-    pub const PRODUCE: Limits =
-        Limits { bytes_max: 128 << 20, ratio_max: 200, bytes_free: 16 << 20, window_bytes: WINDOW_BYTES };
+    /// Limits for batches from clients. As in Kafka, only the size of a record is limited, by
+    /// default to that of the largest array in Java. Memory is bounded by streaming.
+    pub const PRODUCE: Limits = Limits { record_bytes_max: i32::MAX as u32 - 8, ..Limits::STORED };
     /// Limits for batches that were accepted before, and that compaction may have rewritten since.
-    pub const STORED: Limits =
-        Limits { bytes_max: 256 << 20, ratio_max: u64::MAX, bytes_free: 0, window_bytes: WINDOW_BYTES };
-
-    /// Returns the maximum decompressed size of `compressed` bytes.
-    pub fn allowance(&self, compressed: usize) -> u64 {
-        self.ratio_max.saturating_mul(compressed as u64).max(self.bytes_free).min(self.bytes_max)
-    }
+    pub const STORED: Limits = Limits { bytes_max: u64::MAX, record_bytes_max: u32::MAX, window_bytes: WINDOW_BYTES };
 }
 
 impl Default for Limits {

@@ -74,20 +74,20 @@ pub enum RecordError {
         /// The error message of the compression library.
         reason: String,
     },
-    /// The size of the decompressed records exceeds the limit for a batch of this size.
+    /// The size of the decompressed records exceeds the limit of their reader.
     #[error("the records decompress to more than the {limit} bytes allowed")]
     TooLarge {
         /// The limit in bytes.
         limit: u64,
     },
     /// Reading the records takes more memory than the broker ever grants for this purpose.
-    #[error("decompressing the records takes {needed} bytes of memory, which is more than this broker grants")]
+    #[error("the codec takes {needed} bytes of memory for these records, which is more than memory.bytes allows")]
     Memory {
         /// The size of the decoder and its buffers in bytes.
         needed: u64,
     },
-    /// The rewritten batch is larger than the limit that depends on the size of the original one.
-    #[error("the records that stay take more than {limit} bytes when they are compressed again")]
+    /// The rewritten batch is larger than its limit.
+    #[error("the records take more than {limit} bytes when they are compressed again")]
     Grown {
         /// The limit in bytes.
         limit: usize,
@@ -126,6 +126,9 @@ pub enum RecordFault {
     /// The offset delta is not the expected one.
     #[error("offset delta {0} is out of order")]
     OffsetDelta(i32),
+    /// The record is larger than [`crate::Limits::record_bytes_max`], which is given.
+    #[error("it has more than {0} bytes when it is decompressed, which is max.decompressed.message.bytes")]
+    TooLarge(u32),
     /// A header without a key.
     #[error("a header has no key")]
     HeaderKey,

@@ -2,7 +2,7 @@
 //!
 //! A batch is transferred and stored as the bytes that its producer sent. This crate reads batches
 //! without copying them, verifies them before they are stored, and sets in place the fields that
-//! the broker decides. Only compaction rewrites batches.
+//! the broker decides. Only compaction and `compression.type` rewrite batches.
 //!
 //! This crate does not support the message formats v0 and v1, which clients since Kafka 0.11 do not
 //! send. It keeps no state of offsets, sequences or transactions (see `partition`), and writes no
@@ -23,7 +23,7 @@
 //! - `batches`: iterates over consecutive batches.
 //! - [`stamp`](mod@stamp): sets the fields of a batch that the broker decides: offset, epoch and
 //!   timestamps.
-//! - `codec`: gzip, snappy, lz4 and zstd; the size of the output is always bounded.
+//! - `codec`: gzip, snappy, lz4 and zstd, with bounded memory.
 //! - `layout`: the positions of the fields of a record.
 //! - `workspace`, `stream`: memory and pauses for readers, and reading records one window at a
 //!   time.
@@ -31,6 +31,7 @@
 //! - [`record`]: the records of a batch, and searches by timestamp.
 //! - `builder`: creates new batches.
 //! - `marker`: the control batch that ends a transaction.
+//! - `recompress`: gives a batch another codec.
 //! - [`retain`](mod@retain): removes records from a batch, for compaction.
 
 mod batches;
@@ -40,6 +41,7 @@ pub mod error;
 pub mod header;
 mod layout;
 mod marker;
+mod recompress;
 pub mod record;
 pub mod retain;
 pub mod stamp;
@@ -50,10 +52,11 @@ mod workspace;
 
 pub use batches::{Batches, crc_ok};
 pub use builder::BatchBuilder;
-pub use codec::{Codec, Limits};
+pub use codec::{Codec, Compression, Limits};
 pub use error::{ErrorKind, RecordError};
 pub use header::{BatchHeader, HEADER_LEN};
 pub use marker::{MarkerRecord, Outcome};
+pub use recompress::recompress;
 pub use record::{
     Record, RecordHeaders, RecordIter, RecordTime, find_by_time, find_max_timestamp, read_records, records,
 };

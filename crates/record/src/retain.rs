@@ -14,7 +14,7 @@ use ailurus_model::TimestampType;
 use bytes::Bytes;
 
 use crate::builder::with_header;
-use crate::codec::Compressor;
+use crate::codec::{Compression, Compressor, with_growing_buffer};
 use crate::header::{DELETE_HORIZON_BIT, HEADER_LEN, NO_TIMESTAMP};
 use crate::stream::{Broken, RecordBytes};
 use crate::{BatchHeader, Codec, Limits, RecordError, RecordFacts, RecordStream, Workspace, varint};
@@ -50,6 +50,10 @@ pub trait Judge {
 /// Size of the smallest record in bytes: seven fields of one byte.
 const RECORD_BYTES_MIN: u64 = 7;
 
+/// Size in bytes to which a small batch may grow when it is rewritten. The batch must still fit a
+/// message between brokers.
+const GROWN_BYTES_MAX: usize = 64 << 20;
+
 /// Removes the records of `batch` that `judge` does not keep. The base offset, last offset,
 /// producer, codec and timestamp type of the batch do not change. The largest timestamp becomes
 /// that of the remaining records.
@@ -83,7 +87,9 @@ pub async fn retain(
             _ => with_header(header, header.codec()?, vec![0; HEADER_LEN]),
         }));
     }
-    let body = copy(batch, limits, workspace, &survey, horizon).await?;
+    let first = rewritten_len_guess(header.codec()?, batch.len());
+    let copy = async |limit| copy(batch, limits, workspace, &survey, horizon, limit).await;
+    let body = with_growing_buffer(first, first.max(GROWN_BYTES_MAX), copy).await?;
     if header.timestamp_type() == TimestampType::CreateTime {
         header.max_timestamp = survey.max_timestamp;
     }
@@ -142,34 +148,32 @@ impl Survey {
 /// Returns the number of bytes for one bit per record. The number of records is limited by the size
 /// of the batch.
 fn bits_needed(header: &BatchHeader, batch: &Bytes, limits: &Limits) -> u64 {
-    let body_max = if header.codec() == Ok(Codec::None) { batch.len() as u64 } else { limits.allowance(batch.len()) };
+    let body_max = header.codec().map_or(0, |codec| codec.need(&batch[HEADER_LEN..], limits).content);
     (header.records_count as u64).min(body_max / RECORD_BYTES_MIN).div_ceil(8)
 }
 
-/// Returns the remaining records, compressed again, after space for a batch header. With a new
-/// `horizon`, the timestamps become relative to it.
+/// Returns the remaining records, compressed again, after space for a batch header, in at most
+/// `limit` bytes. With a new `horizon`, the timestamps become relative to it.
 async fn copy(
     batch: &Bytes,
     limits: &Limits,
     workspace: &impl Workspace,
     survey: &Survey,
     horizon: Option<i64>,
+    limit: usize,
 ) -> Result<Vec<u8>, RecordError> {
     let header = BatchHeader::parse(batch)?;
     let codec = header.codec()?;
-    let limit = rewritten_len_max(codec, batch.len());
+    let compression = Compression::of(codec);
     let content_max = codec.need(&batch[HEADER_LEN..], limits).content;
-    let more = Compressor::memory_needed(codec, content_max) + limit as u64 + survey.stays.len() as u64;
+    let more = compression.memory_needed(content_max) + limit as u64 + survey.stays.len() as u64;
     let mut from = RecordBytes::open(&header, batch, limits, workspace, more).await?;
-    let fault = |error: io::Error| match error.kind() {
-        io::ErrorKind::FileTooLarge => RecordError::Grown { limit },
-        _ => RecordError::Decompression { codec, reason: error.to_string() },
-    };
+    let fault = |error: io::Error| codec.encoding_fault(&error, limit);
     // Allocate the final capacity at once, because growing the buffer would take the memory of both
     // the old and the new one.
     let mut out = Vec::with_capacity(limit);
     out.resize(HEADER_LEN, 0);
-    let to = Compressor::new(codec, out, limit, content_max).map_err(fault)?;
+    let to = Compressor::new(compression, out, limit, content_max).map_err(fault)?;
     let shift = horizon.map_or(0, |horizon| header.base_timestamp.wrapping_sub(horizon));
     let mut copier = Copier { to, shift, delta: Vec::new(), prefix: Vec::new(), fault };
     for index in 0..header.records_count {
@@ -213,10 +217,10 @@ impl<F: Fn(io::Error) -> RecordError> Copier<F> {
     }
 }
 
-/// Returns the maximum size of a batch of `len` bytes after the rewrite. A batch can grow although
-/// records are removed: the original may have been compressed better, and timestamps that are
-/// relative to a delete horizon are longer.
-fn rewritten_len_max(codec: Codec, len: usize) -> usize {
+/// Returns the size that most batches of `len` bytes have at most after the rewrite. A batch can
+/// grow although records are removed: the original may have been compressed better, and timestamps
+/// that are relative to a delete horizon are longer.
+fn rewritten_len_guess(codec: Codec, len: usize) -> usize {
     const FREE: usize = 64 << 10;
     match codec {
         Codec::None => 3 * len + FREE,

@@ -14,6 +14,8 @@ use crate::{BatchHeader, Codec, HEADER_LEN, Limits, RecordError, Workspace, vari
 
 /// Number of decompressed bytes after which other tasks may run.
 const STEP_BYTES: usize = 32 << 10;
+/// Decompressed size in bytes from which reading a batch may take seconds.
+const LONG_BYTES: u64 = 2 << 30;
 /// Maximum length of an encoded number in a record, in bytes.
 const NUMBER_BYTES_MAX: usize = 10;
 
@@ -165,6 +167,11 @@ impl<'a, W: Workspace> RecordStream<'a, W> {
         &self.header
     }
 
+    /// Returns the number of decompressed bytes that have been read.
+    pub(crate) fn position(&self) -> usize {
+        self.bytes.position()
+    }
+
     /// Returns whether no bytes follow the last record.
     pub(crate) async fn is_at_end(&mut self) -> Result<bool, RecordError> {
         Ok(self.bytes.here().is_empty() && !self.bytes.fill(1).await?)
@@ -194,9 +201,11 @@ pub(crate) struct RecordBytes<'a, W: Workspace> {
     before: usize,
     /// The position at which other tasks may run next.
     pause_at: usize,
+    /// The limit for records that are larger than the window.
+    record_bytes_max: u32,
     workspace: &'a W,
     // This must be the last field, so that the memory is released after the fields above are freed.
-    _permit: Option<W::Permit>,
+    permit: Option<W::Permit>,
 }
 
 impl<'a, W: Workspace> RecordBytes<'a, W> {
@@ -223,6 +232,9 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
         let in_one_step = need.content.max(body.len() as u64) <= workspace.one_step_bytes_max();
         let permit = match in_one_step || needed == 0 {
             true => None,
+            false if need.content > LONG_BYTES => {
+                Some(Box::pin(workspace.memory_for_long(needed)).await.ok_or(RecordError::Memory { needed })?)
+            }
             false => Some(workspace.memory(needed).await.ok_or(RecordError::Memory { needed })?),
         };
         let small = if in_one_step { codec.decompress_small(body, need.content as usize) } else { None };
@@ -233,7 +245,33 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
         };
         let filled = if decoder.is_some() { 0 } else { plain.len() + window.len() };
         let pause_at = if in_one_step { usize::MAX } else { STEP_BYTES };
-        Ok(RecordBytes { plain, decoder, window, filled, at: 0, before: 0, pause_at, workspace, _permit: permit })
+        let record_bytes_max = limits.record_bytes_max;
+        Ok(RecordBytes {
+            plain,
+            decoder,
+            window,
+            filled,
+            at: 0,
+            before: 0,
+            pause_at,
+            record_bytes_max,
+            workspace,
+            permit,
+        })
+    }
+
+    /// Frees the decoder, and returns the permit that covered it and the caller's memory.
+    pub(crate) fn into_permit(self) -> Option<W::Permit> {
+        self.permit
+    }
+
+    /// Returns the next bytes, at most `bytes_max`; `None` at the end of the records.
+    pub(crate) async fn next_piece(&mut self, bytes_max: usize) -> Result<Option<&[u8]>, RecordError> {
+        self.fill(bytes_max).await?;
+        let len = self.here().len().min(bytes_max);
+        self.at += len;
+        let bytes = if self.window.is_empty() { self.plain } else { &self.window };
+        Ok((len > 0).then(|| &bytes[self.at - len..self.at]))
     }
 
     pub(crate) fn position(&self) -> usize {
@@ -315,6 +353,9 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
     async fn fields_in_pieces(&mut self, key: &mut impl FnMut(&[u8])) -> Result<Fields, Broken> {
         let length = self.read(|source| source.varint()).await?;
         let end = self.position() + usize::try_from(length).map_err(|_| RecordFault::Length(length))?;
+        if length as u32 > self.record_bytes_max {
+            return Err(RecordFault::TooLarge(self.record_bytes_max).into());
+        }
         self.read(|source| source.byte()).await?;
         let timestamp_delta = self.read(|source| source.varlong()).await?;
         let offset_delta = self.read(|source| source.varint()).await?;

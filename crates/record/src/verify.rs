@@ -7,7 +7,7 @@ use crate::batches::crc;
 use crate::error::RecordFault;
 use crate::header::{CONTROL_BIT, DELETE_HORIZON_BIT};
 use crate::workspace::at_once;
-use crate::{BatchHeader, Codec, Limits, RecordError, RecordStream, Unlimited, Workspace};
+use crate::{BatchHeader, Codec, Limits, RecordError, RecordStream, Unlimited, Workspace, varint};
 
 /// A verified batch: exactly one batch of format v2 with a correct CRC32C. The number of records
 /// matches the header, each record is well-formed, and the offsets have no gaps. Control batches
@@ -54,6 +54,9 @@ pub async fn verify_in(
     }
     check_header(&header)?;
     let codec = header.codec()?;
+    if limits.record_bytes_max < Limits::PRODUCE.record_bytes_max && codec != Codec::None {
+        Box::pin(check_sizes(header, &bytes, limits, workspace)).await?;
+    }
     let facts = check_records(RecordStream::open_with(header, &bytes, limits, workspace, 0).await?).await?;
     let Facts { min_timestamp, max_timestamp, first_null_key } = facts;
     Ok(VerifiedBatch { header, bytes, codec, min_timestamp, max_timestamp, first_null_key })
@@ -88,6 +91,28 @@ fn check_header(header: &BatchHeader) -> Result<(), RecordError> {
     }
     if header.has_producer() && header.base_sequence < 0 {
         return Err(RecordError::Sequence { producer_id: header.producer_id, base_sequence: header.base_sequence });
+    }
+    Ok(())
+}
+
+/// Checks the size of each record, and stops at the first that is too large. This is a pass of its
+/// own, so that topics without such a limit pay nothing for each record.
+async fn check_sizes(
+    header: BatchHeader,
+    bytes: &Bytes,
+    limits: &Limits,
+    workspace: &impl Workspace,
+) -> Result<(), RecordError> {
+    let mut length_field = Vec::new();
+    varint::put_i64(&mut length_field, limits.record_bytes_max.into());
+    let whole_max = length_field.len() + limits.record_bytes_max as usize;
+    let mut records = RecordStream::open_with(header, bytes, limits, workspace, 0).await?;
+    for index in 0..header.records_count {
+        let start = records.position();
+        records.next(&mut |_| ()).await?;
+        if records.position() - start > whole_max {
+            return Err(RecordError::Record { index, fault: RecordFault::TooLarge(limits.record_bytes_max) });
+        }
     }
     Ok(())
 }

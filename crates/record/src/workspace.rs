@@ -15,6 +15,11 @@ pub trait Workspace {
     /// granted.
     fn memory(&self, bytes: u64) -> impl Future<Output = Option<Self::Permit>>;
 
+    /// Like [`Workspace::memory`], for a batch that may take seconds to read.
+    fn memory_for_long(&self, bytes: u64) -> impl Future<Output = Option<Self::Permit>> {
+        self.memory(bytes)
+    }
+
     /// Returns the maximum size, compressed and decompressed, of batches that are read in one step,
     /// without a permit and without a pause. There is never more than one such decoder on a shard
     /// at a time, and small batches never wait.

@@ -15,6 +15,7 @@
 
 pub mod acl;
 pub mod audit;
+mod capacity;
 mod principal;
 mod protocol;
 pub mod quota;
@@ -24,6 +25,7 @@ mod state;
 pub mod tls;
 pub mod users;
 
+pub use capacity::Capacity;
 pub use principal::Principal;
 pub use protocol::Protocol;
 pub use refusal::Refusal;

@@ -1,5 +1,6 @@
 //! The reasons why a change of the rules is refused.
 
+use ailurus_rt::Limit;
 use serde::{Deserialize, Serialize};
 
 /// The reason why a command changed nothing. The text is meant for the operator.
@@ -17,4 +18,12 @@ pub enum Refusal {
     /// The controller did not answer. The command may have been carried out.
     #[error("the controller is not available")]
     Unavailable,
+}
+
+impl Refusal {
+    /// Logs that `limit` is reached, and returns [`Refusal::Full`].
+    pub(crate) fn full(limit: Limit, why: String) -> Refusal {
+        limit.reached(&why);
+        Refusal::Full(why)
+    }
 }

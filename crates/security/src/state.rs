@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::acl::{self, Acls};
+use crate::capacity::Capacity;
 use crate::quota::{self, Quotas};
 use crate::refusal::Refusal;
 use crate::users::{self, Users};
@@ -55,16 +56,19 @@ impl SecurityState {
         &self.quotas
     }
 
-    /// Returns the changes that carry out `command`. ACLs and roles may grow until
-    /// [`Acls::memory_bytes`] reaches `acl_bytes_max`.
+    /// Returns the changes that carry out `command` within `capacity`.
     ///
     /// # Errors
     /// [`Refusal`].
-    pub fn decide(&self, command: Command, acl_bytes_max: usize) -> Result<Vec<Change>, Refusal> {
+    pub fn decide(&self, command: Command, capacity: &Capacity) -> Result<Vec<Change>, Refusal> {
         Ok(match command {
-            Command::Acl(command) => self.acls.decide(command, acl_bytes_max)?.into_iter().map(Change::Acl).collect(),
-            Command::User(command) => self.users.decide(command)?.into_iter().map(Change::User).collect(),
-            Command::Quota(command) => self.quotas.decide(command)?.into_iter().map(Change::Quota).collect(),
+            Command::Acl(command) => self.acls.decide(command, capacity)?.into_iter().map(Change::Acl).collect(),
+            Command::User(command) => {
+                self.users.decide(command, capacity.users)?.into_iter().map(Change::User).collect()
+            }
+            Command::Quota(command) => {
+                self.quotas.decide(command, capacity.quota_entities)?.into_iter().map(Change::Quota).collect()
+            }
         })
     }
 

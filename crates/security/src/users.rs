@@ -7,6 +7,7 @@ mod decoy;
 
 use std::collections::BTreeMap;
 
+use ailurus_rt::Limit;
 use serde::{Deserialize, Serialize};
 
 use self::decoy::Decoys;
@@ -14,9 +15,6 @@ use crate::refusal::Refusal;
 
 pub use self::credential::{Credential, ITERATIONS, ScramHash};
 pub use self::decoy::DecoyKey;
-
-/// Maximum number of users. Each shard has a copy of all of them, about 400 bytes for each.
-pub const USERS_MAX: usize = 10_000;
 
 /// Maximum length of a user's name in bytes. Connections, ACLs and audit records repeat it.
 pub const NAME_BYTES_MAX: usize = 255;
@@ -81,7 +79,7 @@ impl Users {
         ScramHash::ALL.into_iter().filter(|hash| self.decoys.is_used(*hash))
     }
 
-    pub(crate) fn decide(&self, command: Command) -> Result<Vec<Change>, Refusal> {
+    pub(crate) fn decide(&self, command: Command, users_max: usize) -> Result<Vec<Change>, Refusal> {
         let Command { user, set, remove, only_as_first, decoy_key } = command;
         check_name(&user)?;
         set.iter().try_for_each(|credential| credential::check(credential.iterations, &credential.salt))?;
@@ -95,8 +93,9 @@ impl Users {
         if after == before || (only_as_first && !self.all.is_empty()) {
             return Ok(Vec::new());
         }
-        if before.is_empty() && self.all.len() >= USERS_MAX {
-            return Err(Refusal::Full(format!("the cluster has {USERS_MAX} users, which is the limit")));
+        if before.is_empty() && self.all.len() >= users_max {
+            let why = format!("the cluster has {users_max} users, which is the limit; raise max.users");
+            return Err(Refusal::full(Limit::Users, why));
         }
         let key = self.decoys.key.is_none().then_some(Change::DecoyKey(decoy_key));
         Ok(key.into_iter().chain([Change::Credentials(user, after)]).collect())
@@ -127,7 +126,8 @@ impl Users {
 /// # Errors
 /// The name is empty or too long, or contains a control character.
 pub fn check_name(user: &str) -> Result<(), Refusal> {
-    match user.is_empty() || user.len() > NAME_BYTES_MAX || user.contains(char::is_control) {
+    let fits = Limit::NameBytes.admits(user.len() <= NAME_BYTES_MAX, "the name of a user is too long");
+    match user.is_empty() || !fits || user.contains(char::is_control) {
         true => Err(Refusal::Invalid(format!("a user name has 1 to {NAME_BYTES_MAX} bytes and no control characters"))),
         false => Ok(()),
     }
@@ -143,8 +143,10 @@ mod tests {
         Command { user: user.into(), set, remove: remove.into(), only_as_first: false, decoy_key: DecoyKey([7; 32]) }
     }
 
+    const USERS_MAX: usize = 100;
+
     fn run(users: &mut Users, command: Command) -> Result<(), Refusal> {
-        users.decide(command).map(|changes| changes.iter().for_each(|change| users.apply(change)))
+        users.decide(command, USERS_MAX).map(|changes| changes.iter().for_each(|change| users.apply(change)))
     }
 
     #[test]

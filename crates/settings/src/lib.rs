@@ -84,7 +84,9 @@ pub use startup::kafka_variables_warning;
 pub use subscription::{ClientProperty, Subscription};
 pub use table::{BrokerConfig, GroupConfig, SubscriptionConfig, TopicConfig};
 pub use topic::TopicOverrides;
-pub use value::{AddressLimit, CleanupPolicy, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset};
+pub use value::{
+    AddressLimit, CleanupPolicy, CompressionType, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset,
+};
 
 /// Settings as text, by name. The owner of a map defines which names it holds and whether the
 /// values have been checked.

@@ -104,7 +104,7 @@ fn defaults(of: &'static Setting) -> Vec<Setting> {
         valid: of.valid,
         scope: if at == 0 { Scope::BrokerDynamic } else { Scope::BrokerStatic },
         active: of.active,
-        unlisted: false,
+        unlisted: of.unlisted,
         broker: &[],
         min: None,
         max: None,

@@ -49,10 +49,24 @@ impl TopicOverrides {
 
     /// Returns the configuration of the topic: the overrides combined with the broker's defaults.
     pub fn config(&self, broker: &BrokerSettings) -> TopicConfig {
-        TopicConfig::from_texts(|name| {
+        let first = |name| {
             let row = registry::topic(name).expect("the view is made of rows");
-            self.synonyms(row, broker).into_iter().next().map(|(_, value)| value)
-        })
+            self.synonyms(row, broker).into_iter().next()
+        };
+        let mut config = TopicConfig::from_texts(|name| first(name).map(|(_, value)| value));
+        if let Some(difference) = config.message_timestamp_difference_max_ms {
+            let bounds = [
+                ("message.timestamp.before.max.ms", &mut config.message_timestamp_before_max_ms),
+                ("message.timestamp.after.max.ms", &mut config.message_timestamp_after_max_ms),
+            ];
+            // In Kafka 3, the largest number is the default of both, and stands for "not set".
+            for (name, bound) in bounds {
+                if *bound == i64::MAX || first(name).is_none_or(|(set, _)| set.source == ConfigSource::Default) {
+                    *bound = difference;
+                }
+            }
+        }
+        config
     }
 
     /// Checks rules that concern several settings of the resulting configuration.

@@ -4,7 +4,8 @@ use ailurus_model::TimestampType;
 
 use crate::setting::Kind;
 use crate::value::{
-    AddressLimit, CleanupPolicy, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset, list,
+    AddressLimit, CleanupPolicy, CompressionType, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset,
+    list,
 };
 
 /// A type that the value of a setting can have.
@@ -85,6 +86,21 @@ impl Typed for CleanupPolicy {
         let text = text.unwrap_or_default();
         let has = |policy| list(&text).any(|part| part == policy);
         CleanupPolicy { compact: has("compact"), delete: has("delete") }
+    }
+}
+
+impl Typed for CompressionType {
+    const KIND: Kind = Kind::String;
+
+    fn read(_: &str, text: Option<String>) -> Self {
+        match text.unwrap_or_default().to_ascii_lowercase().as_str() {
+            "uncompressed" => CompressionType::Uncompressed,
+            "gzip" => CompressionType::Gzip,
+            "snappy" => CompressionType::Snappy,
+            "lz4" => CompressionType::Lz4,
+            "zstd" => CompressionType::Zstd,
+            _ => CompressionType::Producer,
+        }
     }
 }
 

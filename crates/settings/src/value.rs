@@ -18,6 +18,23 @@ pub struct CleanupPolicy {
     pub delete: bool,
 }
 
+/// The codec with which a topic stores new batches (Kafka's `compression.type`).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CompressionType {
+    /// The codec that the producer chose.
+    Producer,
+    /// No codec.
+    Uncompressed,
+    /// Gzip.
+    Gzip,
+    /// Snappy.
+    Snappy,
+    /// LZ4.
+    Lz4,
+    /// Zstandard.
+    Zstd,
+}
+
 /// The I/O driver to use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum IoBackend {

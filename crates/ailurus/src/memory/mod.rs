@@ -143,7 +143,8 @@ fn audit_part(settings: &BrokerSettings, shards: u64) -> Option<u64> {
 
 /// Returns the memory for ACLs and roles if the broker has an authorizer.
 fn acls_part(settings: &BrokerSettings, limit: u64, shards: u64) -> Option<u64> {
-    (!settings.config().authorizer_class_name.is_empty()).then(|| ailurus_cluster::acl_bytes(limit, shards))
+    let config = settings.config();
+    (!config.authorizer_class_name.is_empty()).then(|| ailurus_cluster::acl_bytes(&config, limit, shards))
 }
 
 /// Returns the memory for the metrics of clients if telemetry is enabled.

@@ -5,7 +5,7 @@
 //! enough for ordinary clients, an ample size that no ordinary load exceeds, and the largest useful
 //! size. All parts grow together from one size to the next, each by the same fraction of the
 //! difference. A configured part has its configured size from the start, and the others share the
-//! remaining memory.
+//! remaining memory. Memory beyond the largest sizes is for partitions and [`SHARES_OF_REST`].
 //!
 //! Invariant: the parts together never exceed the limit.
 
@@ -49,6 +49,12 @@ pub(super) const JOURNAL_COMMITS: u64 = 2;
 /// Each shard keeps buffers of up to its request memory divided by this number, for reuse by its
 /// next requests (the slab of `ailurus-rt`).
 const KEPT_BUFFERS_PART: u64 = 4;
+
+/// The parts that refuse or forget something when they are full, and that no setting of their own
+/// sizes. Each gets the memory that is left after all parts have their largest size, divided by the
+/// number. So a larger limit always raises them.
+const SHARES_OF_REST: [(Part, u64); 4] =
+    [(Part::Compression, 8), (Part::Groups, 16), (Part::Producers, 16), (Part::Transactions, 32)];
 
 /// One use of memory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -220,6 +226,12 @@ impl MemoryPlan {
         }
         for next in 1..4 {
             plan.grow_towards(sizes.map(|sizes| sizes[next]));
+        }
+        let rest = limit - plan.total();
+        for (part, divisor) in SHARES_OF_REST {
+            if chosen.size(part).is_none() {
+                *plan.size_mut(part) += rest / divisor;
+            }
         }
         if chosen.size(Part::Partitions).is_none() {
             let rest = limit - plan.total();
@@ -414,6 +426,18 @@ mod tests {
             assert!(plan.per_shard(Part::Cache) >= 32 << 20, "{plan}");
             assert!(plan.size(Part::Compaction) >= 128 << 20, "{plan}");
             assert!(plan.size(Part::Groups) >= 256 << 20, "{plan}");
+        }
+    }
+
+    #[test]
+    fn more_memory_always_raises_the_parts_that_have_no_setting() {
+        for shards in [1, 8, 64] {
+            let (large, larger) = (plan(64 << 30, shards), plan(256 << 30, shards));
+            for part in [Part::Compression, Part::Groups, Part::Producers, Part::Transactions] {
+                assert!(larger.size(part) > 2 * large.size(part), "{part:?} with {shards} shards");
+            }
+            // Half of this part is for one decoder, and zstd's largest window has 128 MiB.
+            assert!(larger.per_shard(Part::Compression) / 2 > 129 * MIB);
         }
     }
 

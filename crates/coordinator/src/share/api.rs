@@ -33,6 +33,7 @@ impl Groups {
             let (cluster, group_id) = (&**part.cluster(), &request.group_id);
             let rules = MembershipRules {
                 members_max: cluster.settings().group_share_max_size.unsigned_abs() as usize,
+                member_bytes_max: cluster.settings().group_max_member_bytes as usize,
                 session_timeout_ms: cluster.group_config(group_id).share_session_timeout_ms.unsigned_abs(),
             };
             // No await separates the decision from its answer, which needs the replayed state.
@@ -75,7 +76,8 @@ impl Groups {
     ) -> Result<(), CoordinatorError> {
         assert!(starts.values().all(|start| *start >= Offset::ZERO), "the caller has checked the offsets");
         let set = move |slice: &mut Slice, group_id: &str, catalog: &dyn Catalog, effects: &mut Effects| {
-            slice.decide_share(group_id, effects, |shares| shares.set_starts(group_id, &starts, catalog))
+            let bytes_max = slice.write_bytes_max();
+            slice.decide_share(group_id, effects, |shares| shares.set_starts(group_id, &starts, bytes_max, catalog))
         };
         self.administer(group_id, set).await
     }

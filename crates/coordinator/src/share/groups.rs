@@ -15,16 +15,13 @@ use super::request::{
 };
 use crate::catalog::Catalog;
 use crate::clock::Tick;
+use crate::config::admits_write;
 use crate::error::CoordinatorError;
 use crate::format::Record;
 use crate::format::codec::string_fits;
 use crate::format::share::{Claim, ShareChange, SharePartitionState};
 use crate::lag::{GroupLag, Readable};
 use crate::request::{GroupState, GroupType, ListedGroup};
-
-/// Maximum size of the group ids in the records that one request may cause, in bytes. Each record
-/// repeats the id, no matter how few bytes the request needs for a partition.
-const REPEATED_BYTES_MAX: usize = 32 << 20;
 
 /// The changes of one group, or the reason why a request is refused.
 pub(crate) type Decision = Result<Vec<ShareChange>, CoordinatorError>;
@@ -106,7 +103,7 @@ impl ShareGroups {
         rules: MembershipRules,
         catalog: &dyn Catalog,
     ) -> Decision {
-        if request.defect().is_some() {
+        if request.defect(rules.member_bytes_max).is_some() {
             return Err(CoordinatorError::InvalidRequest);
         }
         match request.member_epoch {
@@ -188,12 +185,13 @@ impl ShareGroups {
         &self,
         group_id: &str,
         starts: &BTreeMap<TopicIdPartition, Offset>,
+        write_bytes_max: usize,
         catalog: &dyn Catalog,
     ) -> Decision {
         if !string_fits(group_id) {
             return Err(CoordinatorError::InvalidGroupId);
         }
-        if starts.len() * group_id.len() > REPEATED_BYTES_MAX {
+        if !admits_write(starts.len() * group_id.len(), write_bytes_max) {
             return Err(CoordinatorError::InvalidRequest);
         }
         self.decide_or_create(group_id, CoordinatorError::InvalidCommitOffsetSize, |group| {

@@ -6,6 +6,7 @@ use ailurus_model::{Term, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 
 use super::progress::Progress;
+use crate::config::admits_subscription;
 use crate::format::codec::string_fits;
 use crate::format::share::{Claim, ShareMember};
 
@@ -13,9 +14,6 @@ use crate::format::share::{Claim, ShareMember};
 pub(super) const JOIN: i32 = 0;
 /// The member epoch with which a member leaves.
 pub(super) const LEAVE: i32 = -1;
-
-/// Maximum size of the topic names of one member, in bytes. The member's record must fit a batch.
-const TOPIC_NAMES_BYTES_MAX: usize = 512 << 10;
 
 /// A ShareGroupHeartbeat request.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -37,8 +35,9 @@ pub struct ShareHeartbeat {
 }
 
 impl ShareHeartbeat {
-    /// Returns the reason, for users, why the request is invalid.
-    pub fn defect(&self) -> Option<&'static str> {
+    /// Returns the reason, for users, why the request is invalid. `bytes_max` is
+    /// `group.max.member.bytes`.
+    pub fn defect(&self, bytes_max: usize) -> Option<&'static str> {
         let topics = self.topics.as_deref().unwrap_or_default();
         let names = [&self.group_id, &self.member_id, &self.client_id].into_iter().chain(&self.rack);
         let defects = [
@@ -49,8 +48,8 @@ impl ShareHeartbeat {
             (self.member_epoch == JOIN && topics.is_empty(), "a member that joins must name its topics"),
             (!names.into_iter().all(|name| string_fits(name)), "a name has more than 32767 bytes"),
             (
-                topics.iter().map(|name| name.len() + 1).sum::<usize>() > TOPIC_NAMES_BYTES_MAX,
-                "the names of the topics have more than 512 KiB",
+                !admits_subscription(topics.iter().map(|name| name.len() + 1).sum(), bytes_max),
+                "the names of the topics are too large for group.max.member.bytes",
             ),
         ];
         defects.into_iter().find_map(|(applies, defect)| applies.then_some(defect))
@@ -62,6 +61,8 @@ impl ShareHeartbeat {
 pub(crate) struct MembershipRules {
     /// `group.share.max.size`.
     pub(crate) members_max: usize,
+    /// `group.max.member.bytes`.
+    pub(crate) member_bytes_max: usize,
     /// `share.session.timeout.ms`.
     pub(crate) session_timeout_ms: u32,
 }

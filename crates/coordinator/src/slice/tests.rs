@@ -146,7 +146,7 @@ fn strings_that_are_too_long_for_a_record_are_refused() {
     slice.join(now, Token(0), 1, join("g", &long), &mut effects);
     slice.join(now, Token(1), 2, join("g", &(long + "x")), &mut effects);
     slice.join(now, Token(2), 3, join(&longer, "c"), &mut effects);
-    for (token, protocols) in [(3, PROTOCOLS_MAX), (4, PROTOCOLS_MAX + 1)] {
+    for (token, protocols) in [(3, 100), (4, 101)] {
         let name = |n| crate::request::Protocol { name: format!("{n}"), metadata: Default::default() };
         let many = JoinRequest { protocols: (0..protocols).map(name).collect(), ..join("g", "c") };
         slice.join(now, Token(token), 4, many, &mut effects);

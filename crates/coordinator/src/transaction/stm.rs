@@ -15,6 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, Range};
 use std::rc::Rc;
 
+use ailurus_rt::Limit;
+
 use super::format::TransactionRecord;
 use super::request::{Enlistment, TransactionError};
 use super::rules::{End, Init, new_producer};
@@ -26,9 +28,10 @@ use crate::format::codec::string_fits;
 const TIMEOUT_RETRY_MS: u64 = 1000;
 /// Maximum number of ids that one decision aborts or removes, so that each step is short.
 const STEP_IDS_MAX: usize = 500;
-/// Maximum memory for the partitions of one transaction, in bytes. It limits the size of a record,
-/// and is enough for more than 100,000 partitions.
-const PARTITION_BYTES_MAX: u64 = 2 << 20;
+/// The partitions of one transaction may take an eighth of the shard's memory for transactions,
+/// within these bounds in bytes. The lower one is enough for more than 100,000 partitions, and the
+/// upper one limits the size of a record.
+const PARTITION_BYTES: (u64, u64) = (2 << 20, 64 << 20);
 /// Number of inactive ids that are removed for a new one when the memory is used up.
 const DISPLACED_MAX: usize = 16;
 
@@ -155,7 +158,8 @@ impl TransactionStm {
         }
         let inactive = self.idle_for(now, self.config.timeout_ms_max.into()).take(DISPLACED_MAX);
         let freed: u64 = inactive.inspect(|id| effects.remove(id)).map(|id| id_bytes(id)).sum();
-        if freed >= needed { Ok(()) } else { Err(TransactionError::NoMemory) }
+        let fits = Limit::TransactionMemory.admits(freed >= needed, "a new transactional id is refused");
+        if fits { Ok(()) } else { Err(TransactionError::NoMemory) }
     }
 
     /// Adds partitions to a transaction, or verifies them. `connected_at` is the time at which the
@@ -173,7 +177,8 @@ impl TransactionStm {
             let (bytes, most) = (partition_bytes(next), self.config.bytes_max);
             let more = bytes - partition_bytes(&slot.transaction);
             let fits = self.held.total() + more <= most || self.held.partitions.get() + more <= most / 4;
-            if !fits || bytes > PARTITION_BYTES_MAX {
+            if !fits || bytes > (most / 8).clamp(PARTITION_BYTES.0, PARTITION_BYTES.1) {
+                Limit::TransactionMemory.reached("a transaction cannot get further partitions");
                 return Err(TransactionError::NoMemory);
             }
         }

@@ -3,6 +3,7 @@
 
 use ailurus_cluster::command::Command as ClusterCommand;
 use ailurus_rt as rt;
+use ailurus_rt::Limit;
 use ailurus_security::acl::{Acl, Caller, Command, Filter, Membership, Operation, PatternFilter, ResourceType, codes};
 use ailurus_security::{self as security, Refusal};
 use ailurus_wire::alter_roles::{AlterRolesRequest, AlterRolesResponse};
@@ -49,7 +50,9 @@ fn admit(request: &Request, operation: Operation, entries: usize) -> Result<(), 
         let text = Str::from_static("no authorizer is configured, so every client has all permissions");
         Err((ErrorCode::SecurityDisabled, Some(text)))
     } else if entries > ENTRIES_MAX {
-        Err((ErrorCode::PolicyViolation, Some(format!("a request may have {ENTRIES_MAX} entries").into())))
+        let why = format!("a request may have {ENTRIES_MAX} entries");
+        Limit::RequestChanges.reached(&why);
+        Err((ErrorCode::PolicyViolation, Some(why.into())))
     } else {
         Ok(())
     }
@@ -206,7 +209,11 @@ async fn select(request: &Request, filters: &[DeleteAclsFilter]) -> Result<Vec<R
         let selection = filter_of(filter).and_then(|filter| {
             let state = request.cluster().state();
             let selected: Vec<&Acl> = state.security().acls().all().iter().filter(|acl| filter.selects(acl)).collect();
-            let too_many = || invalid(format!("one request may delete {ENTRIES_MAX} ACLs; use narrower filters"));
+            let too_many = || {
+                let why = format!("one request may delete {ENTRIES_MAX} ACLs; use narrower filters");
+                Limit::RequestChanges.reached(&why);
+                invalid(why)
+            };
             room = room.checked_sub(selected.len()).ok_or_else(too_many)?;
             Ok(selected.into_iter().cloned().collect())
         });

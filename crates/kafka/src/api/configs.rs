@@ -35,21 +35,20 @@ const GROUP: i8 = 32;
 /// versions of the messages can carry.
 const NAME_BYTES_MAX: usize = i16::MAX as usize;
 
-/// Maximum number of groups and subscriptions in one request. Any name is such a resource, so the
-/// cluster does not bound their number. A name of a few bytes takes kilobytes in a response.
-const NAMED_RESOURCES_MAX: usize = 1000;
-
-/// Counts the groups and subscriptions of one request.
+/// Counts the groups and subscriptions of one request. Any name is such a resource, so the cluster
+/// does not bound their number. A name of a few bytes takes kilobytes in a response.
 #[derive(Default)]
 struct NamedCount(usize);
 
 impl NamedCount {
-    /// Refuses `resource` if it is a group or a subscription beyond [`NAMED_RESOURCES_MAX`].
-    fn admit(&mut self, resource: ConfigResource) -> Result<ConfigResource, Explained> {
+    /// Refuses `resource` if it is a group or a subscription beyond `max.request.config.resources`.
+    fn admit(&mut self, shard: &KafkaShard, resource: ConfigResource) -> Result<ConfigResource, Explained> {
         if let ConfigResource::Named(..) = resource {
             self.0 += 1;
-            if self.0 > NAMED_RESOURCES_MAX {
-                let reason = format!("a request may name at most {NAMED_RESOURCES_MAX} groups and subscriptions");
+            let most = shard.settings().max_request_config_resources as usize;
+            if self.0 > most {
+                let reason = format!("a request may name at most {most} groups and subscriptions");
+                ailurus_rt::Limit::RequestResources.reached(&reason);
                 return Err((ErrorCode::InvalidRequest, reason));
             }
         }
@@ -140,7 +139,7 @@ pub(crate) async fn describe_configs(request: &mut Request, body: DescribeConfig
             // As in Kafka, a logger is described whether it exists or not.
             BROKER_LOGGER if !wanted.resource_name.is_empty() => Ok(Vec::new()),
             kind => describable(&shard, kind, &wanted.resource_name)
-                .and_then(|resource| named.admit(resource))
+                .and_then(|resource| named.admit(&shard, resource))
                 .map(|resource| entries(&shard, &resource, &wanted.resource_name, &wanted.configuration_keys)),
         });
         let mut result = DescribeConfigsResult {
@@ -280,7 +279,7 @@ impl Wanted {
                 TOPIC => refusal_without_topic(request, &name, &how, refusal),
                 _ => refusal,
             })?;
-            let change = ConfigChange { resource: named.admit(resource)?, how };
+            let change = ConfigChange { resource: named.admit(request.shard(), resource)?, how };
             check_authorizer_mode(request, &change).map(|()| change)
         };
         Wanted { change: change(), kind, name }

@@ -20,8 +20,8 @@ use crate::entries::once;
 use crate::errors::{self, Explained};
 use crate::request::{Request, enqueued};
 
-/// Maximum number of topics and partitions that a heartbeat may name. No member has nearly as many,
-/// and sorting more would occupy the shard.
+/// Number of topics and partitions that a heartbeat may name beyond those of the cluster, which has
+/// at most one topic per partition. Sorting any number would occupy the shard.
 const ENTRIES_MAX: usize = 200_000;
 
 pub(crate) async fn consumer_group_heartbeat(
@@ -33,8 +33,11 @@ pub(crate) async fn consumer_group_heartbeat(
         return denied(denial);
     }
     let owned_count: usize = body.topic_partitions.iter().flatten().map(|topic| topic.partitions.len()).sum();
-    if owned_count + body.subscribed_topic_names.as_ref().map_or(0, Vec::len) > ENTRIES_MAX {
-        let message = Some(format!("the request names more than {ENTRIES_MAX} topics and partitions").into());
+    let count = owned_count + body.subscribed_topic_names.as_ref().map_or(0, Vec::len);
+    if count > ENTRIES_MAX && count > ENTRIES_MAX + 2 * request.cluster().state().partitions_count() {
+        let why = format!("the request names more than {ENTRIES_MAX} topics and partitions that do not exist");
+        ailurus_rt::Limit::UnknownPartitions.reached(&why);
+        let message = Some(why.into());
         return refused(request, &body.group_id, GroupRefusal { error: CoordinatorError::InvalidRequest, message });
     }
     if let Err(denial) = check_subscription(request, body.subscribed_topic_names.as_deref()) {

@@ -32,10 +32,6 @@ use crate::succession::until_succeeded;
 /// Longest time that a Metadata request waits for a topic that it created by naming it.
 const AUTO_CREATE_TIME: Duration = Duration::from_secs(5);
 
-/// Largest number of partitions in one DescribeTopicPartitions response, as in Kafka
-/// (`max.request.partition.size.limit`).
-const PARTITIONS_PER_PAGE_MAX: i32 = 2000;
-
 /// A topic as the request names it.
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Wanted {
@@ -307,7 +303,8 @@ pub(crate) async fn describe_topic_partitions(
         Some(cursor) => (cursor.topic_name.clone(), cursor.partition_index),
         None => (Str::new(), 0),
     };
-    let mut left = body.response_partition_limit.clamp(1, PARTITIONS_PER_PAGE_MAX);
+    let mut left =
+        body.response_partition_limit.clamp(1, request.cluster().settings().max_request_partition_size_limit);
     let mut response = DescribeTopicPartitionsResponse::default();
     for name in names.into_iter().filter(|name| *name >= from_topic) {
         let first = if name == from_topic { std::mem::take(&mut from_partition) } else { 0 };

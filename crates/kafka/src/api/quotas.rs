@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ailurus_cluster::security_capacity;
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation;
 use ailurus_security::quota::{Budget, Command, Entity, Filter, FilterError, Key, Match, Rate, Throttling};
@@ -24,9 +25,11 @@ const EXACT: i8 = 0;
 const DEFAULT: i8 = 1;
 const SPECIFIED: i8 = 2;
 
-/// The most entities that one request changes. Their changes must fit into one record of the
-/// controller's log.
-const ALTERED_MAX: usize = 1000;
+/// The most entities that one request changes. Kafka has the same limit.
+const ALTERED_MAX: usize = 10_000;
+
+/// Number of entities in one command to the controller, which becomes one record of its log.
+const ENTITIES_PER_COMMAND: usize = 1000;
 
 fn denied() -> Explained {
     let code = ErrorCode::ClusterAuthorizationFailed;
@@ -85,6 +88,7 @@ pub(crate) async fn alter_client_quotas(
     let refusals = if !request.allows_cluster(Operation::AlterConfigs) {
         vec![Some((ErrorCode::ClusterAuthorizationFailed, String::new())); count]
     } else if count > ALTERED_MAX {
+        rt::Limit::RequestChanges.reached(format_args!("a request alters the quotas of {count} entities"));
         vec![Some((ErrorCode::PolicyViolation, format!("at most {ALTERED_MAX} per request"))); count]
     } else {
         alter(request, &body).await.into_iter().map(|result| result.as_ref().err().map(errors::of_security)).collect()
@@ -106,12 +110,18 @@ async fn alter(request: &Request, body: &AlterClientQuotasRequest) -> Vec<Result
         false => Ok(security::Command::Quota(command)),
     };
     let commands: Vec<_> = parsed.into_iter().map(|command| command.and_then(unique)).collect();
-    let valid = commands.iter().flatten().cloned();
-    let results: Vec<_> = match body.validate_only {
-        // These commands add no ACL, so they need no memory for one.
-        true => valid.map(|command| request.cluster().state().security().decide(command, 0)).collect(),
-        false => request.submit_security(valid.collect()).await,
-    };
+    let valid: Vec<_> = commands.iter().flatten().cloned().collect();
+    let capacity = security_capacity(&request.cluster().settings());
+    let validate =
+        |command: &security::Command| request.cluster().state().security().decide(command.clone(), &capacity);
+    let mut results = Vec::new();
+    for part in valid.chunks(ENTITIES_PER_COMMAND) {
+        match body.validate_only {
+            true => results.extend(part.iter().map(validate)),
+            false => results.extend(request.submit_security(part.to_vec()).await),
+        }
+        rt::yield_if_needed().await;
+    }
     let mut results = results.into_iter();
     let result = |command: Result<_, _>| command.and_then(|_| results.next().expect("each command has a result"));
     commands.into_iter().map(result).map(|changes| changes.map(drop)).collect()

@@ -62,6 +62,9 @@ pub(crate) async fn push(request: &mut Request, body: PushTelemetryRequest) -> P
     request.end_turn();
     let id = body.client_instance_id;
     let report = receive(request, body).await;
+    if matches!(report, Err(ErrorCode::TelemetryTooLarge)) {
+        rt::Limit::TelemetryBytes.reached("the metrics of a client are too large, or have too many fields");
+    }
     let finish = move |all: &mut Instances| {
         let code = report.and_then(|report| all.store(id, report)).err().unwrap_or(ErrorCode::None);
         if matches!(code, ErrorCode::UnknownSubscriptionId | ErrorCode::UnsupportedCompressionType) {
@@ -104,7 +107,7 @@ async fn decode(
     if bytes.len() as u64 > bytes_max {
         return Err(ErrorCode::TelemetryTooLarge);
     }
-    let limits = Limits { bytes_max, bytes_free: bytes_max, ..Limits::PRODUCE };
+    let limits = Limits { bytes_max, ..Limits::PRODUCE };
     let (data, _permit) = codec.decompress_in(bytes, &limits, &ForProducer).await.map_err(|error| match error {
         RecordError::TooLarge { .. } | RecordError::Memory { .. } => ErrorCode::TelemetryTooLarge,
         _ => ErrorCode::InvalidRecord,

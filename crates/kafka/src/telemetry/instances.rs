@@ -8,7 +8,7 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_rt::Instant;
+use ailurus_rt::{Instant, Limit};
 use ailurus_wire::ErrorCode;
 
 use super::report::Report;
@@ -136,6 +136,7 @@ impl Instances {
         let instance = self.by_id.get_mut(&id).ok_or(ErrorCode::UnknownSubscriptionId)?;
         self.bytes -= instance.report.take().map_or(0, |old| old.bytes());
         if self.bytes + report.bytes() > self.bytes_max {
+            Limit::TelemetryMemory.reached("the metrics of a client are refused");
             return Err(ErrorCode::ThrottlingQuotaExceeded);
         }
         self.bytes += report.bytes();
@@ -168,7 +169,10 @@ impl Instances {
         self.expire(now);
         let instance = match self.by_id.entry(id) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(_) if self.bytes + INSTANCE_BYTES > self.bytes_max => return None,
+            Entry::Vacant(_) if self.bytes + INSTANCE_BYTES > self.bytes_max => {
+                Limit::TelemetryMemory.reached("a further client is refused");
+                return None;
+            }
             Entry::Vacant(new) => {
                 self.bytes += INSTANCE_BYTES;
                 new.insert(Instance {

@@ -197,36 +197,30 @@ fn write(producers: &mut Producers, producer_id: i64, offset: usize, now_ms: i64
 }
 
 #[test]
-fn beyond_the_limit_the_least_recent_producers_are_forgotten() {
+fn a_silent_producer_among_many_is_remembered_until_it_expires() {
+    const DAY_MS: i64 = 24 * 3_600_000;
     let mut producers = Producers::default();
-    let known = |producers: &Producers| producers.by_id.keys().copied().collect::<Vec<_>>();
-    let most = PRODUCERS_MAX as i64;
-    // The larger the id, the older its batch. Producer 0 is the oldest but appends again.
-    (0..PRODUCERS_MAX).for_each(|n| write(&mut producers, (most - n as i64) % most, n, 0));
-    write(&mut producers, 0, PRODUCERS_MAX, 0);
-    let everybody: Vec<i64> = (0..most).collect();
-    assert_eq!(known(&producers), everybody);
-    for n in 1..3 {
-        write(&mut producers, most + n as i64, PRODUCERS_MAX + n, SILENCE_MS);
-    }
-    assert_eq!(known(&producers), [&everybody[..PRODUCERS_MAX - 2], &[most + 1, most + 2]].concat());
-    assert_eq!(producers.by_last.len(), PRODUCERS_MAX);
+    write(&mut producers, 0, 0, 0);
+    (1..25_000).for_each(|n| write(&mut producers, n as i64, n, DAY_MS - 1));
+    producers.expire(DAY_MS - 1, DAY_MS);
+    let repeated = ProducerBatch { producer_id: 0, ..batch(0, 0, 0) };
+    assert!(matches!(producers.check(&repeated), SequenceCheck::Duplicate { base: Offset(0), .. }));
     assert_eq!(restored(&producers), committed(&producers), "the order is restored, too");
-    producers.truncate(Offset(most + 2));
-    producers.expire(0, 1);
-    assert_eq!((producers.by_id.len(), producers.by_last.len()), (PRODUCERS_MAX - 1, PRODUCERS_MAX - 1));
+    producers.expire(DAY_MS, DAY_MS);
+    assert_eq!((producers.check(&repeated), producers.by_last.len()), (SequenceCheck::Next, 24_999));
 }
 
 #[test]
-fn recently_active_producers_have_a_higher_limit() {
-    let mut producers = Producers::default();
-    (0..PRODUCERS_LIMIT).for_each(|n| write(&mut producers, n as i64, n, SILENCE_MS - 1));
-    assert_eq!(producers.by_id.len(), PRODUCERS_LIMIT, "all producers were active recently");
-    write(&mut producers, -1, PRODUCERS_LIMIT, SILENCE_MS - 1);
-    assert_eq!(producers.by_id.len(), PRODUCERS_LIMIT);
-    assert!(!producers.by_id.contains_key(&0), "the oldest one is forgotten");
-    write(&mut producers, -2, PRODUCERS_LIMIT + 1, 2 * SILENCE_MS);
-    assert_eq!(producers.by_id.len(), PRODUCERS_MAX, "all who had gone silent, but for so many");
+fn beyond_the_limit_the_least_recent_producer_is_forgotten_and_logged() {
+    let (mut producers, logged) = (Producers::default(), Limit::PartitionProducers.count());
+    (0..PRODUCERS_MAX).for_each(|n| write(&mut producers, n as i64, n, 0));
+    // Producer 0 is the oldest but appends again.
+    write(&mut producers, 0, PRODUCERS_MAX, 0);
+    assert_eq!(Limit::PartitionProducers.count(), logged);
+    write(&mut producers, -1, PRODUCERS_MAX + 1, 0);
+    assert!(producers.by_id.contains_key(&0) && !producers.by_id.contains_key(&1));
+    assert_eq!(Limit::PartitionProducers.count(), logged + 1);
+    assert_eq!(producers.by_id.len(), PRODUCERS_MAX);
 }
 
 #[test]

@@ -55,7 +55,7 @@ impl Codec {
         workspace: &W,
     ) -> Result<(Vec<u8>, W::Permit), RecordError> {
         let need = self.need(bytes, limits);
-        let needed = need.memory + need.content;
+        let needed = need.memory.saturating_add(need.content);
         let permit = workspace.memory(needed).await.ok_or(RecordError::Memory { needed })?;
         let mut stream = Decompressor::new(self, bytes, limits)?;
         let mut out = Vec::with_capacity(need.content as usize);
@@ -135,7 +135,7 @@ pub(super) const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 
 impl<'a> Decompressor<'a> {
     pub(crate) fn new(codec: Codec, bytes: &'a [u8], limits: &Limits) -> Result<Self, RecordError> {
-        let limit = limits.allowance(bytes.len());
+        let limit = limits.bytes_max;
         let fault = |error: io::Error| RecordError::Decompression { codec, reason: error.to_string() };
         let inner = match codec {
             Codec::None => Inner::None(bytes),

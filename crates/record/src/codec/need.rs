@@ -9,6 +9,8 @@ use super::{Codec, Limits, Need, lz4, snappy};
 
 /// Size of the gzip decoder in bytes: a window of 32 KiB, tables and buffers.
 const GZIP_BYTES: u64 = 128 << 10;
+/// Maximum ratio of deflate, in which two bits can copy 258 bytes (RFC 1951).
+const GZIP_RATIO_MAX: u64 = 258 * 4;
 /// Size of the zstd decoder without its window, in bytes. The next constant is the size of the
 /// largest block (RFC 8878, 3.1.1.2.4).
 const ZSTD_STATE_BYTES: u64 = 360 << 10;
@@ -17,19 +19,18 @@ const ZSTD_BLOCK_BYTES_MAX: u64 = 128 << 10;
 impl Codec {
     /// Returns the memory and the output size for decompressing `bytes` within `limits`.
     pub fn need(self, bytes: &[u8], limits: &Limits) -> Need {
-        let allowance = limits.allowance(bytes.len());
         let need = match self {
             Codec::None => Need { memory: 0, content: bytes.len() as u64 },
-            Codec::Gzip => Need { memory: GZIP_BYTES, content: u64::MAX },
+            Codec::Gzip => Need { memory: GZIP_BYTES, content: GZIP_RATIO_MAX * bytes.len() as u64 },
             Codec::Snappy => snappy::need(bytes),
             Codec::Lz4 => lz4::need(bytes),
-            Codec::Zstd => zstd(bytes, allowance),
+            Codec::Zstd => zstd(bytes, limits.bytes_max),
         };
-        Need { content: need.content.min(allowance), ..need }
+        Need { content: need.content.min(limits.bytes_max), ..need }
     }
 }
 
-fn zstd(mut bytes: &[u8], allowance: u64) -> Need {
+fn zstd(mut bytes: &[u8], bytes_max: u64) -> Need {
     let (mut window, mut content) = (0, 0u64);
     while let Some(frame) = ZstdFrame::read(&mut bytes) {
         window = window.max(frame.window.saturating_add(ZSTD_BLOCK_BYTES_MAX).min(frame.content_max));
@@ -38,7 +39,7 @@ fn zstd(mut bytes: &[u8], allowance: u64) -> Need {
         let is_refused = frame.window > 1 << ZSTD_WINDOW_LOG_MAX;
         content = content.saturating_add(if is_refused { u64::MAX } else { frame.content_max });
     }
-    Need { memory: ZSTD_STATE_BYTES + window.min(allowance), content }
+    Need { memory: ZSTD_STATE_BYTES + window.min(bytes_max), content }
 }
 
 /// The sizes in the headers of a frame and its blocks (RFC 8878, 3.1.1).

@@ -16,7 +16,7 @@ use crate::retained::Alternate;
 use crate::workspace::Counting;
 use crate::{CODECS, batch, codec, plains, read};
 
-const TINY: Limits = Limits { bytes_max: 1 << 20, ratio_max: 100, bytes_free: 64 << 10, window_bytes: 16 << 10 };
+const TINY: Limits = Limits { bytes_max: 1 << 20, ..Limits::PRODUCE };
 
 /// Returns the bytes with a correct length field and CRC.
 pub(crate) fn resealed(mut bytes: Vec<u8>) -> Bytes {
@@ -216,7 +216,7 @@ fn a_batch_with_a_large_decompressed_size_is_read_in_steps() {
         // There is a pause every 32 KiB, and a record of 1 KiB may extend across that position.
         assert!((120..=140).contains(&workspace.pauses()), "{codec:?}: {} pauses in 4 MiB", workspace.pauses());
 
-        let early = Limits { bytes_max: 512 << 10, ratio_max: u64::MAX, ..TINY };
+        let early = Limits { bytes_max: 512 << 10, ..TINY };
         let found = at_once(find_by_time(&bytes, 100, Offset(0), &early, &Unlimited)).unwrap();
         assert_eq!(found.map(|found| found.offset), Some(Offset(100)), "{codec:?}");
         let found = at_once(find_by_time(&bytes, 4000, Offset(0), &early, &Unlimited));
@@ -224,19 +224,12 @@ fn a_batch_with_a_large_decompressed_size_is_read_in_steps() {
     }
 }
 
-#[test]
-fn the_allowance_grows_with_the_size_up_to_a_maximum() {
-    assert_eq!(TINY.allowance(0), 64 << 10);
-    assert_eq!(TINY.allowance(1000), 100_000);
-    assert_eq!(TINY.allowance(usize::MAX), 1 << 20);
-}
-
 /// A snappy block without framing that declares 2 GiB in five bytes causes no allocation.
 #[test]
 fn a_snappy_block_with_an_impossible_size_is_refused() {
     let claim = [0xff, 0xff, 0xff, 0xff, 0x07, 0];
     assert!(matches!(Codec::Snappy.decompress(&claim, &TINY), Err(RecordError::TooLarge { .. })));
-    let error = Codec::Snappy.decompress(&claim, &Limits { bytes_free: u64::MAX, bytes_max: u64::MAX, ..TINY });
+    let error = Codec::Snappy.decompress(&claim, &Limits { bytes_max: u64::MAX, ..TINY });
     assert!(matches!(error, Err(RecordError::Decompression { codec: Codec::Snappy, .. })), "{error:?}");
 }
 

@@ -4,6 +4,7 @@
 mod hostile;
 mod model;
 mod oracle;
+mod recompressed;
 mod retained;
 mod workspace;
 

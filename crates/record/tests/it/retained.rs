@@ -122,7 +122,7 @@ fn a_batch_is_rewritten_in_a_fraction_of_its_decompressed_size() {
 /// Repetitions at a large distance compress well only with a large window, which a rewrite does not
 /// use.
 #[test]
-fn a_batch_that_would_grow_too_much_is_refused() {
+fn a_batch_grows_as_far_as_the_memory_allows() {
     let mut state = 1u32;
     let noise = std::iter::repeat_with(|| {
         state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
@@ -144,6 +144,10 @@ fn a_batch_that_would_grow_too_much_is_refused() {
     let batch = crate::hostile::resealed(bytes);
     assert!(batch.len() < 4 << 20);
     verify(batch.clone(), &Limits::PRODUCE).unwrap();
-    let refused = at_once(retain(&batch, &Limits::STORED, &Unlimited, 0, &mut Alternate::default()));
-    assert!(matches!(refused, Err(RecordError::Grown { .. })), "{refused:?}");
+    let within = |bytes| {
+        let workspace = crate::workspace::Counting::up_to(bytes);
+        at_once(retain(&batch, &Limits::STORED, &workspace, 0, &mut Alternate::default()))
+    };
+    assert!(matches!(within(32 << 20), Err(RecordError::Memory { .. })));
+    assert!(matches!(within(64 << 20), Ok(Retained::Rewritten(grown)) if grown.len() > 4 * batch.len()));
 }

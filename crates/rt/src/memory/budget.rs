@@ -86,6 +86,8 @@ impl Permit {
 /// never wait for large ones, and neither waits for background work. Within one part, permits are
 /// granted in the order of the requests. A holder takes one permit for everything that it needs and
 /// never waits for another permit while it holds one, so every wait ends.
+///
+/// A decoder that is too large for the parts of producers waits with the background work.
 pub struct DecompressionMemory {
     small: Rc<Memory>,
     large: Rc<Memory>,
@@ -109,8 +111,20 @@ impl DecompressionMemory {
     pub async fn acquire(&self, bytes: u64) -> Option<Permit> {
         // Only decoders that need at most a quarter of the small part use it, so that several of
         // them can run concurrently.
-        let part = if bytes <= self.small.largest() / 4 { &self.small } else { &self.large };
-        grant(part, bytes).await
+        if bytes <= self.small.largest() / 4 {
+            grant(&self.small, bytes).await
+        } else {
+            self.acquire_large(bytes).await
+        }
+    }
+
+    /// Like [`DecompressionMemory::acquire`], but never uses the part for small decoders.
+    pub async fn acquire_large(&self, bytes: u64) -> Option<Permit> {
+        match bytes {
+            _ if bytes <= self.large.largest() => grant(&self.large, bytes).await,
+            _ if bytes <= self.largest() => grant(&self.background, bytes).await,
+            _ => None,
+        }
     }
 
     /// Waits for a permit for `bytes` on behalf of background work. Returns `None` if `bytes` is
@@ -119,9 +133,10 @@ impl DecompressionMemory {
         grant(&self.background, bytes).await
     }
 
-    /// Returns the size of the largest permit of [`DecompressionMemory::acquire`].
+    /// Returns the size of the largest permit of [`DecompressionMemory::acquire`]. It is half of
+    /// the budget, which leaves an eighth for the encoder when compaction rewrites such a batch.
     pub fn largest(&self) -> u64 {
-        self.large.largest()
+        2 * self.large.largest()
     }
 
     /// Returns the number of free bytes.

@@ -190,7 +190,11 @@ impl Membership {
 fn check_length(subject: &str, text: &str, bytes_max: usize) -> Result<(), String> {
     match text.len() {
         0 => Err(format!("{subject} is empty")),
-        bytes if bytes > bytes_max => Err(format!("{subject} has {bytes} bytes, and at most {bytes_max} are allowed")),
+        bytes if bytes > bytes_max => {
+            let why = format!("{subject} has {bytes} bytes, and at most {bytes_max} are allowed");
+            ailurus_rt::Limit::NameBytes.reached(&why);
+            Err(why)
+        }
         _ => Ok(()),
     }
 }

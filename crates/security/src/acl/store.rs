@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use ailurus_rt::Limit;
+
 use super::index::Index;
 use super::rule::{Acl, Membership};
+use crate::capacity::Capacity;
 use crate::refusal::Refusal;
 
-/// Maximum number of ACLs and memberships together. A filter or an explanation searches all ACLs.
-pub(super) const RULES_MAX: usize = 50_000;
-/// Maximum length of all their texts. A snapshot of the controller's log has them in one record.
-pub(super) const TEXT_BYTES_MAX: usize = 4 << 20;
 /// Maximum number of roles of one principal. A check makes one lookup for each.
 pub(super) const ROLES_PER_MEMBER_MAX: usize = 32;
 
@@ -96,20 +95,21 @@ impl Acls {
         &self.index
     }
 
-    pub(crate) fn decide(&self, command: Command, memory_bytes_max: usize) -> Result<Vec<Change>, Refusal> {
+    pub(crate) fn decide(&self, command: Command, capacity: &Capacity) -> Result<Vec<Change>, Refusal> {
         let change = match command {
             Command::Create(acl) if !self.all.contains(&acl) => {
                 acl.validate().map_err(Refusal::Invalid)?;
-                self.check_room(acl.text_bytes())?;
-                self.check_memory(acl.memory_bytes(), memory_bytes_max)?;
+                self.check_room(acl.text_bytes(), capacity)?;
+                self.check_memory(acl.memory_bytes(), capacity.acl_memory_bytes)?;
                 Change::Added(acl)
             }
             Command::Join(membership) if !self.memberships.contains(&membership) => {
                 membership.validate().map_err(Refusal::Invalid)?;
-                self.check_room(membership.text_bytes())?;
-                self.check_memory(membership.memory_bytes(), memory_bytes_max)?;
+                self.check_room(membership.text_bytes(), capacity)?;
+                self.check_memory(membership.memory_bytes(), capacity.acl_memory_bytes)?;
                 if self.roles_of(&membership.member).len() >= ROLES_PER_MEMBER_MAX {
-                    return Err(Refusal::Full(format!("a principal may have at most {ROLES_PER_MEMBER_MAX} roles")));
+                    let why = format!("a principal may have at most {ROLES_PER_MEMBER_MAX} roles");
+                    return Err(Refusal::full(Limit::MemberRoles, why));
                 }
                 Change::Joined(membership)
             }
@@ -120,24 +120,27 @@ impl Acls {
         Ok(vec![change])
     }
 
-    fn check_room(&self, text_bytes: usize) -> Result<(), Refusal> {
-        if self.all.len() + self.memberships.len() < RULES_MAX && self.text_bytes + text_bytes <= TEXT_BYTES_MAX {
+    fn check_room(&self, text_bytes: usize, capacity: &Capacity) -> Result<(), Refusal> {
+        let (count_max, bytes_max) = (capacity.acls, capacity.acl_text_bytes());
+        if self.all.len() + self.memberships.len() < count_max && self.text_bytes + text_bytes <= bytes_max {
             return Ok(());
         }
-        Err(Refusal::Full(format!(
-            "a cluster may have {RULES_MAX} ACLs and members of roles, with {TEXT_BYTES_MAX} bytes of names; \
-             prefixes and roles can replace many ACLs"
-        )))
+        let why = format!(
+            "a cluster may have {count_max} ACLs and members of roles, with {bytes_max} bytes of names; \
+             raise max.acls, or replace ACLs by prefixes and roles"
+        );
+        Err(Refusal::full(Limit::Acls, why))
     }
 
     fn check_memory(&self, bytes: usize, bytes_max: usize) -> Result<(), Refusal> {
         if self.memory_bytes + bytes <= bytes_max {
             return Ok(());
         }
-        Err(Refusal::Full(format!(
+        let why = format!(
             "the memory for ACLs and roles is used up ({bytes_max} bytes on each shard); \
-             raise memory.bytes, or replace ACLs by prefixes and roles"
-        )))
+             raise memory.bytes and max.acls, or replace ACLs by prefixes and roles"
+        );
+        Err(Refusal::full(Limit::AclMemory, why))
     }
 
     pub(crate) fn apply(&mut self, change: &Change) {

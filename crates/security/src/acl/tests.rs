@@ -8,8 +8,9 @@ use proptest::sample::select;
 
 use super::Operation::*;
 use super::ResourceType::{Cluster, Group, Topic};
-use super::store::{ROLES_PER_MEMBER_MAX, RULES_MAX, TEXT_BYTES_MAX};
+use super::store::ROLES_PER_MEMBER_MAX;
 use super::*;
+use crate::Capacity;
 use crate::refusal::Refusal;
 
 /// Parses `allow|deny PRINCIPAL HOST OPERATION TOPIC`. A topic that ends with `..` is a prefix.
@@ -33,7 +34,7 @@ fn membership(role: &str, member: &str) -> Membership {
 }
 
 fn run(acls: &mut Acls, command: Command) -> Result<(), Refusal> {
-    acls.decide(command, usize::MAX).map(|changes| changes.iter().for_each(|change| acls.apply(change)))
+    acls.decide(command, &Capacity::default()).map(|changes| changes.iter().for_each(|change| acls.apply(change)))
 }
 
 /// Returns the ACLs of `texts`, with `User:a` as a member of the role `r`.
@@ -176,8 +177,11 @@ fn rules_are_limited_in_number_and_size() {
         (0..).find(|n| matches!(run(&mut acls, command(*n)), Err(Refusal::Full(_)))).unwrap()
     };
     assert_eq!(accepted(&|n| Command::Join(membership(&n.to_string(), "User:a"))), ROLES_PER_MEMBER_MAX);
-    assert_eq!(accepted(&|n| Command::Join(membership("r", &format!("User:{n}")))), RULES_MAX);
-    assert_eq!(accepted(&|n| Command::Create(acl(&format!("allow User:{n:01017} * Read t")))), TEXT_BYTES_MAX / 1024);
+    assert_eq!(accepted(&|n| Command::Join(membership("r", &format!("User:{n}")))), 50_000);
+    assert_eq!(
+        accepted(&|n| Command::Create(acl(&format!("allow User:{n:01017} * Read t")))),
+        Capacity::default().acl_text_bytes() / 1024
+    );
 }
 
 #[test]
@@ -186,11 +190,11 @@ fn rules_beyond_the_memory_are_refused_but_can_be_removed() {
     let mut acls = stored(&["allow User:a * Read t"]);
     let full = acls.memory_bytes();
     for addition in [Command::Create(second.clone()), Command::Join(membership("r", "User:b"))] {
-        assert!(matches!(acls.decide(addition, full), Err(Refusal::Full(_))));
+        assert!(matches!(acls.decide(addition, &with_memory(full)), Err(Refusal::Full(_))));
     }
-    assert_eq!(acls.decide(Command::Create(first.clone()), 0), Ok(Vec::new()));
-    acls.decide(Command::Delete(first), 0).unwrap().iter().for_each(|change| acls.apply(change));
-    assert!(acls.decide(Command::Create(second), full).is_ok());
+    assert_eq!(acls.decide(Command::Create(first.clone()), &with_memory(0)), Ok(Vec::new()));
+    acls.decide(Command::Delete(first), &with_memory(0)).unwrap().iter().for_each(|change| acls.apply(change));
+    assert!(acls.decide(Command::Create(second), &with_memory(full)).is_ok());
 }
 
 /// Each host that random ACLs have, with the clients in [`CLIENTS`] to which it applies.
@@ -299,4 +303,8 @@ proptest! {
         commands.iter().for_each(|(command, _)| run(&mut acls, undoing(command)).unwrap());
         assert!(acls.index().is_empty());
     }
+}
+
+fn with_memory(acl_memory_bytes: usize) -> Capacity {
+    Capacity { acl_memory_bytes, ..Capacity::default() }
 }

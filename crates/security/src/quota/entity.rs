@@ -74,7 +74,11 @@ impl Entity {
 fn parse_name(entity_type: &str, name: Option<&str>) -> Result<Name, Refusal> {
     let Some(name) = name else { return Ok(Name::Default) };
     if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
-        return Err(Refusal::Invalid(format!("the name of the {entity_type} must have 1 to {NAME_BYTES_MAX} bytes")));
+        let why = format!("the name of the {entity_type} must have 1 to {NAME_BYTES_MAX} bytes");
+        if !name.is_empty() {
+            ailurus_rt::Limit::NameBytes.reached(&why);
+        }
+        return Err(Refusal::Invalid(why));
     }
     if entity_type != IP {
         return Ok(Name::Exact(name.to_owned()));

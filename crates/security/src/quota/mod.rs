@@ -24,4 +24,4 @@ pub use entity::{CLIENT_ID, Entity, IP, NAME_BYTES_MAX, Name, USER};
 pub use filter::{Filter, FilterError, Match};
 pub use ledger::{ACCOUNTS_MAX, Ledger, Throttling, Usage};
 pub use rules::{Budgets, Rules};
-pub use stored::{Change, Command, ENTITIES_MAX, Key, Quotas, Rate};
+pub use stored::{Change, Command, Key, Quotas, Rate};

@@ -8,9 +8,6 @@ use serde::{Deserialize, Serialize};
 use super::entity::Entity;
 use crate::refusal::Refusal;
 
-/// The largest number of entities with quotas. Every shard has a copy of them.
-pub const ENTITIES_MAX: usize = 10_000;
-
 /// The kind of a quota. New variants are only added at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Key {
@@ -169,7 +166,11 @@ impl Quotas {
         self.by_entity.get_key_value(entity)
     }
 
-    pub(crate) fn decide(&self, Command { entity, values: wanted }: Command) -> Result<Vec<Change>, Refusal> {
+    pub(crate) fn decide(
+        &self,
+        Command { entity, values: wanted }: Command,
+        entities_max: usize,
+    ) -> Result<Vec<Change>, Refusal> {
         let before = self.by_entity.get(&entity).cloned().unwrap_or_default();
         let mut values = before.clone();
         for (key, value) in wanted {
@@ -181,8 +182,11 @@ impl Quotas {
         if values == before {
             return Ok(Vec::new());
         }
-        if before.is_empty() && self.by_entity.len() >= ENTITIES_MAX {
-            return Err(Refusal::Full(format!("{ENTITIES_MAX} entities have quotas already; use a default quota")));
+        if before.is_empty() && self.by_entity.len() >= entities_max {
+            let why = format!(
+                "{entities_max} entities have quotas already; raise max.quota.entities, or use a default quota"
+            );
+            return Err(Refusal::full(ailurus_rt::Limit::Quotas, why));
         }
         Ok(vec![Change { entity, values }])
     }

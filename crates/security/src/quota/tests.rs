@@ -8,13 +8,15 @@ use crate::{Principal, Refusal};
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Parses `user=a,client-id`, where a type without a name is the default.
+const ENTITIES_MAX: usize = 10_000;
+
 fn parse(text: &str) -> Result<Entity, Refusal> {
     let components = text.split(',').filter(|part| !part.is_empty());
     Entity::parse(components.map(|part| part.split_once('=').map_or((part, None), |(of, name)| (of, Some(name)))))
 }
 
 fn alter(quotas: &mut Quotas, entity: &str, operations: &[(&str, Option<f64>)]) -> Result<usize, Refusal> {
-    let changes = quotas.decide(Command::parse(parse(entity)?, operations.iter().copied())?)?;
+    let changes = quotas.decide(Command::parse(parse(entity)?, operations.iter().copied())?, ENTITIES_MAX)?;
     changes.iter().for_each(|change| quotas.apply(change));
     Ok(changes.len())
 }

@@ -13,53 +13,11 @@ const FIXED_ROW: Setting = Setting { active: false, ..Setting::blank(Scope::Brok
 
 const NOT_TIERED: &str = "Tiered storage is not supported yet; the value is stored and has no effect.";
 const TIERED_OFF: &str = "Tiered storage is not supported yet: only false is accepted.";
-const AS_PRODUCED: &str =
-    "Batches are stored as their producers compressed them; the value is stored and has no effect.";
 const NO_DEAD_LETTERS: &str = "Dead-letter queues are not supported yet: only the default is accepted.";
 const THROTTLE: &str = "Limits the bandwidth of replication in Kafka; the value is stored and has no effect.";
 
 /// Topic settings without effect.
 pub const TOPIC_ACCEPTED: &[Setting] = &[
-    Setting {
-        name: "compression.type",
-        kind: String,
-        default: Some("producer"),
-        valid: OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]),
-        broker: &[("compression.type", 1)],
-        example: "zstd",
-        doc: "Batches are stored as their producers compressed them, which is the meaning of `producer`. Other values are accepted because tools set them, and have no effect.",
-        ..TOPIC_ROW
-    },
-    Setting {
-        name: "compression.gzip.level",
-        kind: Int,
-        default: Some("-1"),
-        valid: ExactlyOrBetween(-1, 1, 9),
-        broker: &[("compression.gzip.level", 1)],
-        example: "6",
-        doc: AS_PRODUCED,
-        ..TOPIC_ROW
-    },
-    Setting {
-        name: "compression.lz4.level",
-        kind: Int,
-        default: Some("9"),
-        valid: Between(1, 17),
-        broker: &[("compression.lz4.level", 1)],
-        example: "9",
-        doc: AS_PRODUCED,
-        ..TOPIC_ROW
-    },
-    Setting {
-        name: "compression.zstd.level",
-        kind: Int,
-        default: Some("3"),
-        valid: Between(-131_072, 22),
-        broker: &[("compression.zstd.level", 1)],
-        example: "3",
-        doc: AS_PRODUCED,
-        ..TOPIC_ROW
-    },
     Setting {
         name: "preallocate",
         kind: Boolean,
@@ -186,17 +144,6 @@ pub const TOPIC_ACCEPTED: &[Setting] = &[
         ..TOPIC_ROW
     },
     Setting {
-        name: "max.decompressed.message.bytes",
-        kind: Int,
-        unit: Bytes,
-        default: Some("2147483639"),
-        valid: AtLeast(2_147_483_639),
-        broker: &[("max.decompressed.message.bytes", 1)],
-        example: "2147483639",
-        doc: "Kafka's limit for the size of a record after decompression. This broker limits the memory for decompression instead, and accepts no smaller limit.",
-        ..TOPIC_ROW
-    },
-    Setting {
         name: "errors.deadletterqueue.group.enable",
         kind: Boolean,
         default: Some("false"),
@@ -217,15 +164,6 @@ pub const TOPIC_ACCEPTED: &[Setting] = &[
         kind: Boolean,
         example: "true",
         doc: "There is one message format, v2; the value is stored and has no effect.",
-        ..LEGACY_ROW
-    },
-    Setting {
-        name: "message.timestamp.difference.max.ms",
-        kind: Long,
-        unit: Milliseconds,
-        valid: AtLeast(0),
-        example: "3600000",
-        doc: "Replaced by `message.timestamp.before.max.ms` and `message.timestamp.after.max.ms` in Kafka 4; the value is stored and has no effect.",
         ..LEGACY_ROW
     },
 ];

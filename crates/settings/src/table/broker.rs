@@ -176,6 +176,18 @@ settings! {
     queued_max_request_bytes: i64 = "queued.max.request.bytes" { unit: Bytes, default: Some("-1"), valid: AtLeast(-1), example: "536870912" }
     "Maximum number of partitions with a replica on one broker. The controller refuses to create more, and applies its own value to all brokers. If unset, the number for which the partitions' part of `memory.bytes` is sufficient."
     max_partitions: Option<i32> = "max.partitions" { valid: AtLeast(1), example: "10000" }
+    "Maximum number of ACLs and members of roles together. Their names may take 84 bytes each on average, and 4 MiB in any case. They must also fit their part of `memory.bytes`. The controller applies its own value."
+    max_acls: i32 = "max.acls" { default: Some("50000"), valid: Between(1, 250_000), example: "200000" }
+    "Maximum number of users with stored credentials. Each takes about 400 bytes on each shard. The controller applies its own value."
+    max_users: i32 = "max.users" { default: Some("10000"), valid: Between(1, 100_000), example: "50000" }
+    "Maximum number of entities with quotas. Each shard has a copy of them. The controller applies its own value."
+    max_quota_entities: i32 = "max.quota.entities" { default: Some("10000"), valid: Between(1, 100_000), example: "50000" }
+    "Maximum number of groups with settings of their own. The settings may take 420 bytes per group on average, and 4 MiB in any case. Each shard has a copy of them. The controller applies its own value."
+    max_group_configs: i32 = "max.group.configs" { default: Some("10000"), valid: Between(1, 100_000), example: "50000" }
+    "Maximum number of groups and telemetry subscriptions whose settings one request describes or alters. Each takes some kilobytes in the response."
+    max_request_config_resources: i32 = "max.request.config.resources" { default: Some("1000"), valid: Between(1, 100_000), example: "10000" }
+    "Maximum number of partitions in one response to DescribeTopicPartitions. Clients get further partitions with further requests."
+    max_request_partition_size_limit: i32 = "max.request.partition.size.limit" { default: Some("2000"), valid: AtLeast(1), example: "10000" }
     "The I/O driver. `auto` uses the best one that the kernel allows, and the start banner shows which."
     io_backend: IoBackend = "io.backend" { default: Some("auto"), valid: OneOf(&["auto", "uring", "epoll"]), example: "epoll" }
     "Whether the files of logs are read and written without the page cache, if the file system supports this."
@@ -262,6 +274,12 @@ settings! {
     group_initial_rebalance_delay_ms: i32 = "group.initial.rebalance.delay.ms" { unit: Milliseconds, default: Some("3000"), valid: AtLeast(0), example: "0" }
     "Maximum number of members of a group. The members of all groups share a part of `memory.bytes`; when it is used up, new members are refused as if the group were full."
     group_max_size: i32 = "group.max.size" { default: Some("2147483647"), valid: AtLeast(1), example: "1000" }
+    "Maximum size of the subscription of one member of any kind of group: the metadata of all its protocols, or the names of its topics."
+    group_max_member_bytes: i32 = "group.max.member.bytes" { unit: Bytes, default: Some("1048576"), valid: Between(1, 32 << 20), example: "8388608" }
+    "Maximum number of protocols that one member of a classic group offers."
+    group_max_member_protocols: i32 = "group.max.member.protocols" { default: Some("100"), valid: Between(1, 32_767), example: "1000" }
+    "Maximum size of the records that one request writes for a group: committed or deleted offsets, or the subscriptions and assignments of a classic group."
+    group_max_write_bytes: i32 = "group.max.write.bytes" { unit: Bytes, default: Some("33554432"), valid: Between(1 << 10, 80 << 20), example: "67108864" }
 
     "Time without a heartbeat after which a member of a group with `group.protocol=consumer` is removed. A group can have its own `consumer.session.timeout.ms`."
     group_consumer_session_timeout_ms: i32 = "group.consumer.session.timeout.ms" { unit: Milliseconds, default: Some("45000"), valid: AtLeast(1), example: "60000" }
@@ -277,6 +295,8 @@ settings! {
     group_consumer_max_heartbeat_interval_ms: i32 = "group.consumer.max.heartbeat.interval.ms" { unit: Milliseconds, default: Some("15000"), valid: AtLeast(1), example: "30000" }
     "Maximum number of members of a group with `group.protocol=consumer`."
     group_consumer_max_size: i32 = "group.consumer.max.size" { default: Some("2147483647"), valid: AtLeast(1), example: "1000" }
+    "Maximum number of topics in the different subscriptions of such a group together. The time for which an assignment occupies a shard grows with this number."
+    group_consumer_max_subscribed_topics: i32 = "group.consumer.max.subscribed.topics" { default: Some("2000000"), valid: AtLeast(1), example: "10000000" }
     "The assignors that members can choose with `group.remote.assignor`. The first one is the default."
     group_consumer_assignors: Vec<String> = "group.consumer.assignors" { default: Some("uniform,range"), valid: OneOf(&["uniform", "range"]), example: "range" }
     "The directions in which a group with members can change its protocol: `upgrade` is from `classic` to `consumer`, and `downgrade` is back."
@@ -381,6 +401,8 @@ settings! {
     telemetry_enable: bool = "telemetry.enable" { default: Some("false"), example: "true" }
     "Maximum size of the metrics that a client sends at a time, before and after decompression."
     telemetry_max_bytes: i32 = "telemetry.max.bytes" { unit: Bytes, default: Some("1048576"), valid: Between(1, 16 << 20), example: "262144" }
+    "Maximum number of telemetry subscriptions. Each new client is matched against all of them. Their settings may take 1,311 bytes each on average, and 128 KiB in any case. The controller applies its own value."
+    telemetry_max_subscriptions: i32 = "telemetry.max.subscriptions" { default: Some("100"), valid: Between(1, 10_000), example: "1000" }
     "Memory for the latest metrics of all clients. When it is used up, the metrics of further clients are refused. Scrapes copy the metrics, so `telemetry.enable` takes four times this size from `memory.bytes`. By default a part of `memory.bytes`, at most the value shown here."
     telemetry_memory_bytes: i64 = "telemetry.memory.bytes" { unit: Bytes, default: Some("16777216"), valid: AtLeast(1 << 20), example: "134217728" }
 }

@@ -4,7 +4,7 @@ use ailurus_model::TimestampType;
 
 use super::settings;
 use crate::setting::{Scope, Unit::*, Valid::*};
-use crate::value::CleanupPolicy;
+use crate::value::{CleanupPolicy, CompressionType};
 
 const HOUR: i64 = 3_600_000;
 const MINUTE: i64 = 60_000;
@@ -48,6 +48,26 @@ settings! {
     max_message_bytes: i32 = "max.message.bytes" {
         unit: Bytes, default: Some("1048588"), valid: AtLeast(0), broker: &[("message.max.bytes", 1)], example: "10485760",
     }
+    "Size of the largest record that is accepted in a compressed batch, after decompression. With a value below the default, each compressed batch is decompressed twice. Stored records stay readable whatever the value is."
+    max_decompressed_message_bytes: i32 = "max.decompressed.message.bytes" {
+        unit: Bytes, default: Some("2147483639"), valid: AtLeast(1), broker: &[("max.decompressed.message.bytes", 1)], example: "16777216",
+    }
+    "Codec with which new batches are stored. The broker compresses a batch again if it has another codec; `producer` keeps all batches as they were sent. `max.message.bytes` applies both before and after. With `zstd`, consumers need Fetch version 10 or above. Does not apply to internal topics."
+    compression_type: CompressionType = "compression.type" {
+        default: Some("producer"), valid: OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]), broker: &[("compression.type", 1)], example: "zstd",
+    }
+    "Level with which the broker compresses batches if `compression.type` is `gzip`. -1 means 6."
+    compression_gzip_level: i32 = "compression.gzip.level" {
+        default: Some("-1"), valid: ExactlyOrBetween(-1, 1, 9), broker: &[("compression.gzip.level", 1)], example: "6",
+    }
+    "Level with which the broker compresses batches if `compression.type` is `lz4`. As in Kafka, 9 selects the fast encoder, and all other levels the one for high compression. Levels below 3 mean 3, and levels above 12 mean 12."
+    compression_lz4_level: i32 = "compression.lz4.level" {
+        default: Some("9"), valid: Between(1, 17), broker: &[("compression.lz4.level", 1)], example: "12",
+    }
+    "Level with which the broker compresses batches if `compression.type` is `zstd`. The window has at most 1 MiB at every level."
+    compression_zstd_level: i32 = "compression.zstd.level" {
+        default: Some("3"), valid: Between(-131_072, 22), broker: &[("compression.zstd.level", 1)], example: "9",
+    }
     "Origin of the timestamps: the producer (CreateTime), or the broker's clock when it appends the record (LogAppendTime)."
     message_timestamp_type: TimestampType = "message.timestamp.type" {
         default: Some("CreateTime"), valid: OneOf(&["CreateTime", "LogAppendTime"]), broker: &[("log.message.timestamp.type", 1)], example: "LogAppendTime",
@@ -59,6 +79,10 @@ settings! {
     "Maximum time by which a producer's timestamp may be later than the broker's clock. Ignored with LogAppendTime."
     message_timestamp_after_max_ms: i64 = "message.timestamp.after.max.ms" {
         unit: Milliseconds, default: Some("3600000"), valid: AtLeast(0), broker: &[("log.message.timestamp.after.max.ms", 1)], example: "9223372036854775807",
+    }
+    "Kafka 3's limit for both directions. It replaces `message.timestamp.before.max.ms` and `message.timestamp.after.max.ms` where these are not set, or are set to 9223372036854775807."
+    message_timestamp_difference_max_ms: Option<i64> = "message.timestamp.difference.max.ms" {
+        unit: Milliseconds, valid: AtLeast(0), unlisted: true, broker: &[("log.message.timestamp.difference.max.ms", 1)], example: "3600000",
     }
     "Number of replicas that must be in sync for a produce request with acks=all to be accepted. A partition with fewer replicas needs all of them. Acknowledged records are on a majority in any case."
     min_insync_replicas: i32 = "min.insync.replicas" {

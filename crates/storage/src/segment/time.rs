@@ -3,7 +3,7 @@
 use ailurus_model::{Offset, Term};
 use ailurus_record::record::{find_by_time, find_max_timestamp_within};
 use ailurus_record::{BatchHeader, Limits, RecordError, RecordTime};
-use ailurus_rt::IoClass;
+use ailurus_rt::{IoClass, Limit};
 use bytes::Bytes;
 
 use super::SegmentError;
@@ -189,7 +189,8 @@ pub(crate) fn or_start(
     found: Result<Option<RecordTime>, RecordError>,
 ) -> Result<Option<RecordTime>, RecordError> {
     match found {
-        Err(RecordError::Memory { .. }) => {
+        Err(error @ RecordError::Memory { .. }) => {
+            Limit::CompressionMemory.reached(format_args!("a search by time stops at the start of a batch: {error}"));
             let header = BatchHeader::parse(batch)?;
             let offset = from.max(Offset(header.base_offset));
             Ok(Some(RecordTime { offset, timestamp: header.max_timestamp }))

@@ -2,6 +2,7 @@
 
 use ailurus_base::HashMap;
 
+use crate::config::{GroupConfig, admits_write};
 use crate::error::CoordinatorError;
 use crate::format::{GroupMetadata, Record};
 use crate::group::classic::{ClassicGroup, Phase};
@@ -62,7 +63,7 @@ impl ClassicGroup {
     fn propose_assignment(&mut self, cx: &mut Cx<'_>, request: SyncRequest) {
         let assigned: HashMap<String, bytes::Bytes> = request.assignments.into_iter().collect();
         let stored = self.snapshot(cx.now, |member| assigned.get(&member.id).cloned().unwrap_or_default());
-        if !fits_record(&stored) {
+        if !fits_record(&stored, cx.config) {
             // Same error as Kafka's for a group that does not fit into a record.
             return self.refuse_syncs(cx, CoordinatorError::UnknownServerError);
         }
@@ -118,14 +119,7 @@ impl ClassicGroup {
 }
 
 /// Returns whether the group may be written as one record.
-pub(crate) fn fits_record(group: &GroupMetadata) -> bool {
-    group.members.iter().map(|member| member.subscription.len() + member.assignment.len()).sum::<usize>()
-        <= GROUP_BYTES_MAX
+pub(crate) fn fits_record(group: &GroupMetadata, config: &GroupConfig) -> bool {
+    let bytes = group.members.iter().map(|member| member.subscription.len() + member.assignment.len());
+    admits_write(bytes.sum(), config.write_bytes_max)
 }
-
-/// Maximum size of the members' metadata and assignments in one record, in bytes. This suffices for
-/// thousands of members with hundreds of partitions each, and is far below the limit of a batch.
-const GROUP_BYTES_MAX: usize = 32 << 20;
-// Only the tests of this crate depend on `storage`, which refuses a larger batch.
-#[cfg(test)]
-const _: () = assert!(GROUP_BYTES_MAX <= ailurus_storage::segment::frame::PAYLOAD_BYTES_MAX as usize / 2);

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use ailurus_security::Principal;
 
-use crate::config::GroupConfig;
+use crate::config::{GroupConfig, admits_subscription};
 use crate::consumer_request::{
     AWAY_EPOCH, ConsumerHeartbeat, ConsumerHeartbeatReply, GroupRefusal, JOIN_EPOCH, LEAVE_EPOCH,
 };
@@ -17,10 +17,6 @@ use crate::group::consumer::ConsumerGroup;
 use crate::group::effects::Cx;
 use crate::group::event::{EventKind, Why};
 use crate::pattern::Pattern;
-
-/// Maximum size of the topic names in a subscription, in bytes. The metadata of a classic member
-/// has the same limit.
-const NAMES_BYTES_MAX: usize = 1 << 20;
 
 type Reply = Result<ConsumerHeartbeatReply, GroupRefusal>;
 
@@ -44,7 +40,10 @@ impl ConsumerHeartbeat {
             ),
             (!ids.into_iter().chain(optional).chain(names()).all(|it| string_fits(it)), "a string is too long"),
             (self.principal.as_ref().is_some_and(|it| !string_fits(it.as_str())), "the principal is too long"),
-            (names().map(String::len).sum::<usize>() > NAMES_BYTES_MAX, "the subscription is too large"),
+            (
+                !admits_subscription(names().map(String::len).sum(), config.member_bytes_max),
+                "the subscription is too large for group.max.member.bytes",
+            ),
         ];
         if let Some((_, problem)) = problems.into_iter().find(|(applies, _)| *applies) {
             return Err(GroupRefusal::new(CoordinatorError::InvalidRequest, problem));
@@ -236,7 +235,10 @@ impl ConsumerGroup {
         if profile_fits && (self.update_target(cx) || why.is_none()) {
             return Ok(());
         }
-        Err(GroupRefusal::new(CoordinatorError::GroupMaxSizeReached, "the broker's memory for groups is used up"))
+        Err(GroupRefusal::new(
+            CoordinatorError::GroupMaxSizeReached,
+            "the broker's memory for groups is used up, or the group exceeds group.consumer.max.subscribed.topics",
+        ))
     }
 
     fn leave(&mut self, cx: &mut Cx<'_>, request: &ConsumerHeartbeat) -> Reply {

@@ -122,7 +122,7 @@ impl ConsumerGroup {
             current_state_timestamp: Some(cx.now.unix_ms),
             members: members.collect::<Option<_>>()?,
         };
-        fits_record(&classic).then_some(classic)
+        fits_record(&classic, cx.config).then_some(classic)
     }
 
     fn as_classic_member(&self, cx: &Cx<'_>, id: &Rc<str>, member: &Member, protocol: &str) -> Option<MemberMetadata> {

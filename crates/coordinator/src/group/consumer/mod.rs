@@ -145,7 +145,7 @@ impl ConsumerGroup {
 
     /// Returns whether the decision in progress may use this much more memory.
     fn has_space(&self, more: u64) -> bool {
-        self.bytes() + more <= self.draft.bytes_max
+        crate::config::admits_memory(self.bytes() + more <= self.draft.bytes_max)
     }
 
     /// Returns a member that the caller knows to exist.

@@ -1,15 +1,13 @@
 //! Keeps the group epoch and the target assignment of a consumer group up to date.
 
+use ailurus_rt::Limit;
+
 use crate::format::consumer::{ConsumerRecord, GroupEpoch, TargetEpoch};
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::demand::Demand;
 use crate::group::consumer::stored::{PARTITION_BYTES, names_bytes};
 use crate::group::effects::Cx;
 use crate::group::event::EventKind;
-
-/// Maximum number of subscribed topics, summed over the different subscriptions of a group. The
-/// time and the temporary memory for an assignment are proportional to it.
-const SUBSCRIBED_NAMES_MAX: usize = 2_000_000;
 
 impl ConsumerGroup {
     /// Starts a new epoch with a new target assignment if the demand has changed. Returns false if
@@ -54,7 +52,8 @@ impl ConsumerGroup {
     /// Starts a new epoch if the demand has changed, and computes the target assignment if the
     /// epoch has none. Returns false if the assignment does not fit into memory.
     fn assign(&mut self, cx: &Cx<'_>) -> bool {
-        if self.stored.names_count() > SUBSCRIBED_NAMES_MAX {
+        if self.stored.names_count() > cx.config.subscribed_topics_max {
+            Limit::SubscribedTopics.reached("the subscriptions of a consumer group have too many topics");
             return false;
         }
         // A member that changes its expression keeps its partitions until the search has ended.

@@ -17,7 +17,7 @@ use crate::share::groups::{Decision, ShareGroups, records};
 use crate::share::progress::{Mark, Progress, Run};
 use crate::share::request::{LeaderRequest, LeaderVerb, MembershipRules, ShareHeartbeat};
 
-const RULES: MembershipRules = MembershipRules { members_max: 3, session_timeout_ms: 1000 };
+const RULES: MembershipRules = MembershipRules { members_max: 3, member_bytes_max: 1 << 20, session_timeout_ms: 1000 };
 const PARTITION: TopicIdPartition = TopicIdPartition { topic: TopicId(1), partition: PartitionId(0) };
 const MEMORY: u64 = 10_000;
 
@@ -164,7 +164,7 @@ fn only_the_latest_claim_stores_progress() {
 
     stage.beat("a", -1, &[]);
     let starts = [(PARTITION, Offset(7))].into();
-    assert_eq!(stage.decide(|stage| stage.groups.set_starts("g", &starts, &stage.catalog)), Ok(()));
+    assert_eq!(stage.decide(|stage| stage.groups.set_starts("g", &starts, 32 << 20, &stage.catalog)), Ok(()));
     assert_eq!((stage.ask(3, LeaderVerb::Check), stage.store(3, 1, 40), stage.start()), (fenced, fenced, Some(7)));
 
     assert_eq!((stage.claim(4, 6), stage.decide(|stage| stage.groups.delete("g"))), (Ok(()), Ok(())));

@@ -66,6 +66,9 @@ pub(crate) const WAIT_WITHOUT_MEMORY: Duration = Duration::from_millis(100);
 /// sent. After that, the connection is closed.
 const STAY_WITHOUT_MEMORY: Duration = Duration::from_secs(5);
 
+/// The first version whose clients can read zstd (KIP-110).
+const ZSTD_VERSION_MIN: i16 = 10;
+
 /// One partition of a fetch, and the topic that it was resolved to.
 struct Item {
     key: Key,
@@ -247,7 +250,12 @@ fn plan(request: &Request, fetchable: &Fetchable, is_replica: bool) -> Vec<Item>
         if !is_replica {
             request.check_topic(Operation::Read, name)?;
         }
-        topic.ok_or(ErrorCode::UnknownTopicOrPartition)
+        match topic {
+            Some(topic) if request.version() < ZSTD_VERSION_MIN && stores_zstd(request.cluster(), topic) => {
+                Err(ErrorCode::UnsupportedCompressionType)
+            }
+            _ => topic.ok_or(ErrorCode::UnknownTopicOrPartition),
+        }
     };
     // In a session, the partitions of a topic do not stay together.
     let mut found = (fetchable.incremental && request.is_watched()).then(HashMap::default);
@@ -267,6 +275,13 @@ fn plan(request: &Request, fetchable: &Fetchable, is_replica: bool) -> Vec<Item>
         items.extend(run.iter().map(item));
     }
     items
+}
+
+/// Returns whether the broker compresses the batches of a topic with zstd.
+#[cold]
+fn stores_zstd(cluster: &Cluster, topic: &Topic) -> bool {
+    let compression = super::produce::recompress::compression_of(topic, &cluster.topic_config(topic));
+    compression.is_some_and(|compression| compression.codec == ailurus_record::Codec::Zstd)
 }
 
 /// Replaces the reads of the partitions to which the client has lost its right. `items` is a new

@@ -11,6 +11,7 @@
 
 mod enlist;
 mod owner;
+pub(super) mod recompress;
 mod response;
 pub(super) mod verify;
 
@@ -67,7 +68,10 @@ pub(crate) async fn produce(request: &mut Request, mut body: ProduceRequest) -> 
     }
     request.origin().note_owners(items.iter().filter_map(|item| request.cluster().shard_of(item.target)));
     let permit = request.hand_over_permit();
-    let calls = send_to_owners(request.shard(), items, terms, permit, &mut response);
+    let calls = match items.iter().any(|item| item.has_own_codec) {
+        true => Box::pin(recompress_and_send(request.shard(), items, terms, permit, &mut response)).await,
+        false => send_to_owners(request.shard(), items, terms, permit, &mut response),
+    };
     request.end_turn();
     for (places, call) in calls {
         match before(deadline, call).await {
@@ -115,6 +119,29 @@ async fn name_leaders(request: &Request, response: &mut ProduceResponse) {
     }
     let endpoint = |node: Node| NodeEndpoint { node_id: node.id, host: node.host, port: node.port, rack: node.rack };
     response.node_endpoints = redirects.nodes(brokers, request.listener()).into_iter().map(endpoint).collect();
+}
+
+/// Like [`send_to_owners`], for batches that may need another codec. Each batch is sent as soon as
+/// it is ready, so that the request holds no memory for one batch while it waits for more.
+async fn recompress_and_send(
+    shard: &KafkaShard,
+    items: Vec<Item>,
+    terms: Terms,
+    frame: Option<Arc<Foreign<Permit>>>,
+    response: &mut ProduceResponse,
+) -> Vec<(Vec<Place>, rt::Call<Vec<ItemResult>>)> {
+    let mut calls = Vec::new();
+    for mut item in items {
+        match recompress::recompress(shard.cluster(), &mut item).await {
+            Ok(own) => {
+                shard.cluster().until_relocated(|paused| item.target == paused).await;
+                let permit = own.map(|own| Arc::new(Foreign::new(own))).or_else(|| frame.clone());
+                calls.extend(send_to_owners(shard, vec![item], terms, permit, response));
+            }
+            Err(failure) => fill(response, [(item.place, Err(failure))]),
+        }
+    }
+    calls
 }
 
 /// Makes one call to each shard that owns some of the partitions. The batches of a call keep the

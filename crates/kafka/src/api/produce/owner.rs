@@ -70,6 +70,8 @@ pub(crate) async fn append_all(
         // are kept, so that the response can name all of these records.
         if let Err(Failure { records, .. }) = &appended[place]
             && !records.is_empty()
+            // The permit of a recompressed batch must not wait for more memory of its budget.
+            && !item.has_own_codec
         {
             at_fault.push((place, item.batch));
         }

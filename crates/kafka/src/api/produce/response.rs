@@ -2,6 +2,8 @@
 
 use ailurus_partition::Refusal;
 use ailurus_record::RecordError;
+use ailurus_record::error::RecordFault;
+use ailurus_rt::Limit;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
@@ -45,6 +47,11 @@ impl Failure {
 impl From<RecordError> for Failure {
     fn from(error: RecordError) -> Self {
         let (code, reason) = errors::of_record(&error);
+        match error {
+            RecordError::Memory { .. } => Limit::CompressionMemory.reached(&reason),
+            RecordError::Record { fault: RecordFault::TooLarge(_), .. } => Limit::RecordBytes.reached(&reason),
+            _ => {}
+        }
         Failure { code, message: Some(reason), records: error.record_index().into_iter().collect() }
     }
 }

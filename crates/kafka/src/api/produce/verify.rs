@@ -1,12 +1,16 @@
 //! Verifies the record batches of a produce request, on the shard that received it.
 
+use std::fmt::Display;
+
 use ailurus_cluster::Cluster;
+use ailurus_cluster::state::Topic;
 use ailurus_model::{Acks, PartitionId, TopicId, TopicIdPartition};
-use ailurus_partition::{Refusal, Verified};
+use ailurus_partition::Verified;
 use ailurus_record::{BatchHeader, Codec, Limits, VerifiedBatch, Workspace, verify_in};
-use ailurus_rt::{self as rt, Permit};
+use ailurus_rt::{self as rt, Limit, Permit};
 use ailurus_security::acl::Operation;
 use ailurus_security::audit;
+use ailurus_settings::{CompressionType, TopicConfig};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::{ProduceRequest, ProduceResponse};
 use bytes::Bytes;
@@ -21,7 +25,14 @@ pub(crate) struct Item {
     pub(crate) batch: VerifiedBatch,
     /// The permission to open a transaction in the partition.
     pub(crate) verified: Option<Box<Verified>>,
+    /// Whether the topic has a `compression.type` other than `producer`.
+    pub(crate) has_own_codec: bool,
 }
+
+/// Size of the largest batch in bytes that fits a message between brokers.
+const REPLICATED_BYTES_MAX: usize = 100 << 20;
+/// Size of the largest batch in bytes that fits a frame of a segment.
+const STORED_BYTES_MAX: usize = 256 << 20;
 
 /// Checks the client's rights and verifies all batches. Enters the refused ones in `response` and
 /// returns the others.
@@ -45,7 +56,10 @@ pub(crate) async fn accept(
                 _ => accept_batch(request.version(), &found, data.index, data.records).await,
             };
             match accepted {
-                Ok((target, batch)) => items.push(Item { place, target, batch, verified: None }),
+                Ok((target, batch)) => {
+                    let has_own_codec = found.as_ref().is_ok_and(|found| found.has_own_codec);
+                    items.push(Item { place, target, batch, verified: None, has_own_codec });
+                }
                 Err(failure) => fill(response, [(place, Err(failure))]),
             }
             // A request of one megabyte may decompress to gigabytes, so other tasks may run between
@@ -75,8 +89,35 @@ fn is_denied(found: &Result<Target, ErrorCode>) -> bool {
 struct Target {
     topic: TopicId,
     partitions: usize,
-    /// The topic's `max.message.bytes`.
-    bytes_max: usize,
+    /// See [`batch_bytes_max`].
+    bytes_max: (usize, Limit),
+    /// The topic's `max.decompressed.message.bytes`.
+    record_bytes_max: u32,
+    has_own_codec: bool,
+}
+
+/// Returns the size of the largest batch of a topic in bytes, and the limit that decides it.
+pub(super) fn batch_bytes_max(topic: &Topic, config: &TopicConfig) -> (usize, Limit) {
+    let configured = config.max_message_bytes as usize;
+    if configured <= REPLICATED_BYTES_MAX {
+        return (configured, Limit::BatchBytes);
+    }
+    let is_replicated = topic.partitions.first().is_some_and(|partition| partition.replicas.len() > 1);
+    match if is_replicated { REPLICATED_BYTES_MAX } else { STORED_BYTES_MAX } {
+        stored if stored < configured => (stored, Limit::StoredBatchBytes),
+        _ => (configured, Limit::BatchBytes),
+    }
+}
+
+/// Logs and returns the refusal of a batch that exceeds [`batch_bytes_max`].
+#[cold]
+pub(super) fn too_large((bytes_max, limit): (usize, Limit), batch: impl Display) -> Failure {
+    let reason = match limit {
+        Limit::BatchBytes => format!("{batch} is too large, the topic's max.message.bytes is {bytes_max}"),
+        _ => format!("{batch} is too large, the topic can store batches of {bytes_max} bytes"),
+    };
+    limit.reached(&reason);
+    Failure::because(ErrorCode::MessageTooLarge, reason)
 }
 
 /// Finds the topic by its name, or from version 13 on by its id, if the client may write to it.
@@ -93,8 +134,14 @@ fn topic_for(cluster: &Cluster, request: &Request, name: &str, id: TopicId) -> R
     if topic.is_internal() && (request.client_id() != "__admin_client" || *topic.name == *audit::TOPIC) {
         return Err(ErrorCode::InvalidTopicException);
     }
-    let bytes_max = cluster.topic_config(topic).max_message_bytes as usize;
-    Ok(Target { topic: topic.id, partitions: topic.partitions.len(), bytes_max })
+    let config = cluster.topic_config(topic);
+    Ok(Target {
+        topic: topic.id,
+        partitions: topic.partitions.len(),
+        bytes_max: batch_bytes_max(topic, &config),
+        record_bytes_max: config.max_decompressed_message_bytes as u32,
+        has_own_codec: config.compression_type != CompressionType::Producer,
+    })
 }
 
 async fn accept_batch(
@@ -103,7 +150,8 @@ async fn accept_batch(
     index: i32,
     records: Option<Bytes>,
 ) -> Result<(TopicIdPartition, VerifiedBatch), Failure> {
-    let Target { topic, partitions, bytes_max } = found.as_ref().map_err(|code| Failure::of(*code))?;
+    let Target { topic, partitions, bytes_max, record_bytes_max, .. } =
+        found.as_ref().map_err(|code| Failure::of(*code))?;
     if !(0..*partitions as i32).contains(&index) {
         return Err(Failure::of(ErrorCode::UnknownTopicOrPartition));
     }
@@ -112,10 +160,11 @@ async fn accept_batch(
         records.ok_or_else(|| Failure::because(ErrorCode::InvalidRecord, "the request contains no record batch"))?;
     // This is checked before the batch is decompressed, because the owner would refuse the batch
     // anyway.
-    if records.len() > *bytes_max {
-        return Err(Refusal::TooLarge { size: records.len(), max: *bytes_max }.into());
+    if records.len() > bytes_max.0 {
+        return Err(too_large(*bytes_max, format_args!("the batch of {} bytes", records.len())));
     }
-    let batch = verify_in(records, &Limits::PRODUCE, &ForProducer).await.map_err(Failure::from)?;
+    let limits = Limits { record_bytes_max: *record_bytes_max, ..Limits::PRODUCE };
+    let batch = verify_in(records, &limits, &ForProducer).await.map_err(Failure::from)?;
     if version < 7 && batch.codec == Codec::Zstd {
         return Err(Failure::because(ErrorCode::UnsupportedCompressionType, "zstd needs Produce version 7 or above"));
     }
@@ -130,6 +179,12 @@ impl Workspace for ForProducer {
 
     async fn memory(&self, bytes: u64) -> Option<Permit> {
         rt::decompression_memory().acquire(bytes).await
+    }
+
+    /// Other producers must not wait for such a batch.
+    async fn memory_for_long(&self, bytes: u64) -> Option<Permit> {
+        let memory = rt::decompression_memory();
+        if bytes > memory.largest() { None } else { memory.acquire_background(bytes).await }
     }
 
     /// Most batches are smaller. Decompressing this much takes a fraction of a millisecond.

@@ -39,7 +39,7 @@ async fn heartbeat(
         rack: body.rack_id.as_ref().map(Str::to_string),
         topics: body.subscribed_topic_names.map(|names| names.iter().map(Str::to_string).collect()),
     };
-    if let Some(defect) = beat.defect() {
+    if let Some(defect) = beat.defect(request.cluster().settings().group_max_member_bytes as usize) {
         return Err((ErrorCode::InvalidRequest, defect.to_owned()));
     }
     let reply = request.groups().share_heartbeat(beat).await.map_err(errors::of_share_group)?;

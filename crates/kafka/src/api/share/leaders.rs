@@ -24,9 +24,10 @@ pub(super) fn partitions_max(cluster: &Cluster) -> usize {
 
 /// Refuses a request that names more than [`partitions_max`] partitions.
 pub(super) fn check_count(cluster: &Cluster, partitions: usize) -> Result<(), Explained> {
-    match partitions <= partitions_max(cluster) {
+    let why = "the request names many more partitions than there are";
+    match ailurus_rt::Limit::UnknownPartitions.admits(partitions <= partitions_max(cluster), why) {
         true => Ok(()),
-        false => Err((ErrorCode::InvalidRequest, "the request names many more partitions than there are".to_owned())),
+        false => Err((ErrorCode::InvalidRequest, why.to_owned())),
     }
 }
 

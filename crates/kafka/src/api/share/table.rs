@@ -10,6 +10,7 @@ use ailurus_base::sync::Units;
 use ailurus_coordinator::share::{Budget, Charge, Holder};
 use ailurus_model::TopicIdPartition;
 use ailurus_rt::Foreign;
+use ailurus_rt::Limit;
 use ailurus_security::Principal;
 use ailurus_wire::ErrorCode;
 
@@ -98,6 +99,9 @@ impl SessionTable {
             (session.epoch, session.connection) = (OPEN, connection);
             return Ok(());
         }
+        if place.is_none() {
+            Limit::ShareSessions.reached("a new share session is refused");
+        }
         let place =
             place.filter(|_| self.budget.has_space(bytes(key, 0))).ok_or(ErrorCode::ShareSessionLimitReached)?;
         let (opening, charge) = (Opening { holder, count: 0 }, self.budget.charge(bytes(key, 0)));
@@ -149,7 +153,9 @@ impl Session {
     fn apply(&mut self, key: &SessionKey, update: Update) -> Result<Vec<Wanted>, ErrorCode> {
         let new: BTreeSet<_> = update.added.into_iter().filter(|id| !self.partitions.contains(id)).collect();
         let count = self.partitions.len() + new.len();
-        if !new.is_empty() && (count > update.partitions_max || !self.charge.may_become(bytes(key, count))) {
+        let why = "a share session has many more partitions than there are";
+        let is_known = || Limit::UnknownPartitions.admits(count <= update.partitions_max, why);
+        if !new.is_empty() && (!is_known() || !self.charge.may_become(bytes(key, count))) {
             return Err(ErrorCode::ShareSessionLimitReached);
         }
         self.partitions.extend(&new);

@@ -74,6 +74,9 @@ impl Unread {
             self.count.set(self.count.get() + 1);
             self.last.set(offset);
         }
+        if matches!(error, RecordError::Memory { .. }) {
+            ailurus_rt::Limit::CompressionMemory.reached(format_args!("compaction copies a batch unchanged: {error}"));
+        }
         self.first.borrow_mut().get_or_insert((offset, error));
     }
 

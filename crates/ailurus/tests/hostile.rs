@@ -197,11 +197,8 @@ fn a_request_with_very_many_items_delays_no_other_client() {
     let answer = client.call(5, &CreateTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() });
     assert!(answer.topics.iter().all(|topic| topic.error_code == ErrorCode::PolicyViolation));
 
-    // Batches that decompress to almost the permitted size, many in one request. Checking them
-    // means reading gigabytes.
-    let mut bomb = BatchBuilder::new().codec(Codec::Zstd);
-    bomb.push(0, Some(b"key"), Some(&vec![0; 15 << 20]), &[]);
-    let records = Some(forged(&bomb.build(), |bytes| {
+    // Many batches with a large decompressed size in one request. Checking them reads a gigabyte.
+    let records = Some(forged(&of_zeros(Codec::Zstd, 15 << 20), |bytes| {
         bytes[23..27].copy_from_slice(&1_i32.to_be_bytes());
         bytes[57..61].copy_from_slice(&2_i32.to_be_bytes());
     }));
@@ -371,37 +368,43 @@ fn invalid_batches_are_refused_with_kafkas_errors() {
 }
 
 #[test]
-fn compressed_bombs_are_refused_within_bounded_memory() {
+fn compressed_bombs_are_read_or_refused_within_bounded_memory() {
     let broker = Broker::start(&fresh("hostile-bombs"), &[]);
     let neighbours = Neighbours::start(broker.address(), 2);
     let mut client = Client::connect(broker.address());
     client.create("t", 1);
+    for (name, value) in [("max.decompressed.message.bytes", "16777216"), ("compression.type", "uncompressed")] {
+        let configs = vec![CreatableTopicConfig { name: name.into(), value: Some(value.into()) }];
+        assert_eq!(client.create_as(&CreatableTopic { configs, ..topic(name, 1, 1) }), ErrorCode::None);
+    }
     let before = broker.resident();
     for codec in [Codec::Gzip, Codec::Lz4, Codec::Zstd] {
-        let mut bomb = BatchBuilder::new().codec(codec);
-        bomb.push(0, Some(b"key"), Some(&vec![0; 64 << 20]), &[]);
-        let bomb = bomb.build();
+        let bomb = of_zeros(codec, 64 << 20);
         assert!(bomb.len() < 1 << 20, "{codec:?} shrinks to {}", bomb.len());
-        assert_eq!(client.produce("t", bomb), ErrorCode::MessageTooLarge, "{codec:?}");
+        let codes =
+            ["t", "max.decompressed.message.bytes", "compression.type"].map(|t| client.produce(t, bomb.clone()));
+        assert_eq!(codes, [ErrorCode::None, ErrorCode::InvalidRecord, ErrorCode::MessageTooLarge], "{codec:?}");
     }
     neighbours.end();
     let grown = broker.resident().saturating_sub(before);
     assert!(grown < 32 << 20, "{grown} bytes more");
 }
 
-/// Returns a batch of 15 MiB of zeros whose decoder needs a window of `window` bytes, a power of
-/// two.
+fn of_zeros(codec: Codec, bytes: usize) -> Bytes {
+    let mut builder = BatchBuilder::new().codec(codec);
+    builder.push(0, Some(b"key"), Some(&vec![0; bytes]), &[]);
+    builder.build()
+}
+
+/// Returns a batch of 15 MiB of zeros whose decoder needs a window of `window` (2^n) bytes.
 fn windowed(window: u32) -> Bytes {
-    let mut builder = BatchBuilder::new().codec(Codec::Zstd);
-    builder.push(0, Some(b"key"), Some(&vec![0; 15 << 20]), &[]);
     // The window size follows the header of the batch, the magic number of the frame and its flags.
-    forged(&builder.build(), |batch| batch[61 + 5] = ((window.ilog2() - 10) << 3) as u8)
+    forged(&of_zeros(Codec::Zstd, 15 << 20), |batch| batch[61 + 5] = ((window.ilog2() - 10) << 3) as u8)
 }
 
 #[test]
 fn decoders_of_many_producers_share_a_budget() {
-    // About 16 MiB of this are for compression on each of the two shards, a quarter of that for
-    // large decoders.
+    // Each of the two shards has about 16 MiB for compression, and one decoder may take half.
     let broker = Broker::start(&fresh("hostile-decoders"), &["--memory", "256MiB"]);
     let mut client = Client::connect(broker.address());
     client.create("t", 1);

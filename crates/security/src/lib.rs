@@ -12,6 +12,7 @@
 //! - [`tls`]: keys, certificates and the configurations of rustls.
 //! - [`audit`]: the records of who did what.
 //! - `state`: all stored rules, and the commands that change them; `refusal`: why a command fails.
+//! - `capacity`: how many rules there may be. A limit that refuses one is logged (`rt::Limit`).
 
 pub mod acl;
 pub mod audit;

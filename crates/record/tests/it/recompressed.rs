@@ -13,7 +13,7 @@ use crate::workspace::Counting;
 use crate::{CODECS, codec, fill, plains, read};
 
 fn verified(batch: Bytes) -> VerifiedBatch {
-    verify(batch, &Limits::PRODUCE).unwrap()
+    verify(batch, &Limits::PRODUCE).expect("a batch that was just built")
 }
 
 fn as_codec(batch: &VerifiedBatch, to: Compression, len_max: usize) -> Result<VerifiedBatch, RecordError> {

@@ -432,13 +432,16 @@ fn gates_aborts_and_permits() {
 fn small_decoders_do_not_wait_for_large_ones_or_background_work() {
     on_machine(|| async {
         let memory = rt::DecompressionMemory::new(800);
-        let large = memory.acquire(memory.largest()).await.expect("the largest permit is granted");
+        let large = memory.acquire(200).await.expect("the part for large decoders is granted as a whole");
         let background = memory.acquire_background(500).await.expect("the remaining memory is for background work");
         assert_eq!((large.bytes(), background.bytes()), (200, 500));
         let small = memory.acquire(25).await.expect("small permits have their own part");
         assert_eq!((small.bytes(), memory.free()), (25, 75));
-        assert!(memory.acquire(201).await.is_none() && memory.acquire_background(501).await.is_none());
-        drop((large, background, small));
+        assert!(memory.acquire(401).await.is_none() && memory.acquire_background(501).await.is_none());
+        drop(background);
+        let largest = memory.acquire(memory.largest()).await.expect("the part for background work is used");
+        assert_eq!((largest.bytes(), memory.free()), (400, 175));
+        drop((large, largest, small));
         assert_eq!(memory.free(), 800);
     });
 }

@@ -492,7 +492,6 @@ impl Trim {
         }
         let outcomes = match self.consent.dry_run {
             true => {
-                goals.iter().try_for_each(|(place, offset)| would_begin(&bounds, place, *offset).map(drop))?;
                 crate::dry_run::trim(session, &self.topic).await?;
                 goals.into_iter().map(|(place, offset)| (place.clone(), would_begin(&bounds, &place, offset))).collect()
             }

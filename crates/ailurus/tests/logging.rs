@@ -2,8 +2,8 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 #![allow(clippy::disallowed_methods, reason = "tests look at the broker from outside")]
 
-mod signals;
 mod settings;
+mod signals;
 mod support;
 
 use std::io::{Read, Write};

@@ -290,10 +290,6 @@ impl PartitionHealth {
         }
         let what = if in_sync < self.in_sync_min { "no writes with acks=all" } else { "missing replicas" };
         let next = match self.replicas.iter().map(|(_, condition)| *condition).max()? {
-            _ if all < self.in_sync_min => {
-                let why = "min.insync.replicas is larger than the number of replicas";
-                return Some(Diagnosis::problem(what, why, "lower the setting with `ailurus topic alter`"));
-            }
             Condition::Leader | Condition::InSync => {
                 let next = "a failure loses nothing, and writes resume when the broker returns; use three replicas";
                 return (all == 2)

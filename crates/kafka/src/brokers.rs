@@ -90,8 +90,12 @@ impl<'a> Brokers<'a> {
     /// Returns whether clients can use `broker`, as far as this broker knows. A broker that has not
     /// answered since this one has started may never do so.
     pub(crate) fn is_alive(self, broker: NodeId) -> bool {
-        let presence = || self.cluster.broker_status(broker).map(|status| status.presence);
-        broker == self.cluster.node() || !matches!(presence(), None | Some(Presence::Starting | Presence::Unreachable))
+        broker == self.cluster.node()
+            || match self.cluster.broker_status(broker) {
+                Some(status) => !matches!(status.presence, Presence::Starting | Presence::Unreachable),
+                // A broker without a cluster address is never asked.
+                None => self.cluster.state().broker(broker).is_none_or(|it| it.address.is_none()),
+            }
     }
 
     /// Returns the node to which clients should send commands. Every broker forwards them, so this

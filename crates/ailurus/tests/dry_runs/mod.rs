@@ -249,6 +249,7 @@ fn a_shrinking_cluster(compared: &Compared) {
         let [one, _two] = pair(&site);
         let scene = Scene { broker: &one, dir: &site.dir, compared };
         scene.prepare("topic alter t --set replication.factor=1");
+        until("a replica is gone", || one.json(&words("topic list"))[0]["replicas"] == 1);
         scene.compare(&["0 cluster balance", "1 cluster decommission 9 --yes", "0 cluster decommission 2 --yes"]);
         scene.compare(&["1 cluster decommission 1 --yes"]);
     });

@@ -101,7 +101,11 @@ impl SegmentSet {
     ) -> Result<Option<(CopyFile, Replaced)>, SegmentError> {
         let find = async || {
             let Some((segment, end)) = self.closed_at(offset.max(self.start_offset())) else { return Ok(None) };
-            let from = self.boundary_at(segment.name.base).await?.unwrap_or_else(|| boundary_from(segment.name.base));
+            let in_files = self.boundary_at(segment.name.base).await?;
+            // If the log knows only later boundaries, the header may have the estimate that an
+            // earlier replacement has made below.
+            let known = boundary_from(segment.name.base);
+            let from = in_files.filter(|_| known.offset <= segment.name.base).unwrap_or(known);
             let until = self.boundary_at(end).await?.unwrap_or_else(|| boundary_from(end));
             // Otherwise the segment lies before the log start, and is about to be removed.
             Ok((from.offset < end && until.offset == end).then_some((from, Replaced { segment, until })))

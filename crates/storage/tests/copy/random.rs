@@ -136,7 +136,9 @@ impl Follower {
     }
 
     async fn replace(&self) -> Result<(), StorageError> {
+        let first = self.log.first_boundary();
         let Some(mut copy) = self.log.begin_replacement(self.some_offset()).await? else { return Ok(()) };
+        assert!(copy.end().offset >= first.offset, "positions before the first boundary may be estimates");
         let until = self.history.place(copy.until().expect("it is a replacement"));
         self.fill(&mut copy, until).await?;
         self.log.replace_segment(copy).await.map(drop)

@@ -50,8 +50,8 @@ pub trait Judge {
 /// Size of the smallest record in bytes: seven fields of one byte.
 const RECORD_BYTES_MIN: u64 = 7;
 
-/// Size in bytes to which a small batch may grow when it is rewritten. The batch must still fit a
-/// message between brokers.
+/// The highest `bytes_max` of [`retain`] that applies. The batch must fit a message between
+/// brokers.
 const GROWN_BYTES_MAX: usize = 64 << 20;
 
 /// Removes the records of `batch` that `judge` does not keep. The base offset, last offset,
@@ -62,6 +62,8 @@ const GROWN_BYTES_MAX: usize = 64 << 20;
 /// the batch if a tombstone or a transaction marker is kept and the batch has no delete horizon
 /// yet.
 ///
+/// The new batch may be larger than the old one: by half, or up to `bytes_max` if that is more.
+///
 /// # Errors
 /// [`RecordError::Memory`] and [`RecordError::Grown`] if the batch cannot be rewritten within the
 /// memory that `workspace` grants. The batch is valid, and may be kept unchanged.
@@ -70,6 +72,7 @@ pub async fn retain(
     limits: &Limits,
     workspace: &impl Workspace,
     delete_horizon: i64,
+    bytes_max: u32,
     judge: &mut impl Judge,
 ) -> Result<Retained, RecordError> {
     let header = BatchHeader::parse(batch)?;
@@ -89,7 +92,7 @@ pub async fn retain(
     }
     let first = rewritten_len_guess(header.codec()?, batch.len());
     let copy = async |limit| copy(batch, limits, workspace, &survey, horizon, limit).await;
-    let body = with_growing_buffer(first, first.max(GROWN_BYTES_MAX), copy).await?;
+    let body = with_growing_buffer(first, first.max(GROWN_BYTES_MAX.min(bytes_max as usize)), copy).await?;
     if header.timestamp_type() == TimestampType::CreateTime {
         header.max_timestamp = survey.max_timestamp;
     }

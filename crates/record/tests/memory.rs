@@ -82,7 +82,7 @@ fn reading_uses_only_its_permits() {
         });
         assert_eq!(found.map(|found| found.offset), Some(Offset(30_000)));
         let retained = within_its_permits(&format!("retain {codec:?}"), async |w| {
-            retain(&batch, &Limits::STORED, w, 0, &mut DropFirst).await
+            retain(&batch, &Limits::STORED, w, 0, u32::MAX, &mut DropFirst).await
         });
         assert!(matches!(retained, Retained::Rewritten(_)));
     }

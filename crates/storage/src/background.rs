@@ -5,7 +5,8 @@ use ailurus_record::Workspace;
 use ailurus_rt as rt;
 
 /// The workspace for reading records in the background, when no producer waits for the result.
-/// Background work has its own part of the memory budget, so it never delays producers.
+/// Background work has its own part of the memory budget. Producers use that part only for very
+/// large or very long batches.
 #[derive(Clone, Copy, Debug)]
 pub struct Background;
 

@@ -1,4 +1,4 @@
-//! The background tasks that erase deleted records from the files that stay.
+//! The background tasks that erase deleted records from files that are not deleted as a whole.
 //!
 //! Retention, compaction and the removal of a log delete whole files. Deleted records remain in
 //! the journal, and in the segment or the tail in which the log start lies. Within

@@ -66,7 +66,7 @@ fn read_every_way(bytes: &Bytes) {
         // If there are several faults, it depends on the window which one is found first.
         let verified = verify(bytes.clone(), &limits).ok();
         assert_eq!(verified, verify(bytes.clone(), &TINY).ok(), "with a window of {window_bytes} bytes");
-        let _ = at_once(retain(bytes, &limits, &Unlimited, 5, &mut Alternate::default()));
+        let _ = at_once(retain(bytes, &limits, &Unlimited, 5, u32::MAX, &mut Alternate::default()));
         let _ = at_once(read_records(bytes, &limits, 100, &Unlimited, drop));
         let _ = at_once(find_by_time(bytes, 11, Offset(0), &limits, &Unlimited));
         let _ = at_once(find_max_timestamp(bytes, &limits, &Unlimited));

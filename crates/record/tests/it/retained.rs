@@ -57,7 +57,7 @@ proptest! {
             let unchanged = all && !expected.is_empty() && (horizon.is_none() || had_horizon.is_some());
             let limits = Limits { window_bytes, ..Limits::STORED };
             let mut judge = Model { keys: before_read.iter(), key: None, stays };
-            bytes = match at_once(retain(&bytes, &limits, &Unlimited, noted, &mut judge)).unwrap() {
+            bytes = match at_once(retain(&bytes, &limits, &Unlimited, noted, u32::MAX, &mut judge)).unwrap() {
                 Retained::Unchanged => { prop_assert!(unchanged); bytes }
                 Retained::Rewritten(new) => { prop_assert!(!unchanged && !expected.is_empty()); new }
                 Retained::Emptied(new) => { prop_assert!(expected.is_empty()); new }
@@ -103,7 +103,8 @@ fn a_batch_is_rewritten_in_a_fraction_of_its_decompressed_size() {
     }
     let batch = builder.build();
     let workspace = Counting::up_to(8 << 20);
-    let retained = at_once(retain(&batch, &Limits::STORED, &workspace, 0, &mut Alternate::default())).unwrap();
+    let retained =
+        at_once(retain(&batch, &Limits::STORED, &workspace, 0, u32::MAX, &mut Alternate::default())).unwrap();
     let Retained::Rewritten(half) = retained else { panic!("half of the records go") };
     assert_eq!(BatchHeader::parse(&half).unwrap().records_count, 32 * 1024);
     assert!(
@@ -115,14 +116,14 @@ fn a_batch_is_rewritten_in_a_fraction_of_its_decompressed_size() {
     assert_eq!(read(&half).len(), 32 * 1024);
 
     let workspace = Counting::up_to(1 << 20);
-    let refused = at_once(retain(&batch, &Limits::STORED, &workspace, 0, &mut Alternate::default()));
+    let refused = at_once(retain(&batch, &Limits::STORED, &workspace, 0, u32::MAX, &mut Alternate::default()));
     assert_eq!(refused, Err(RecordError::Memory { needed: workspace.asked()[0] }));
 }
 
 /// Repetitions at a large distance compress well only with a large window, which a rewrite does not
 /// use.
 #[test]
-fn a_batch_grows_as_far_as_the_memory_allows() {
+fn a_batch_grows_as_far_as_the_memory_and_its_topic_allow() {
     let mut state = 1u32;
     let noise = std::iter::repeat_with(|| {
         state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
@@ -146,8 +147,10 @@ fn a_batch_grows_as_far_as_the_memory_allows() {
     verify(batch.clone(), &Limits::PRODUCE).unwrap();
     let within = |bytes| {
         let workspace = crate::workspace::Counting::up_to(bytes);
-        at_once(retain(&batch, &Limits::STORED, &workspace, 0, &mut Alternate::default()))
+        at_once(retain(&batch, &Limits::STORED, &workspace, 0, u32::MAX, &mut Alternate::default()))
     };
     assert!(matches!(within(32 << 20), Err(RecordError::Memory { .. })));
     assert!(matches!(within(64 << 20), Ok(Retained::Rewritten(grown)) if grown.len() > 4 * batch.len()));
+    let limited = at_once(retain(&batch, &Limits::STORED, &Unlimited, 0, 8 << 20, &mut Alternate::default()));
+    assert!(matches!(limited, Err(RecordError::Grown { .. })));
 }

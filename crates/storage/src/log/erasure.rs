@@ -22,7 +22,7 @@ const COSTLY_FACTOR: u32 = 5;
 const RETRY_SHARE: u32 = 8;
 
 impl Log {
-    /// Requests that the journal erases what it has of records that the log has dropped.
+    /// Requests that the journal's copies of the log's dropped records are erased.
     pub(super) fn erase_from_journal_soon(&self) {
         self.erase_from_journal_after(self.erase_within() / 2);
     }
@@ -122,6 +122,9 @@ impl Log {
                 return Ok(Some(until));
             }
         }
+        if !self.has_space_to_copy(bytes).await {
+            return Ok(Some(rt::now() + self.erase_within()));
+        }
         {
             // A relocation that holds this lock has described the segments to the next owner.
             let _keeper = self.keeper.acquire(1).await;
@@ -131,6 +134,13 @@ impl Log {
         self.announce_below(base.next()).await?;
         let erased = self.segments.erase_before(start).await.map_err(|error| self.failed_with_segments(error))?;
         Ok((!erased).then_some(soon))
+    }
+
+    /// Returns whether a copy of `bytes` leaves the disk's reserve to the journal and the drains.
+    /// If the free space is not known, the copy itself finds out.
+    async fn has_space_to_copy(&self, bytes: u64) -> bool {
+        let config = &self.shared.config;
+        !rt::fs::free_space(&config.dir).await.is_ok_and(|free| free < bytes.saturating_add(config.min_free_bytes))
     }
 
     /// Returns the time until which the copying of the large segment at `base` is postponed.

@@ -130,7 +130,8 @@ impl SegmentSet {
         if header.batch.is_none() || header.offset >= start.offset {
             return Sieved::Whole;
         }
-        match retain(payload, &Limits::STORED, &Background, 0, &mut KeepFrom(start.offset)).await {
+        let bytes_max = self.state.borrow().config().max_message_bytes;
+        match retain(payload, &Limits::STORED, &Background, 0, bytes_max, &mut KeepFrom(start.offset)).await {
             Ok(Retained::Unchanged) => Sieved::Whole,
             // An empty batch stays, because it may be the last one of its producer.
             Ok(Retained::Emptied(empty)) if empty == *payload => Sieved::Whole,

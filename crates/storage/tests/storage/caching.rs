@@ -13,7 +13,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 const SOON: Duration = Duration::from_millis(60);
 
 fn caching(flush_after: Duration) -> LogConfig {
-    let caching = WriteCaching { flush_after, ..WriteCaching::default() };
+    let caching = WriteCaching { flush_after };
     LogConfig { write_caching: Some(caching), ..LogConfig::keeping() }
 }
 

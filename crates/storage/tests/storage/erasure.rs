@@ -267,6 +267,24 @@ fn a_large_segment_is_copied_once_for_many_trims() {
     });
 }
 
+#[test]
+fn a_copy_never_takes_the_reserve_of_the_disk() {
+    run(|| async {
+        let (_dir, storage, _) = open_with(config()).await.expect("it opens");
+        let log = create(&storage, 1, LogConfig::keeping()).await;
+        write(&log, 0..2).await;
+        until(|| storage.stats().tail_bytes == 0).await;
+        let limit = |space| rt::sim::with_disk(|disk| disk.set_faults(DiskFaults { space, ..disk.faults().clone() }));
+        limit(Some(config().min_free_bytes));
+        trim(&log, 1).await;
+        rt::sleep(2 * WITHIN).await;
+        assert_eq!(on_disk().await, [0, 1]);
+        limit(None);
+        rt::sleep(2 * WITHIN).await;
+        assert_eq!(on_disk().await, [1]);
+    });
+}
+
 /// Damaged records are removed only on request, and their segment is erased after that.
 #[test]
 fn erasure_does_not_hide_damage() {

@@ -12,7 +12,7 @@ use ailurus_settings::{CompressionType, TopicConfig};
 use ailurus_wire::ErrorCode;
 
 use super::response::Failure;
-use super::verify::{Item, batch_bytes_max, too_large};
+use super::verify::{ForProducer, Item, batch_bytes_max, too_large};
 
 /// Returns how the batches of a topic are compressed; `None` if they stay as they were sent.
 pub(crate) fn compression_of(topic: &Topic, config: &TopicConfig) -> Option<Compression> {
@@ -66,7 +66,30 @@ impl Workspace for ForRecompression {
         rt::decompression_memory().acquire_large(bytes).await
     }
 
+    async fn memory_for_long(&self, bytes: u64) -> Option<Permit> {
+        ForProducer.memory_for_long(bytes).await
+    }
+
     async fn pause(&self) {
         rt::yield_if_needed().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use ailurus_rt::sim::{Sim, SimConfig};
+
+    use super::*;
+
+    #[test]
+    fn other_batches_do_not_wait_for_a_long_one() {
+        let test = async || {
+            let bytes = rt::decompression_memory().largest() / 2;
+            let _long = ForRecompression.memory_for_long(bytes).await.unwrap();
+            assert!(rt::timeout(Duration::from_secs(1), ForRecompression.memory(bytes)).await.is_ok());
+        };
+        Sim::new(1, SimConfig::default()).run(test).finished();
     }
 }

@@ -121,7 +121,7 @@ impl SegmentSet {
         let now_ms = ailurus_rt::unix_ms();
         let Some(plan) = plan::plan(&facts, &config, below.min(checkpointed), now_ms) else { return Ok(None) };
         let (newest, pass_end) = self.map_keys(&closed, &facts, &plan, outcomes, map_bytes).await?;
-        let delete_retention_ms = config.delete_retention_ms;
+        let (delete_retention_ms, batch_bytes_max) = (config.delete_retention_ms, config.max_message_bytes);
         let damaged = closed.iter().find(|segment| segment.is_damaged());
         let damaged_from = damaged.map_or(Offset(i64::MAX), |segment| segment.name.base);
         let unread = Unread::default();
@@ -133,6 +133,7 @@ impl SegmentSet {
             clean_below: plan.dirty_from,
             expired_below: Cell::default(),
             delete_retention_ms,
+            batch_bytes_max,
             live,
             outcomes,
             awaiting_marker: RefCell::default(),

@@ -48,6 +48,8 @@ pub struct Sieve<'a> {
     pub expired_below: Cell<Offset>,
     /// How long tombstones are kept after their first pass, in ms.
     pub delete_retention_ms: i64,
+    /// `max.message.bytes`.
+    pub batch_bytes_max: u32,
     /// Returns the last offset of the last batch of an active producer.
     pub live: &'a dyn Fn(i64) -> Option<Offset>,
     /// Tells which batches were aborted.
@@ -148,7 +150,7 @@ impl Sieve<'_> {
 
     async fn retain(&self, header: &BatchHeader, batch: &Bytes, judge: &mut impl Judge) -> Sieved {
         let horizon = self.now_ms.saturating_add(self.delete_retention_ms);
-        match retain(batch, &Limits::STORED, &Background, horizon, judge).await {
+        match retain(batch, &Limits::STORED, &Background, horizon, self.batch_bytes_max, judge).await {
             Ok(Retained::Unchanged) => Sieved::Whole,
             Ok(Retained::Rewritten(part)) => Sieved::Part(part),
             Ok(Retained::Emptied(_)) if !self.is_last_of_producer(header) => Sieved::Gone,
@@ -269,6 +271,7 @@ mod tests {
                 clean_below: Offset(clean_below),
                 expired_below: Cell::default(),
                 delete_retention_ms: 50,
+                batch_bytes_max: u32::MAX,
                 live: &live,
                 outcomes: &Aborting(ABORTING),
                 awaiting_marker: RefCell::default(),

@@ -135,7 +135,7 @@ fn records_can_be_deleted_before_they_are_committed() {
     let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
     sim.run(|| async {
         let (_storage, partition) = open().await;
-        let limits = WriteCaching { flush_after: Duration::from_secs(3600), ..WriteCaching::default() };
+        let limits = WriteCaching { flush_after: Duration::from_secs(3600) };
         partition.replica().log().set_config(LogConfig { write_caching: Some(limits), ..LogConfig::default() });
         appended(&partition, &batch(0, 5));
         assert_eq!((partition.high_watermark(), partition.replica().committed_end()), (Some(Offset(5)), Offset(0)));

@@ -49,7 +49,7 @@ async fn open(config: LogConfig) -> (DataDir, Rc<Storage>, Rc<Replica>) {
 }
 
 fn caching() -> LogConfig {
-    let limits = WriteCaching { flush_after: Duration::from_secs(3600), ..WriteCaching::default() };
+    let limits = WriteCaching { flush_after: Duration::from_secs(3600) };
     LogConfig { write_caching: Some(limits), ..LogConfig::default() }
 }
 

@@ -59,6 +59,18 @@ fn a_follower_with_other_settings_deletes_nothing() {
 }
 
 #[test]
+fn a_full_follower_with_other_settings_deletes_nothing() {
+    let mut setup = Setup::new(Net::ByHand);
+    setup.storage.min_free_bytes = 8 << 20;
+    let mut cluster = filled(setup);
+    cluster.world.disk(cluster.machine(2)).set_faults(DiskFaults { space: Some(4 << 20), ..DiskFaults::default() });
+    cluster.run_for(SECOND);
+    expire(&mut cluster, &[2], true);
+    cluster.run_for(70 * SECOND);
+    assert_eq!([0, 1, 2].map(|node| start(&cluster, node)), [0, 0, 0]);
+}
+
+#[test]
 fn a_leader_without_a_majority_shows_no_start_that_could_be_lost() {
     let mut cluster = filled(Setup::new(Net::ByHand));
     cluster.isolate(0);

@@ -157,7 +157,7 @@ fn open_transactions_are_limited_and_never_forgotten() {
 #[test]
 fn a_marker_is_flushed_at_once_with_write_caching() {
     let mut setup = Setup::new(Net::Rpc);
-    setup.log.write_caching = Some(WriteCaching { flush_after: 3600 * SECOND, ..WriteCaching::default() });
+    setup.log.write_caching = Some(WriteCaching { flush_after: 3600 * SECOND });
     setup.storage.drain_idle = 3600 * SECOND;
     let (mut cluster, mut ledger) = (Cluster::new(1, setup), Ledger::default());
     ledger.send(&mut cluster, 1, 1, true);

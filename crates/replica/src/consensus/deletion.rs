@@ -13,6 +13,7 @@ use ailurus_raft::Event;
 use ailurus_rt as rt;
 use ailurus_storage::StorageError;
 
+use super::starts::LeaderRetention;
 use super::{Consensus, Mode};
 use crate::config::now_ms;
 use crate::format::control::ControlEntry;
@@ -21,15 +22,6 @@ use crate::format::rows::RowBody;
 /// A leader that leaves a follower's reports unanswered for this many milliseconds runs a release
 /// with local retention. The follower's disk would fill if it waited for that leader's entries.
 const ANSWER_TIME_MS: u64 = 60_000;
-
-/// A follower's knowledge about the retention of the leader of one term.
-#[derive(Clone, Copy)]
-pub(super) enum LeaderRetention {
-    /// The follower has reported its start since this time, and has no answer.
-    Unanswered { since_ms: u64 },
-    /// The leader has answered, so it applies retention for all replicas.
-    Replicated,
-}
 
 impl Consensus {
     /// Appends the entry that moves the log start, and returns its index. This replica must lead.
@@ -73,7 +65,8 @@ impl Consensus {
     /// Leaves the deletion to the leader, unless the leader deletes only its own records.
     fn on_expired_as_follower(&self, start: Offset) {
         let (term, leader, now) = (self.core().term(), self.core().leader(), now_ms());
-        let Some(leader) = leader.filter(|_| self.hears_leader()) else {
+        // A leader of any release tells a full follower what to delete.
+        let Some(leader) = leader.filter(|_| self.hears_leader() && self.log.check_space().is_ok()) else {
             self.leader_retention.set(None);
             return;
         };
@@ -110,6 +103,12 @@ impl Consensus {
         }
     }
 
+    /// Tells a leader that this follower accepts no batches.
+    pub(super) fn report_busy(&self, now: u64, leader: ReplicaId, term: Term) {
+        self.busy_until.set(now + self.links.config.options().election_timeout);
+        self.send(leader, term, RowBody::Busy);
+    }
+
     /// Takes the log start of another replica. Returns whether a position may have changed.
     pub(super) fn on_deleted(&self, from: ReplicaId, term: Term, start: Offset) -> bool {
         let is_current = term == self.core().term();
@@ -121,7 +120,7 @@ impl Consensus {
             }
         } else if self.log.check_space().is_err() {
             self.adopt_start(start.min(self.log.offset_after(self.log.last_committed())));
-        } else if is_current && self.core().leader() == Some(from) {
+        } else if is_current && self.core().leader() == Some(from) && now_ms() >= self.busy_until.get() {
             self.leader_retention.set(Some((term, LeaderRetention::Replicated)));
         }
         true

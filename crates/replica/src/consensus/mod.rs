@@ -41,10 +41,9 @@ use crate::links::Links;
 use crate::membership::Membership;
 use crate::network::Endpoint;
 use crate::observer::Observer;
-use deletion::LeaderRetention;
 pub use relocation::ReplicaInTransit;
 use routes::{Routes, Sendable};
-use starts::Starts;
+use starts::{LeaderRetention, Starts};
 
 /// The leader of [`Consensus::follow_rival`]. No replica has this id.
 const RIVAL: Voter = Voter { node: NodeId(-1), replica: ReplicaId(u64::MAX) };
@@ -87,6 +86,8 @@ pub(crate) struct Consensus {
     starts: RefCell<Starts>,
     /// Known only on a follower that has had expired records in this term.
     leader_retention: Cell<Option<(Term, LeaderRetention)>>,
+    /// Until this time, a leader's row "deleted" may answer "busy", as it does in every release.
+    busy_until: Cell<u64>,
     /// Reads that wait for a majority, by their tokens, which ascend.
     reads: RefCell<Vec<(u64, oneshot::Sender<Index>)>>,
     observer: OnceCell<Rc<dyn Observer>>,
@@ -115,6 +116,7 @@ impl Consensus {
             saving: Cell::new(None),
             starts: RefCell::default(),
             leader_retention: Cell::new(None),
+            busy_until: Cell::new(0),
             reads: RefCell::default(),
             observer: OnceCell::new(),
             deferred: RefCell::default(),
@@ -332,7 +334,7 @@ impl Consensus {
                 if !self.log.has_space_for_replicated() || self.disk_hangs() =>
             {
                 rt::rare!("replica: a follower has no space for batches");
-                self.send(from, term, RowBody::Busy);
+                self.report_busy(now, from, term);
                 let (append, frames) = self.without_batches(append, &frames);
                 self.take_at(now, received(Body::Append(append)), frames)
             }

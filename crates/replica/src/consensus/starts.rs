@@ -1,6 +1,15 @@
-//! The log starts that one replica knows of, and has not applied yet.
+//! What one replica knows about log starts: those that are not applied yet, and who decides them.
 
 use ailurus_model::{Index, Offset};
+
+/// A follower's knowledge about the retention of the leader of one term.
+#[derive(Clone, Copy)]
+pub(super) enum LeaderRetention {
+    /// The follower has reported its start since this time, and has no answer.
+    Unanswered { since_ms: u64 },
+    /// The leader has answered, so it applies retention for all replicas.
+    Replicated,
+}
 
 /// The log starts in the control entries of a log, and those that were taken over without an entry.
 #[derive(Clone, Default)]

@@ -168,7 +168,7 @@ impl Consume {
             reading.printer.expect(total);
         }
         reading.begin(from, until);
-        let mut stop = pin!(rt::shutdown_signal());
+        let mut stop = pin!(rt::interrupt_signal());
         while !reading.is_done() {
             match race(reading.step(), stop.as_mut()).await {
                 Some(outcome) => outcome?,
@@ -190,7 +190,7 @@ impl Consume {
             instance_id: self.instance_id.clone(),
             ..MemberConfig::default()
         };
-        let mut stop = pin!(rt::shutdown_signal());
+        let mut stop = pin!(rt::interrupt_signal());
         reading.notices.say("joining the group");
         let starting = Member::start(reading.session.client.clone(), config);
         let Some(member) = race(starting, stop.as_mut()).await else { return Ok(()) };

@@ -63,7 +63,7 @@ fn tell_gaps(client: &Client, outcome: &Result<(), Fault>) {
     for (broker, why) in client.take_left_out() {
         tell(&format!("warning: broker {broker} is left out, because {why}; see `ailurus cluster health`"));
     }
-    // `cluster health` keeps to its broker, and has the whole story in its report.
+    // `cluster health` keeps to its broker, and reports the lost majority itself.
     let is_told = client.keeps_to_first_broker() || outcome.as_ref().is_err_and(Fault::names_lost_majority);
     if let Some(why) = client.lost_majority().filter(|_| !is_told) {
         warn_of_minority(why, "this broker's own state may be out of date");
@@ -71,7 +71,8 @@ fn tell_gaps(client: &Client, outcome: &Result<(), Fault>) {
 }
 
 fn warn_of_minority(why: String, consequence: &str) {
-    tell(&format!("warning: {NO_MAJORITY}\n   note: {why}; {consequence}"));
+    tell(&format!("warning: {NO_MAJORITY}"));
+    tell(&format!("   note: {why}; {consequence}"));
 }
 
 /// Runs `main` on a single shard that is not pinned to a CPU.

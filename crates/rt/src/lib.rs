@@ -119,7 +119,7 @@ pub use pinning::{PinState, pin_state};
 pub use random::{random_below, random_u64, random_u128, secret_bytes};
 pub use shard::{shard_count, this_shard};
 pub use sharded::{Call, Lane, Overloaded, Sharded};
-pub use signal::{Signal, catch_shutdown_signals, shutdown_signal};
+pub use signal::{Signal, catch_shutdown_signals, interrupt_signal, shutdown_signal};
 pub use stats::{Histogram, ShardStats, stats};
 pub use stuck::stuck_call;
 pub use supervisor::{Service, notify_supervisor};

@@ -51,7 +51,7 @@ pub fn catch_shutdown_signals() -> std::io::Result<()> {
     if SIGNALS.get().is_none() {
         // Two concurrent callers may both install handlers. This is harmless: all handlers run, and
         // only one of the two eventfds is read.
-        _ = SIGNALS.set(install()?);
+        _ = SIGNALS.set(install(true)?);
     }
     Ok(())
 }
@@ -63,10 +63,23 @@ pub fn catch_shutdown_signals() -> std::io::Result<()> {
 /// # Panics
 /// Panics outside a shard, or if the signal handlers cannot be installed.
 pub async fn shutdown_signal() -> Signal {
+    next_signal(true).await
+}
+
+/// Like [`shutdown_signal`], for a command. Only SIGTERM and SIGINT are caught, so that a command
+/// that any other signal ends does not report a success.
+///
+/// # Panics
+/// As [`shutdown_signal`].
+pub async fn interrupt_signal() -> Signal {
+    next_signal(false).await
+}
+
+async fn next_signal(is_server: bool) -> Signal {
     let Some(driver) = Shard::with(|shard| shard.driver().cloned()) else {
         return std::future::pending().await;
     };
-    let signals = SIGNALS.get_or_init(|| install().expect("the system lets a process handle its own signals"));
+    let signals = SIGNALS.get_or_init(|| install(is_server).expect("the system lets a process handle its own signals"));
     wait(signals, &driver).await
 }
 
@@ -84,12 +97,12 @@ async fn wait(signals: &Arc<Signals>, driver: &Rc<Driver>) -> Signal {
     }
 }
 
-fn install() -> std::io::Result<Arc<Signals>> {
+fn install(is_server: bool) -> std::io::Result<Arc<Signals>> {
     let fd = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
     let signals = Arc::new(Signals { fd, arrived: AtomicU64::new(0) });
     for (signal, _) in REQUESTS {
         // `nohup` asks in this way that the process outlives its terminal.
-        if signal == SIGHUP && is_ignored(signal)? {
+        if signal == SIGHUP && (!is_server || is_ignored(signal)?) {
             continue;
         }
         let signals = signals.clone();
@@ -105,7 +118,7 @@ fn install() -> std::io::Result<Arc<Signals>> {
         }
         unblock(signal)?;
     }
-    for signal in HARMLESS {
+    for signal in HARMLESS.into_iter().filter(|_| is_server) {
         // SAFETY: the handler does nothing.
         #[allow(unsafe_code, reason = "see SAFETY")]
         unsafe {

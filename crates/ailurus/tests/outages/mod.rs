@@ -62,7 +62,8 @@ fn commands_name_the_missing_brokers_and_the_missing_majority() {
         ("config describe broker", "SETTING"),
         ("user list", "no users"),
     ] {
-        assert!(says(&one, command, 0, NO_MAJORITY).contains(answer), "{command}");
+        let said = says(&one, command, 0, NO_MAJORITY);
+        assert!(said.contains(answer) && said.contains("\n   note: "), "{command}: {said}");
     }
     for command in [
         "topic create u",

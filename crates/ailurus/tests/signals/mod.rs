@@ -1,7 +1,8 @@
 //! The signals that stop a broker in an orderly way, and those that have no effect.
 
+use std::io::Read;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use crate::support::{Broker, fresh, until};
@@ -58,6 +59,17 @@ fn repeated_hangups_stop_all_brokers_of_a_developer_in_an_orderly_way() {
         parent.ended().is_some()
     });
     assert_eq!((parent.wait().code(), count(": stopped"), count("fatal")), (Some(0), 3, 0));
+}
+
+#[test]
+fn a_consumer_whose_terminal_is_closed_reports_no_success() {
+    let broker = Broker::start(&fresh("signals-consumer"), &[]);
+    broker.feed(&["produce", "t"], "a\n");
+    let words = ["--default-signal", env!("CARGO_BIN_EXE_ailurus"), "consume", "t", "-b", broker.address()];
+    let mut child = Command::new("env").args(words).stdout(Stdio::piped()).spawn().unwrap();
+    child.stdout.as_mut().unwrap().read_exact(&mut [0; 2]).unwrap();
+    assert!(Command::new("kill").args(["-HUP", &child.id().to_string()]).status().unwrap().success());
+    assert_eq!(child.wait().unwrap().code(), None);
 }
 
 #[test]

@@ -5,7 +5,6 @@
 //! which sends a command through shard 0 to the controller, on whichever broker it is, and returns
 //! when this shard's view contains the result.
 
-use std::borrow::Cow;
 use std::cell::{Cell, OnceCell, Ref, RefCell};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -408,13 +407,14 @@ impl Cluster {
     /// before it had been created, because they may use up a limit or a name.
     pub fn check_create(&self, topics: &[NewTopic]) -> Vec<Result<TopicId, TopicRefusal>> {
         let (applied, layers, unreachable) = (self.state(), self.layers(), self.view.unreachable());
-        let (mut state, defaults) = (Cow::Borrowed(&*applied), Defaults::new(&layers).avoiding(&unreachable));
+        let (mut staged, defaults) = (None, Defaults::new(&layers).avoiding(&unreachable));
         let mut ids = ReplicaIds::after(applied.last_replica());
         let check = |(place, topic): (usize, &NewTopic)| {
             let topic = audit_topic::as_defined(topic.clone(), defaults.broker());
-            let changes = plan::create_topic(&state, &topic, TopicId(rt::random_u128()), &mut ids, &defaults)?;
+            let state = staged.as_ref().unwrap_or(&*applied);
+            let changes = plan::create_topic(state, &topic, TopicId(rt::random_u128()), &mut ids, &defaults)?;
             if place + 1 < topics.len() {
-                state.to_mut().stage(&changes);
+                staged.get_or_insert_with(|| applied.copy_for_topics()).stage(&changes);
             }
             Ok(TopicId::NONE)
         };

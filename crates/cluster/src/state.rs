@@ -425,6 +425,24 @@ impl ClusterState {
         }
     }
 
+    /// Returns a copy on which topics can be staged. It lacks the parts that may be large and that
+    /// no topic depends on: the rules of security, and the settings of groups and subscriptions.
+    pub(crate) fn copy_for_topics(&self) -> ClusterState {
+        ClusterState {
+            brokers: self.brokers.clone(),
+            topics: self.topics.clone(),
+            names: self.names.clone(),
+            folded: self.folded.clone(),
+            replica_counts: self.replica_counts.clone(),
+            leader_counts: self.leader_counts.clone(),
+            plan: self.plan.clone(),
+            broker_configs: self.broker_configs.clone(),
+            named_configs: Default::default(),
+            security: SecurityState::default(),
+            ..*self
+        }
+    }
+
     /// Completes the delta whose changes were staged, by increasing the revision.
     pub(crate) fn seal(&mut self) {
         self.revision = Revision(self.revision.0 + 1);

@@ -179,10 +179,11 @@ impl<'a> Draft<'a> {
     /// Returns the reason why moves for evenness are paused, if they are. They wait for a broker
     /// that is away, because its return would undo them.
     pub(super) fn pause(&self) -> Option<Restraint> {
-        let away = self.facts.brokers.iter().find_map(|broker| match broker.fitness {
-            Fitness::Away(absence) => Some(Restraint::Waiting(broker.id, absence)),
+        let away = self.facts.brokers.iter().filter_map(|broker| match broker.fitness {
+            Fitness::Away(absence) => Some((absence, broker.id)),
             _ => None,
         });
+        let away = away.min().map(|(absence, broker)| Restraint::Waiting(broker, absence));
         self.facts.policy.is_off.then_some(Restraint::Off).or(away)
     }
 

@@ -72,16 +72,16 @@ pub enum Fitness {
     Leaving,
 }
 
-/// The reason why a broker is [`Fitness::Away`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+/// The reason why a broker is [`Fitness::Away`]. Reasons that last longer come first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[expect(missing_docs, reason = "`Display` describes each variant")]
 pub enum Absence {
     Drained,
-    Starting,
-    JustStarted,
-    Stopping,
-    Silent,
     Unreachable,
+    Stopping,
+    Starting,
+    Silent,
+    JustStarted,
 }
 
 /// One topic.

@@ -38,7 +38,6 @@ const WITHOUT_EFFECT: &[&str] = &[
     "log.initial.task.delay.ms",
     "log.message.downconversion.enable",
     "log.message.format.version",
-    "max.request.partition.size.limit",
     "metadata.",
     "metric.",
     "metrics.",

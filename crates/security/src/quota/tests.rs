@@ -7,9 +7,9 @@ use crate::{Principal, Refusal};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Parses `user=a,client-id`, where a type without a name is the default.
 const ENTITIES_MAX: usize = 10_000;
 
+/// Parses `user=a,client-id`, where a type without a name is the default.
 fn parse(text: &str) -> Result<Entity, Refusal> {
     let components = text.split(',').filter(|part| !part.is_empty());
     Entity::parse(components.map(|part| part.split_once('=').map_or((part, None), |(of, name)| (of, Some(name)))))

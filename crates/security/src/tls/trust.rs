@@ -139,7 +139,7 @@ fn explain(error: webpki::Error, unsupported: impl FnOnce() -> Option<Error>) ->
         InvalidSignatureForPublicKey => unsupported().map_or(CertificateError::BadSignature.into(), refusal),
         CaUsedAsEndEntity => wrong(
             "it is the certificate of a CA (CA:TRUE)",
-            "issue a separate certificate with it, or add it to the truststore",
+            "issue a separate certificate with it; in the truststore, its holder could issue any subject",
         ),
         EndEntityUsedAsCa => wrong("one of its issuers is not a CA", "issue that certificate again with CA:TRUE"),
         PathLenConstraintViolated | MaximumPathDepthExceeded => wrong(

@@ -148,7 +148,7 @@ fn unusual_certificates_gain_no_rights() {
         (of_version_1(&ca, expired()), "Expired"),
         (with_issuer(old.issue(params("client")), &old), "one of its issuers is not a CA"),
         (with_issuer(plain.issue(params("client")), &plain), "one of its issuers is not a CA"),
-        (ca.issue(of_ca("client")), "(CA:TRUE); issue a separate certificate with it, or add it to the truststore"),
+        (ca.issue(of_ca("client")), "(CA:TRUE); issue a separate certificate with it; in the truststore"),
         (ca.issue(critical(params("client"), &[2, 5, 29, 36])), "has the critical extension policyConstraints"),
         (ca.issue(critical(params("client"), &[1, 2, 3])), "without the extension, or without its critical mark"),
         (ca.issue(critical(params("a\nb"), &[1, 2, 3, 4])), r"`CN=a\nb` has the critical extension OID 1.2.3.4"),

@@ -100,6 +100,7 @@ fn json_fields_of_commands_are_listed() {
     printed.insert("produce --report", vec![serde_json::from_str(reported.lines().next().unwrap()).unwrap()]);
     broker.out(&words("quota set --default-client-id producer_byte_rate=1KiB"));
     Client::connect(broker.address()).produce("t", batch(&[&[0; 100_000]]));
+    until("the shards have exchanged their ledgers", || json(&broker, "quota explain")[0].is_object());
     printed.insert("quota explain", vec![json(&broker, "quota explain")]);
     let dir = fresh("interface-files");
     let dir = dir.to_str().unwrap();

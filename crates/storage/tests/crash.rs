@@ -100,7 +100,7 @@ impl Policy {
     /// delays flushes for longer than most runs last.
     fn config(self, caching: bool) -> LogConfig {
         let flush_after = Duration::from_millis(200);
-        let write_caching = caching.then(|| WriteCaching { flush_after });
+        let write_caching = caching.then_some(WriteCaching { flush_after });
         let erase_within = Duration::from_millis(if caching { 20 } else { 100 });
         let small = LogConfig { segment_bytes: 4 << 10, write_caching, erase_within, ..LogConfig::keeping() };
         match self {

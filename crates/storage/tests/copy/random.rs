@@ -136,9 +136,12 @@ impl Follower {
     }
 
     async fn replace(&self) -> Result<(), StorageError> {
-        let first = self.log.first_boundary();
+        // Until a drain passes the log start, the first boundary is the end of the drained entries,
+        // and the drain in `begin_replacement` may lower it.
+        let is_settled = self.log.drained().index > self.log.log_start().index;
+        let first = if is_settled { self.log.first_boundary().offset } else { Offset::ZERO };
         let Some(mut copy) = self.log.begin_replacement(self.some_offset()).await? else { return Ok(()) };
-        assert!(copy.end().offset >= first.offset, "positions before the first boundary may be estimates");
+        assert!(copy.end().offset >= first, "positions before the first boundary may be estimates");
         let until = self.history.place(copy.until().expect("it is a replacement"));
         self.fill(&mut copy, until).await?;
         self.log.replace_segment(copy).await.map(drop)

@@ -195,6 +195,8 @@ impl History {
                         "the value at {} is deleted below {clean}; tombstones have expired below {expired}",
                         self.at[place]
                     ),
+                    // Erasure removes all entries before the log start.
+                    false if self.at[place].index < log.log_start().index => {}
                     false => assert!(self.keys[place].is_some(), "a control entry is missing"),
                 }
             }

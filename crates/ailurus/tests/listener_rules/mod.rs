@@ -1,4 +1,4 @@
-//! What a listener asks of its clients, and what the probes and the log say about it.
+//! Tests of a listener's requirements for clients, and of their reports in the probes and the log.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;

@@ -68,7 +68,7 @@ struct Flags {
 /// The item to which a repetition would apply.
 #[derive(Clone, Copy)]
 struct Operand {
-    /// Its position in the translation, which it ends.
+    /// The position at which the operand begins. The operand reaches to the end of the translation.
     start: usize,
     is_repetition: bool,
 }

@@ -522,7 +522,11 @@ impl Cluster {
 
     /// Ends the background tasks and closes all partitions of this shard.
     pub(crate) async fn close_partitions(&self) {
-        self.background.take();
+        // Dropping a handle is not enough: the tasks that a task has spawned run until its future
+        // is dropped, and could use services that have stopped by then.
+        for task in self.background.take() {
+            task.cancel().await;
+        }
         self.reconciler.close().await;
     }
 

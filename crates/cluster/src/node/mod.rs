@@ -17,6 +17,8 @@
 mod entry;
 mod error;
 mod stores;
+#[cfg(test)]
+mod tests;
 
 use std::rc::Rc;
 use std::sync::Arc;

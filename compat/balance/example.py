@@ -34,7 +34,9 @@ def run(program: pathlib.Path, name: str, number: int, timeline: Timeline) -> st
     (removed, killed), kind = VARIANTS[(number - 1) % len(VARIANTS)]
     with clusters.started(clusters.of_ailurus(program, clusters.Wish(name, SETTINGS), ["127.0.0.1"] * 2, SHARDS, sys.stdout)) as cluster:
         observe.create(cluster, TOPIC, PARTITIONS, replicas=1)
-        load = clients.Load(name, cluster.bootstrap, TOPIC, per_second=50, metadata_age_ms=5000)
+        # franz-go asks its seeds in turn with the brokers, so none of them may be removed.
+        seeds = ",".join(member.address for id, member in cluster.members.items() if id != removed)
+        load = clients.Load(name, seeds, TOPIC, per_second=50, metadata_age_ms=5000)
         with clients.running(load, [kind]):
             steps = Steps(cluster, load, timeline)
             steps.start()
@@ -80,8 +82,13 @@ class Steps:
         broker = self.cluster.members[id]
         observe.until(f"broker {id} ends itself", lambda: broker.child.poll() is not None)
         require("decommissioned" in tools.tail(broker.log, 10), f"broker {id} ends because it was decommissioned")
+        forgotten_at = time.monotonic() + self.load.metadata_age_ms / 1000 + 1
         shutil.rmtree(self.cluster.members.pop(id).folder)
         self._settle()
+        # Until franz-go renews its metadata, it may ask the removed broker for its coordinator. If
+        # the coordinator is killed meanwhile, it reports this attempt as the reason.
+        if any(client.name.endswith("franz-go") for client in self.load.clients):
+            time.sleep(max(0, forgotten_at - time.monotonic()))
 
     def kill(self, id: int) -> None:
         self.timeline.begin(f"broker {id} is killed and restarted")

@@ -33,7 +33,13 @@ fn verify(proof: Proof, users: &Users) -> Result<Grant, Failure> {
         Proof::Password { user, password } => Err(PasswordCheck::new(users, &user, &password).failure()),
         Proof::Token(token) => {
             let (audiences, subject_claim) = (vec!["kafka".into()], "sub".into());
-            let rules = TokenRules { issuer: None, audiences, clock_skew: Duration::ZERO, subject_claim };
+            let rules = TokenRules {
+                issuer: None,
+                audiences,
+                clock_skew: Duration::ZERO,
+                subject_claim,
+                names: Default::default(),
+            };
             let (user, valid_for) = rules.verify(&token, &KEYS, 0)?;
             assert_eq!(*token, TOKEN, "a changed token is accepted");
             Ok(Grant { user, valid_for: Some(valid_for), message: Vec::new() })
@@ -44,7 +50,7 @@ fn verify(proof: Proof, users: &Users) -> Result<Grant, Failure> {
 /// Passes a message to the session. Returns whether it has authenticated the client.
 fn take(session: &mut Session, message: &[u8]) -> Result<bool, Failure> {
     let users = STATE.users();
-    match session.step(message, users, [0; 24])? {
+    match session.step(message, users, Default::default(), [0; 24])? {
         Step::Verify(proof) => session.succeed(&verify(proof, users)?, None, Duration::ZERO).map(|_| true),
         Step::Challenge(_) | Step::Acknowledged(_) => Ok(false),
     }

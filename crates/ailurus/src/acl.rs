@@ -237,7 +237,8 @@ impl Add {
                 }
             }
         }
-        acls.iter().try_for_each(Acl::validate).map_err(Fault::usage)?;
+        // Only the broker knows its limit for names.
+        acls.iter().try_for_each(|acl| acl.validate(ailurus_security::NameLimit(usize::MAX))).map_err(Fault::usage)?;
         Ok(acls)
     }
 

@@ -1,8 +1,9 @@
 //! Commands to the controller, and its replies.
 
 use ailurus_model::{Index, NodeId, ReplicaId, TopicId, TopicIdPartition};
+use ailurus_rt::Limit;
 use ailurus_security as security;
-use ailurus_settings::{AlterError, Alteration, BrokerSettings, Brokers, Texts, TopicConfig};
+use ailurus_settings::{AlterError, AlterLimit, Alteration, BrokerSettings, Brokers, Texts, TopicConfig};
 use serde::{Deserialize, Serialize};
 
 use crate::brokers::{BrokerRegistration, Candidate, Founder};
@@ -329,7 +330,7 @@ pub fn alter_configs(
                 HowToAlter::Incremental(changes) => ailurus_settings::alter_broker(brokers, &now, changes, settings),
                 HowToAlter::Replace(pairs) => ailurus_settings::replace_broker(brokers, pairs, settings),
             };
-            let altered = altered.map_err(ConfigRefusal::Refused)?;
+            let altered = altered.map_err(refused)?;
             let change = |(name, value)| Change::BrokerConfigSet { broker: node.map(|node| node.0), name, value };
             Ok(differences(&now, &altered).map(change).collect())
         }
@@ -350,13 +351,27 @@ fn alter_named(
         (NamedKind::Group, HowToAlter::Incremental(changes)) => ailurus_settings::alter_group(now, changes, settings),
         (NamedKind::Group, HowToAlter::Replace(pairs)) => ailurus_settings::replace_group(pairs, settings),
         (NamedKind::Subscription, HowToAlter::Incremental(changes)) => {
-            ailurus_settings::alter_subscription(now, changes)
+            ailurus_settings::alter_subscription(now, changes, settings)
         }
-        (NamedKind::Subscription, HowToAlter::Replace(pairs)) => ailurus_settings::replace_subscription(pairs),
+        (NamedKind::Subscription, HowToAlter::Replace(pairs)) => {
+            ailurus_settings::replace_subscription(pairs, settings)
+        }
     };
-    let new = NamedConfig { kind, name, configs: altered.map_err(ConfigRefusal::Refused)? };
+    let new = NamedConfig { kind, name, configs: altered.map_err(refused)? };
     all.check_room(&new, kind.count_max(&settings.config())).map_err(ConfigRefusal::Full)?;
     Ok(if new.configs == *now { Vec::new() } else { vec![Change::NamedConfigSet(new)] })
+}
+
+/// Logs a limit that has refused an alteration. The reply has only Kafka's error, which brokers of
+/// every release can decode.
+fn refused(error: AlterError) -> ConfigRefusal {
+    let AlterError::OverLimit(limit, reason) = error else { return ConfigRefusal::Refused(error) };
+    let limit = match limit {
+        AlterLimit::ListenerConfigs => Limit::ListenerConfigs,
+        AlterLimit::TelemetryRegexBytes => Limit::TelemetryRegexBytes,
+    };
+    limit.reached(&reason);
+    ConfigRefusal::Refused(AlterError::InvalidConfig(reason))
 }
 
 /// Checks a new `replication.factor`, and releases the pinned partitions that it changes.

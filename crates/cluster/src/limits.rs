@@ -1,6 +1,6 @@
 //! Memory limits for the state that a shard keeps about its clients.
 
-use ailurus_security::Capacity;
+use ailurus_security::{Capacity, NameLimit};
 use ailurus_settings::BrokerConfig;
 
 /// The ACLs and roles may use `memory.bytes` divided by this number.
@@ -27,7 +27,14 @@ pub fn security_capacity(config: &BrokerConfig) -> Capacity {
         acl_memory_bytes: (acl_bytes(config, memory_bytes, shards) / (shards + ACL_COPIES_OF_CONTROLLER)) as usize,
         users: config.max_users as usize,
         quota_entities: config.max_quota_entities as usize,
+        principal_roles: config.max_principal_roles as usize,
+        names: name_limit(config),
     }
+}
+
+/// Returns the limit for names in the rules of security.
+pub fn name_limit(config: &BrokerConfig) -> NameLimit {
+    NameLimit(config.max_name_bytes as usize)
 }
 
 /// Memory of one shard for state whose size clients decide, in bytes. The broker derives these

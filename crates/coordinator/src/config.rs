@@ -25,6 +25,8 @@ pub struct GroupConfig {
     pub member_bytes_max: usize,
     /// `group.max.member.protocols`. The cost of comparing protocols grows with their number.
     pub protocols_max: usize,
+    /// `max.regex.bytes`: maximum compiled size of the expression in a subscription.
+    pub regex_bytes_max: usize,
     /// `group.max.write.bytes`: maximum size of the records that one request causes. Each record
     /// repeats the names of its group and topic, however few bytes the request needs for the entry.
     pub write_bytes_max: usize,
@@ -75,6 +77,7 @@ impl Default for GroupConfig {
             consumer_max_size: i32::MAX as usize,
             member_bytes_max: 1 << 20,
             protocols_max: 100,
+            regex_bytes_max: 256 << 10,
             write_bytes_max: 32 << 20,
             subscribed_topics_max: 2_000_000,
             assignors: vec![Assignor::Uniform, Assignor::Range],

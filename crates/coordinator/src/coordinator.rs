@@ -182,6 +182,7 @@ impl From<&BrokerConfig> for GroupConfig {
             consumer_max_size: usize::try_from(settings.group_consumer_max_size).unwrap_or(1),
             member_bytes_max: settings.group_max_member_bytes as usize,
             protocols_max: settings.group_max_member_protocols as usize,
+            regex_bytes_max: settings.max_regex_bytes as usize,
             write_bytes_max: settings.group_max_write_bytes as usize,
             subscribed_topics_max: settings.group_consumer_max_subscribed_topics as usize,
             assignors: settings.group_consumer_assignors.iter().filter_map(|name| Assignor::named(name)).collect(),

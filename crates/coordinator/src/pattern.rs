@@ -3,16 +3,13 @@
 //! As in Kafka, an expression must match a name as a whole. Matching takes time proportional to the
 //! length of the name times the size of the compiled expression, and that size is limited.
 
-use ailurus_settings::re2;
-use regex_lite::{Regex, RegexBuilder};
+use ailurus_rt::Limit;
+use ailurus_settings::re2::{self, COMPILED_BYTES_MAX, RegexError};
+use regex_lite::Regex;
 
-/// Maximum size of a compiled expression, in bytes. This suffices for about 8,000 literal
-/// characters, and limits the time for matching the longest topic name to some milliseconds.
-const COMPILED_BYTES_MAX: usize = 256 << 10;
-
-/// Limits for the compiled size that are tried in turn, because `regex_lite` does not report the
-/// size.
-const COMPILED_BYTES: [usize; 3] = [4 << 10, 32 << 10, COMPILED_BYTES_MAX];
+/// The limit for the compiled size that is tried first. Each further attempt allows eight times as
+/// much, because `regex_lite` does not report the size.
+const COMPILED_BYTES_FIRST: usize = 4 << 10;
 
 /// Size of one state of a compiled expression, in bytes.
 const STATE_BYTES: usize = 32;
@@ -26,27 +23,44 @@ pub struct Pattern {
 }
 
 impl Pattern {
-    /// Compiles an expression.
+    /// Compiles an expression into at most `bytes_max`, which is `max.regex.bytes`. Its default
+    /// suffices for about 8,000 literal characters, and limits the time for matching the longest
+    /// topic name to some milliseconds.
     ///
     /// # Errors
     /// A message for users if the expression is malformed or too large.
-    pub fn compile(expression: &str) -> Result<Pattern, String> {
-        let built = re2::translate(expression).map_err(str::to_owned).and_then(|it| Pattern::build(&it.text));
-        built.map_err(|reason| format!("the regular expression is not valid: {reason}"))
+    pub fn compile(expression: &str, bytes_max: usize) -> Result<Pattern, String> {
+        Pattern::translate(expression, bytes_max).map_err(|error| match error {
+            RegexError::Malformed(reason) => format!("the regular expression is not valid: {reason}"),
+            RegexError::TooLarge => {
+                let reason = format!("the regular expression needs more than {bytes_max} bytes; raise max.regex.bytes");
+                Limit::RegexBytes.reached(&reason);
+                reason
+            }
+        })
     }
 
-    /// Compiles an expression that a group has stored. The log of a group may also have
-    /// expressions that only `regex_lite` accepts, and their members must keep their topics.
+    /// Compiles an expression that a group has stored, whatever limit applied then. The log of a
+    /// group may also have expressions that only `regex_lite` accepts, and their members must keep
+    /// their topics.
     pub(crate) fn compile_stored(expression: &str) -> Option<Pattern> {
-        Pattern::compile(expression).or_else(|_| Pattern::build(&without_quotes(expression))).ok()
+        let as_written = |_| Pattern::build(&without_quotes(expression), COMPILED_BYTES_MAX);
+        Pattern::translate(expression, COMPILED_BYTES_MAX).or_else(as_written).ok()
+    }
+
+    fn translate(expression: &str, bytes_max: usize) -> Result<Pattern, RegexError> {
+        Pattern::build(&re2::translate(expression, bytes_max)?.text, bytes_max)
     }
 
     /// Compiles a well-formed expression in the syntax of `regex_lite`.
-    fn build(expression: &str) -> Result<Pattern, String> {
-        let whole = format!(r"\A(?:{expression})\z");
-        let build = |bytes| RegexBuilder::new(&whole).size_limit(bytes).build().map(|regex| Pattern { regex, bytes });
-        let [small, medium, large] = COMPILED_BYTES;
-        build(small).or_else(|_| build(medium)).or_else(|_| build(large)).map_err(|error| error.to_string())
+    fn build(expression: &str, bytes_max: usize) -> Result<Pattern, RegexError> {
+        let (whole, mut bytes) = (format!(r"\A(?:{expression})\z"), COMPILED_BYTES_FIRST.min(bytes_max));
+        loop {
+            match re2::build(&whole, bytes) {
+                Err(RegexError::TooLarge) if bytes < bytes_max => bytes = bytes_max.min(8 * bytes),
+                built => return built.map(|regex| Pattern { regex, bytes }),
+            }
+        }
     }
 
     /// Returns an upper bound for the work of compiling the expression, in the unit of
@@ -90,6 +104,8 @@ fn without_quotes(expression: &str) -> String {
 mod tests {
     use super::*;
 
+    const BYTES_MAX: usize = 256 << 10;
+
     #[test]
     fn an_expression_matches_whole_names() {
         let cases = [
@@ -103,7 +119,7 @@ mod tests {
             (r"\\Q", r"\Q", true),
         ];
         for (expression, name, expected) in cases {
-            assert_eq!(Pattern::compile(expression).unwrap().matches(name), expected, "{expression} {name}");
+            assert_eq!(Pattern::compile(expression, BYTES_MAX).unwrap().matches(name), expected, "{expression} {name}");
         }
     }
 
@@ -136,7 +152,8 @@ mod tests {
             (r"\s", "\x0c", "\x0b"),
         ];
         for (expression, matching, other) in cases {
-            let pattern = Pattern::compile(expression).unwrap_or_else(|error| panic!("{expression}: {error}"));
+            let pattern =
+                Pattern::compile(expression, BYTES_MAX).unwrap_or_else(|error| panic!("{expression}: {error}"));
             assert!(pattern.matches(matching) && !pattern.matches(other), "{expression}");
         }
     }
@@ -147,7 +164,7 @@ mod tests {
             a{2,1} a{1,99999999999} (a)\1 \8 \ \E \Z \C \u0041 \h \x4 \x{} \x{+1} \x{110000} \p \pé \p{} \p{Alpha}
             \p{greek} (?=a) (?<=a)b (?x)a (?u)a (?i-)a (?--i)a (?P<>a) (?P<a.b>a) (?P<n>a)(?<n>b) (?P=n)";
         for expression in cases.split_whitespace() {
-            assert!(Pattern::compile(expression).is_err(), "{expression}");
+            assert!(Pattern::compile(expression, BYTES_MAX).is_err(), "{expression}");
         }
     }
 
@@ -158,8 +175,16 @@ mod tests {
         cases.extend(["((a{100}){100}){100}".to_owned(), format!("a{}", "*(?i)".repeat(10_000))]);
         cases.push(format!("{}a{}", "(".repeat(10_000), ")".repeat(10_000)));
         for expression in cases {
-            assert!(Pattern::compile(&expression).is_err(), "{expression}");
+            assert!(Pattern::compile(&expression, BYTES_MAX).is_err(), "{expression}");
         }
+    }
+
+    #[test]
+    fn an_expression_that_needs_a_raised_limit_still_matches_once_it_is_stored() {
+        let expression = format!("{}|b", "a".repeat(70_000));
+        assert!(Pattern::compile(&expression, BYTES_MAX).unwrap_err().contains("max.regex.bytes"));
+        assert!(Pattern::compile(&expression, COMPILED_BYTES_MAX).unwrap().matches("b"));
+        assert!(Pattern::compile_stored(&expression).unwrap().matches("b"));
     }
 
     #[test]

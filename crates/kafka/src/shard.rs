@@ -124,6 +124,10 @@ impl KafkaShard {
         &self.cluster
     }
 
+    pub(crate) fn name_limit(&self) -> ailurus_security::NameLimit {
+        ailurus_cluster::name_limit(&self.settings())
+    }
+
     pub(crate) fn settings(&self) -> Rc<BrokerConfig> {
         self.cluster.settings()
     }

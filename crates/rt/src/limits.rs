@@ -84,13 +84,21 @@ limits! {
     /// The memory for ACLs and members of roles.
     AclMemory = "acl-memory", MEMORY;
     /// The number of roles of one principal.
-    MemberRoles = "principal-roles", None;
+    MemberRoles = "principal-roles", Some("max.principal.roles");
     /// The number of users.
     Users = "users", Some("max.users");
     /// The number of entities with quotas.
     Quotas = "quotas", Some("max.quota.entities");
     /// The length of a name in an ACL, a role, a credential or a quota.
-    NameBytes = "name-bytes", None;
+    NameBytes = "name-bytes", Some("max.name.bytes");
+    /// The compiled size of a regular expression for topics or transactional ids.
+    RegexBytes = "regex-bytes", Some("max.regex.bytes");
+    /// The compiled size of a regular expression in a telemetry subscription.
+    TelemetryRegexBytes = "telemetry-regex-bytes", Some("telemetry.max.regex.bytes");
+    /// The number of settings of listeners that clients set.
+    ListenerConfigs = "listener-configs", Some("max.listener.configs");
+    /// The size of a TLS handshake.
+    HandshakeBytes = "handshake-bytes", None;
     /// The number and the size of the settings of groups.
     GroupConfigs = "group-configs", Some("max.group.configs");
     /// The number and the size of the telemetry subscriptions.

@@ -14,6 +14,27 @@ pub struct Capacity {
     pub users: usize,
     /// `max.quota.entities`.
     pub quota_entities: usize,
+    /// `max.principal.roles`. A check makes one lookup for each role.
+    pub principal_roles: usize,
+    /// `max.name.bytes`.
+    pub names: NameLimit,
+}
+
+/// `max.name.bytes`: the length in bytes that every kind of name may have.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct NameLimit(pub usize);
+
+impl NameLimit {
+    /// Returns the maximum length of a kind of name that may always have `bytes`.
+    pub fn at_least(self, bytes: usize) -> usize {
+        self.0.max(bytes)
+    }
+}
+
+impl Default for NameLimit {
+    fn default() -> Self {
+        NameLimit(255)
+    }
 }
 
 impl Capacity {
@@ -26,6 +47,13 @@ impl Capacity {
 
 impl Default for Capacity {
     fn default() -> Self {
-        Capacity { acls: 50_000, acl_memory_bytes: usize::MAX, users: 10_000, quota_entities: 10_000 }
+        Capacity {
+            acls: 50_000,
+            acl_memory_bytes: usize::MAX,
+            users: 10_000,
+            quota_entities: 10_000,
+            principal_roles: 32,
+            names: NameLimit::default(),
+        }
     }
 }

@@ -26,7 +26,7 @@ mod state;
 pub mod tls;
 pub mod users;
 
-pub use capacity::Capacity;
+pub use capacity::{Capacity, NameLimit};
 pub use principal::Principal;
 pub use protocol::Protocol;
 pub use refusal::Refusal;

@@ -63,9 +63,7 @@ impl SecurityState {
     pub fn decide(&self, command: Command, capacity: &Capacity) -> Result<Vec<Change>, Refusal> {
         Ok(match command {
             Command::Acl(command) => self.acls.decide(command, capacity)?.into_iter().map(Change::Acl).collect(),
-            Command::User(command) => {
-                self.users.decide(command, capacity.users)?.into_iter().map(Change::User).collect()
-            }
+            Command::User(command) => self.users.decide(command, capacity)?.into_iter().map(Change::User).collect(),
             Command::Quota(command) => {
                 self.quotas.decide(command, capacity.quota_entities)?.into_iter().map(Change::Quota).collect()
             }

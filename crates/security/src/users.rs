@@ -11,13 +11,11 @@ use ailurus_rt::Limit;
 use serde::{Deserialize, Serialize};
 
 use self::decoy::Decoys;
+use crate::capacity::{Capacity, NameLimit};
 use crate::refusal::Refusal;
 
 pub use self::credential::{Credential, ITERATIONS, ScramHash};
 pub use self::decoy::DecoyKey;
-
-/// Maximum length of a user's name in bytes. Connections, ACLs and audit records repeat it.
-pub const NAME_BYTES_MAX: usize = 255;
 
 /// A request to change the credentials of one user.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -79,9 +77,9 @@ impl Users {
         ScramHash::ALL.into_iter().filter(|hash| self.decoys.is_used(*hash))
     }
 
-    pub(crate) fn decide(&self, command: Command, users_max: usize) -> Result<Vec<Change>, Refusal> {
+    pub(crate) fn decide(&self, command: Command, capacity: &Capacity) -> Result<Vec<Change>, Refusal> {
         let Command { user, set, remove, only_as_first, decoy_key } = command;
-        check_name(&user)?;
+        check_name(&user, capacity.names)?;
         set.iter().try_for_each(|credential| credential::check(credential.iterations, &credential.salt))?;
         let before = self.credentials(&user);
         let mut after: BTreeMap<_, _> = before.iter().map(|credential| (credential.hash, credential.clone())).collect();
@@ -93,6 +91,7 @@ impl Users {
         if after == before || (only_as_first && !self.all.is_empty()) {
             return Ok(Vec::new());
         }
+        let users_max = capacity.users;
         if before.is_empty() && self.all.len() >= users_max {
             let why = format!("the cluster has {users_max} users, which is the limit; raise max.users");
             return Err(Refusal::full(Limit::Users, why));
@@ -125,10 +124,10 @@ impl Users {
 ///
 /// # Errors
 /// The name is empty or too long, or contains a control character.
-pub fn check_name(user: &str) -> Result<(), Refusal> {
-    let fits = Limit::NameBytes.admits(user.len() <= NAME_BYTES_MAX, "the name of a user is too long");
+pub fn check_name(user: &str, NameLimit(bytes_max): NameLimit) -> Result<(), Refusal> {
+    let fits = Limit::NameBytes.admits(user.len() <= bytes_max, "the name of a user is too long");
     match user.is_empty() || !fits || user.contains(char::is_control) {
-        true => Err(Refusal::Invalid(format!("a user name has 1 to {NAME_BYTES_MAX} bytes and no control characters"))),
+        true => Err(Refusal::Invalid(format!("a user name has 1 to {bytes_max} bytes and no control characters"))),
         false => Ok(()),
     }
 }
@@ -146,7 +145,9 @@ mod tests {
     const USERS_MAX: usize = 100;
 
     fn run(users: &mut Users, command: Command) -> Result<(), Refusal> {
-        users.decide(command, USERS_MAX).map(|changes| changes.iter().for_each(|change| users.apply(change)))
+        users
+            .decide(command, &Capacity { users: USERS_MAX, ..Capacity::default() })
+            .map(|changes| changes.iter().for_each(|change| users.apply(change)))
     }
 
     #[test]
@@ -164,7 +165,7 @@ mod tests {
     #[test]
     fn names_iterations_salts_and_the_number_of_users_are_limited() {
         let mut users = Users::default();
-        let long = "a".repeat(NAME_BYTES_MAX + 1);
+        let long = "a".repeat(NameLimit::default().0 + 1);
         let cases =
             [("", 4096, 1), (&long, 4096, 1), ("a\n", 4096, 1), ("a", 4095, 1), ("a", 16385, 1), ("a", 4096, 257)];
         for (user, iterations, salt) in cases {

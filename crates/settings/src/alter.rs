@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use thiserror::Error;
 
 use crate::broker::chain;
-use crate::overrides::{OVERRIDES_MAX, Override, row_of};
+use crate::overrides::{Override, row_of};
 use crate::registry::{self, nearest};
 use crate::setting::{Kind, Scope, Setting, excerpt};
+use crate::subscription::SubscriptionError;
 use crate::value::list;
 use crate::{BrokerSettings, Invalid, Subscription, Texts, TopicOverrides, group, topic};
 
@@ -62,13 +63,26 @@ pub enum AlterError {
     /// INVALID_REQUEST (42).
     #[error("{0}")]
     InvalidRequest(String),
+    /// INVALID_CONFIG (40), because of a limit that a setting raises.
+    #[error("{1}")]
+    #[cfg_attr(feature = "serde", serde(skip))]
+    OverLimit(AlterLimit, String),
+}
+
+/// A limit for the result of an alteration.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum AlterLimit {
+    /// `max.listener.configs`.
+    ListenerConfigs,
+    /// `telemetry.max.regex.bytes`.
+    TelemetryRegexBytes,
 }
 
 impl AlterError {
     /// Returns Kafka's error code.
     pub fn code(&self) -> i16 {
         match self {
-            AlterError::InvalidConfig(_) => 40,
+            AlterError::InvalidConfig(_) | AlterError::OverLimit(..) => 40,
             AlterError::InvalidRequest(_) => 42,
         }
     }
@@ -154,8 +168,12 @@ pub fn alter_broker(
             None => altered.remove(name),
         };
     }
-    if altered.keys().filter_map(|name| Override::parse(name)).count() > OVERRIDES_MAX {
-        return Err(AlterError::InvalidConfig(format!("at most {OVERRIDES_MAX} settings of listeners can be set")));
+    // Overrides may name any listener, because brokers can have different ones.
+    let count = |texts: &Texts| texts.keys().filter_map(|name| Override::parse(name)).count();
+    let count_max = broker.config().max_listener_configs as usize;
+    if count(&altered) > count_max.max(count(current)) {
+        let reason = format!("at most {count_max} settings of listeners can be set; raise max.listener.configs");
+        return Err(AlterError::OverLimit(AlterLimit::ListenerConfigs, reason));
     }
     let then = match brokers {
         Brokers::This => broker.with_own(altered.clone()),
@@ -197,7 +215,11 @@ pub fn replace_group(pairs: &[(String, Option<String>)], broker: &BrokerSettings
 
 /// Returns the settings of a telemetry subscription after applying `changes` to `current`. As in
 /// Kafka, an unknown name and an interval out of range are an invalid request.
-pub fn alter_subscription(current: &Texts, changes: &[Alteration]) -> Result<Texts, AlterError> {
+pub fn alter_subscription(
+    current: &Texts,
+    changes: &[Alteration],
+    broker: &BrokerSettings,
+) -> Result<Texts, AlterError> {
     check_form(changes)?;
     let mut altered = current.clone();
     for change in changes {
@@ -213,13 +235,20 @@ pub fn alter_subscription(current: &Texts, changes: &[Alteration]) -> Result<Tex
         })?;
         altered.insert(row.name.to_owned(), checked);
     }
-    Subscription::new(&altered)?;
-    Ok(altered)
+    let bytes_max = broker.config().telemetry_max_regex_bytes as usize;
+    match Subscription::within(&altered, bytes_max) {
+        Ok(_) => Ok(altered),
+        Err(SubscriptionError::Invalid(invalid)) => Err(invalid.into()),
+        Err(SubscriptionError::TooLarge(invalid)) => {
+            let reason = format!("{invalid}; raise telemetry.max.regex.bytes");
+            Err(AlterError::OverLimit(AlterLimit::TelemetryRegexBytes, reason))
+        }
+    }
 }
 
 /// Returns the settings of a telemetry subscription after AlterConfigs, which replaces all of them.
-pub fn replace_subscription(pairs: &[(String, Option<String>)]) -> Result<Texts, AlterError> {
-    alter_subscription(&Texts::new(), &as_sets(pairs))
+pub fn replace_subscription(pairs: &[(String, Option<String>)], broker: &BrokerSettings) -> Result<Texts, AlterError> {
+    alter_subscription(&Texts::new(), &as_sets(pairs), broker)
 }
 
 /// Returns the value of a setting after one change that has passed [`check_form`], or `None` if the

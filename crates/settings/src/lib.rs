@@ -66,7 +66,7 @@ mod typed;
 mod value;
 
 pub use alter::{
-    AlterError, Alteration, Brokers, Operation, alter_broker, alter_group, alter_subscription, alter_topic,
+    AlterError, AlterLimit, Alteration, Brokers, Operation, alter_broker, alter_group, alter_subscription, alter_topic,
     replace_broker, replace_group, replace_subscription, replace_topic,
 };
 pub use broker::{BrokerSettings, Layer, Profile};

@@ -26,10 +26,6 @@ const OVERRIDABLE: [&str; 7] = [
 /// Maximum length of the name of an override. Clients can set such names, and each is stored.
 const NAME_BYTES_MAX: usize = 255;
 
-/// Maximum number of overrides that clients can set for one broker or for all. They may name any
-/// listener, because brokers can have different ones.
-pub(crate) const OVERRIDES_MAX: usize = 100;
-
 /// The name of a setting of one listener.
 pub(crate) struct Override<'a> {
     /// The whole name.

@@ -3,14 +3,19 @@
 
 use std::collections::BTreeMap;
 
-use regex_lite::{Regex, RegexBuilder};
+use regex_lite::Regex;
 
+use crate::re2::RegexError;
 use crate::setting::excerpt;
 use crate::table::SubscriptionConfig;
 use crate::{Invalid, Texts, re2, registry};
 
-/// Maximum size of a compiled expression. The time for a match grows with it.
-const REGEX_BYTES_MAX: usize = 16 << 10;
+/// The reason why the settings of a subscription are refused.
+pub(crate) enum SubscriptionError {
+    Invalid(Invalid),
+    /// An expression is well-formed, but its compiled form is too large.
+    TooLarge(Invalid),
+}
 
 /// A property of a client that a subscription can match.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -52,18 +57,35 @@ pub struct Subscription {
 }
 
 impl Subscription {
-    /// Checks and compiles the settings of a subscription.
+    /// Compiles the stored settings of a subscription, whatever limit applied when they were set.
     ///
     /// # Errors
     /// A value or a condition is invalid.
     pub fn new(texts: &Texts) -> Result<Subscription, Invalid> {
+        Subscription::within(texts, re2::COMPILED_BYTES_MAX)
+            .map_err(|(SubscriptionError::Invalid(invalid) | SubscriptionError::TooLarge(invalid))| invalid)
+    }
+
+    /// Checks and compiles the settings of a subscription. Each expression may take `bytes_max`.
+    pub(crate) fn within(texts: &Texts, bytes_max: usize) -> Result<Subscription, SubscriptionError> {
         let mut checked = BTreeMap::new();
         for row in registry::subscription_settings() {
             let text = texts.get(row.name).map(String::as_str).or(row.default).unwrap_or_default();
-            checked.insert(row.name, row.check(text)?);
+            checked.insert(row.name, row.check(text).map_err(SubscriptionError::Invalid)?);
         }
         let config = SubscriptionConfig::from_texts(|name| checked.remove(name));
-        let conditions = compile(&config.conditions).map_err(|reason| Invalid { name: "match".into(), reason })?;
+        let invalid = |reason| Invalid { name: "match".into(), reason };
+        let mut conditions = Vec::new();
+        for (property, expression) in parse(&config.conditions).map_err(invalid).map_err(SubscriptionError::Invalid)? {
+            let regex = whole_match(expression, bytes_max).map_err(|error| {
+                let invalid = invalid(format!("has the invalid expression `{}`: {error}", excerpt(expression)));
+                match error {
+                    RegexError::TooLarge => SubscriptionError::TooLarge(invalid),
+                    RegexError::Malformed(_) => SubscriptionError::Invalid(invalid),
+                }
+            })?;
+            conditions.push((property, regex));
+        }
         Ok(Subscription { config, conditions })
     }
 
@@ -73,8 +95,9 @@ impl Subscription {
     }
 }
 
-/// Compiles conditions. As in Kafka, the last condition for a property replaces earlier ones.
-fn compile(conditions: &[String]) -> Result<Vec<(ClientProperty, Regex)>, String> {
+/// Returns the expression for each property. As in Kafka, the last condition for a property
+/// replaces earlier ones.
+fn parse(conditions: &[String]) -> Result<BTreeMap<ClientProperty, &str>, String> {
     let mut expressions = BTreeMap::new();
     for condition in conditions {
         let shape = || format!("needs conditions like client_id=orders-.*, not `{}`", excerpt(condition));
@@ -83,19 +106,18 @@ fn compile(conditions: &[String]) -> Result<Vec<(ClientProperty, Regex)>, String
         let property = property.ok_or_else(|| format!("names `{}`, which is no property of clients", excerpt(name)))?;
         expressions.insert(property, Some(expression.trim()).filter(|text| !text.is_empty()).ok_or_else(shape)?);
     }
-    expressions.into_iter().map(|(property, expression)| Ok((property, whole_match(expression)?))).collect()
+    Ok(expressions)
 }
 
 /// Compiles an expression so that it matches only a whole text. Kafka reads it with
 /// `java.util.regex`. The syntax of RE2 adds the parts of that which `regex_lite` lacks, such as
 /// `\Q...\E` and `\p{Lu}`.
-fn whole_match(expression: &str) -> Result<Regex, String> {
-    let build = |text: &str| RegexBuilder::new(text).size_limit(REGEX_BYTES_MAX).build();
+fn whole_match(expression: &str, bytes_max: usize) -> Result<Regex, RegexError> {
+    let build = |text: &str| re2::build(text, bytes_max);
     // The expression is first compiled alone, because `a)(b` would be valid within parentheses.
     let regex = build(expression).and_then(|_| build(&format!("^(?:{expression})$")));
-    let regex = regex.or_else(|error| match re2::translate(expression) {
+    regex.or_else(|error| match re2::translate(expression, bytes_max) {
         Ok(translation) if !translation.differs_in_java => build(&format!("^(?:{})$", translation.text)),
         _ => Err(error),
-    });
-    regex.map_err(|error| format!("has the invalid expression `{}`: {error}", excerpt(expression)))
+    })
 }

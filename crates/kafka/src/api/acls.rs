@@ -4,6 +4,7 @@
 use ailurus_cluster::command::Command as ClusterCommand;
 use ailurus_rt as rt;
 use ailurus_rt::Limit;
+use ailurus_security::NameLimit;
 use ailurus_security::acl::{Acl, Caller, Command, Filter, Membership, Operation, PatternFilter, ResourceType, codes};
 use ailurus_security::{self as security, Refusal};
 use ailurus_wire::alter_roles::{AlterRolesRequest, AlterRolesResponse};
@@ -155,13 +156,13 @@ pub(crate) async fn create_acls(request: &mut Request, body: CreateAclsRequest) 
 }
 
 async fn create(request: &Request, creations: &[AclCreation]) -> Vec<Failure> {
-    let acls: Vec<_> = creations.iter().map(acl_of).collect();
+    let acls: Vec<_> = creations.iter().map(|wire| acl_of(wire, request.shard().name_limit())).collect();
     let mut decided = submit(request, acls.iter().flatten().cloned().map(Command::Create).collect()).await.into_iter();
     let mut next = |_| decided.next().expect("each valid ACL has a result");
     acls.into_iter().map(|acl| acl.and_then(&mut next).err().unwrap_or(SUCCESS)).collect()
 }
 
-fn acl_of(wire: &AclCreation) -> Result<Acl, Failure> {
+fn acl_of(wire: &AclCreation, names: NameLimit) -> Result<Acl, Failure> {
     let acl = Acl {
         resource_type: known("resource type", wire.resource_type, ResourceType::from_code)?,
         name: wire.resource_name.to_string(),
@@ -172,7 +173,7 @@ fn acl_of(wire: &AclCreation) -> Result<Acl, Failure> {
         allows: known("permission type", wire.permission_type, codes::allows)?,
     };
     // The controller checks this too, but oversized texts must not be sent to it.
-    acl.validate().map(|()| acl).map_err(invalid)
+    acl.validate(names).map(|()| acl).map_err(invalid)
 }
 
 pub(crate) async fn delete_acls(request: &mut Request, body: DeleteAclsRequest) -> DeleteAclsResponse {
@@ -265,7 +266,7 @@ async fn alter(request: &Request, body: &AlterRolesRequest) -> Result<(), Failur
     admit(request, Operation::Alter, body.added.len() + body.removed.len())?;
     let membership = |member: &Str| {
         let membership = Membership { role: body.role.to_string(), member: member.to_string() };
-        membership.validate().map(|()| membership).map_err(invalid)
+        membership.validate(request.shard().name_limit()).map(|()| membership).map_err(invalid)
     };
     let leaves = body.removed.iter().map(|member| membership(member).map(Command::Leave));
     let joins = body.added.iter().map(|member| membership(member).map(Command::Join));

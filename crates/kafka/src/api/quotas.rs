@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ailurus_cluster::security_capacity;
 use ailurus_rt as rt;
+use ailurus_security::NameLimit;
 use ailurus_security::acl::Operation;
 use ailurus_security::quota::{Budget, Command, Entity, Filter, FilterError, Key, Match, Rate, Throttling};
 use ailurus_security::{self as security, Refusal};
@@ -103,7 +104,7 @@ pub(crate) async fn alter_client_quotas(
 
 /// Validates the entries and carries out the valid ones. Returns the result of each.
 async fn alter(request: &Request, body: &AlterClientQuotasRequest) -> Vec<Result<(), Refusal>> {
-    let parsed: Vec<_> = body.entries.iter().map(parse_command).collect();
+    let parsed: Vec<_> = body.entries.iter().map(|entry| parse_command(entry, request.shard().name_limit())).collect();
     let twice = repeated(parsed.iter().flatten().map(|command| command.entity().clone()));
     let unique = |command: Command| match twice.contains(command.entity()) {
         true => Err(Refusal::Invalid("the entity is named more than once".into())),
@@ -127,8 +128,9 @@ async fn alter(request: &Request, body: &AlterClientQuotasRequest) -> Vec<Result
     commands.into_iter().map(result).map(|changes| changes.map(drop)).collect()
 }
 
-fn parse_command(entry: &alter::EntryData) -> Result<Command, Refusal> {
-    let entity = Entity::parse(entry.entity.iter().map(|part| (&*part.entity_type, part.entity_name.as_deref())))?;
+fn parse_command(entry: &alter::EntryData, names: NameLimit) -> Result<Command, Refusal> {
+    let entity =
+        Entity::parse(entry.entity.iter().map(|part| (&*part.entity_type, part.entity_name.as_deref())), names)?;
     Command::parse(entity, entry.ops.iter().map(|op| (&*op.key, (!op.remove).then_some(op.value))))
 }
 

@@ -220,7 +220,8 @@ pub(crate) async fn list_transactions(
 ) -> ListTransactionsResponse {
     let refused = |error_code| ListTransactionsResponse { error_code, ..Default::default() };
     let pattern = body.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
-    let Ok(pattern) = pattern.map(Pattern::compile).transpose() else {
+    let bytes_max = request.shard().settings().max_regex_bytes as usize;
+    let Ok(pattern) = pattern.map(|pattern| Pattern::compile(pattern, bytes_max)).transpose() else {
         return refused(ErrorCode::InvalidRegularExpression);
     };
     let states: Vec<_> =

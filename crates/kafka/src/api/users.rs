@@ -2,6 +2,7 @@
 
 use ailurus_base::HashMap;
 use ailurus_rt as rt;
+use ailurus_security::NameLimit;
 use ailurus_security::acl::Operation;
 use ailurus_security::users::{self, Credential, DecoyKey, ScramHash, Users};
 use ailurus_security::{Command, Refusal};
@@ -103,15 +104,16 @@ fn by_user(body: &AlterUserScramCredentialsRequest) -> Vec<(Str, Vec<Alteration<
 
 /// Carries out the alterations, and returns the refusal of each user, if there is one.
 async fn alter(request: &Request, users: &[(Str, Vec<Alteration<'_>>)]) -> Vec<Option<Refused>> {
-    let checked: Vec<_> = users.iter().map(|(user, alterations)| command(user, alterations)).collect();
+    let checked: Vec<_> =
+        users.iter().map(|(user, alterations)| command(user, alterations, request.shard().name_limit())).collect();
     let commands = checked.iter().flatten().cloned().map(Command::User).collect();
     let mut decided = request.submit_security(commands).await.into_iter();
     let mut next = || decided.next().unwrap_or(Err(Refusal::Unavailable)).err().map(translate);
     checked.into_iter().map(|checked| checked.err().or_else(&mut next)).collect()
 }
 
-fn command(user: &str, alterations: &[Alteration<'_>]) -> Result<users::Command, Refused> {
-    users::check_name(user).map_err(translate)?;
+fn command(user: &str, alterations: &[Alteration<'_>], names: NameLimit) -> Result<users::Command, Refused> {
+    users::check_name(user, names).map_err(translate)?;
     let (mut set, mut remove) = (Vec::<Credential>::new(), Vec::new());
     for (mechanism, new) in alterations {
         let hash = ScramHash::from_code(*mechanism);

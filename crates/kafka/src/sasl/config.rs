@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use ailurus_cluster::name_limit;
 use ailurus_security::sasl::{ListedUsers, Mechanism, TokenRules};
 use ailurus_settings::BrokerConfig;
 
@@ -48,7 +49,11 @@ impl SaslConfig {
     }
 
     fn enable(&mut self, mechanism: Mechanism, settings: &BrokerConfig) -> Result<(), String> {
-        let listed = settings.sasl_jaas_config.as_ref().map(|jaas| ListedUsers::parse(jaas.expose())).transpose();
+        let listed = settings
+            .sasl_jaas_config
+            .as_ref()
+            .map(|jaas| ListedUsers::parse(jaas.expose(), name_limit(&settings)))
+            .transpose();
         let listed = listed.map_err(|reason| format!("sasl.jaas.config of {} {reason}", mechanism.name()))?;
         match mechanism {
             Mechanism::Plain => self.listed = listed.unwrap_or_default(),
@@ -96,6 +101,7 @@ impl Issuer {
                 audiences: settings.sasl_oauthbearer_expected_audience.clone(),
                 clock_skew: Duration::from_secs(settings.sasl_oauthbearer_clock_skew_seconds as u64),
                 subject_claim: settings.sasl_oauthbearer_sub_claim_name.clone(),
+                names: name_limit(settings),
             },
             keys: KeyLocation::parse(url)?,
             refresh_interval: milliseconds(settings.sasl_oauthbearer_jwks_endpoint_refresh_ms),

@@ -81,7 +81,8 @@ async fn try_step(shard: &KafkaShard, origin: &Origin, message: &[u8]) -> Result
     if message.len() > config.message_bytes_max {
         return Err(Failure::Protocol("a SASL message is larger than sasl.server.max.receive.size"));
     }
-    let step = origin.session().step(message, shard.cluster().state().security().users(), rt::secret_bytes())?;
+    let names = shard.name_limit();
+    let step = origin.session().step(message, shard.cluster().state().security().users(), names, rt::secret_bytes())?;
     let grant = match step {
         Step::Challenge(message) => return Ok(challenge(message)),
         Step::Acknowledged(failure) => return Ok(refusal(failure)),

@@ -49,7 +49,8 @@ fn first_user(config: &BrokerConfig) -> Result<Option<(String, Secret)>, String>
     match (config.sasl_bootstrap_user.clone(), config.sasl_bootstrap_password.clone()) {
         (None, None) => Ok(None),
         (Some(user), Some(password)) => {
-            users::check_name(&user).map_err(|reason| format!("sasl.bootstrap.user: {reason}"))?;
+            users::check_name(&user, ailurus_cluster::name_limit(config))
+                .map_err(|reason| format!("sasl.bootstrap.user: {reason}"))?;
             Ok(Some((user, password)))
         }
         _ => Err("sasl.bootstrap.user and sasl.bootstrap.password must be set together".to_owned()),

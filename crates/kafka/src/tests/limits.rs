@@ -4,7 +4,9 @@ use ailurus_record::BatchBuilder;
 use ailurus_rt::{self as rt, Limit};
 use ailurus_settings::registry;
 use ailurus_wire::alter_client_quotas::{AlterClientQuotasRequest, EntityData, EntryData, OpData};
+use ailurus_wire::alter_roles::AlterRolesRequest;
 use ailurus_wire::alter_user_scram_credentials::{AlterUserScramCredentialsRequest, ScramCredentialUpsertion};
+use ailurus_wire::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use ailurus_wire::create_acls::{AclCreation, CreateAclsRequest};
 use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest};
@@ -14,6 +16,7 @@ use ailurus_wire::{ErrorCode, Str};
 
 use super::Broker;
 use super::compression::{once, send, zeros};
+use super::user::User;
 
 const PAGE: &str = include_str!("../../../../docs/reference/limits.md");
 
@@ -139,6 +142,77 @@ fn settings_limit_the_rules_of_security() {
         assert_refused(Limit::Users, ErrorCode::PolicyViolation, add_user(broker, "b")).await;
         assert_refused(Limit::Quotas, ErrorCode::PolicyViolation, add_quotas(broker, 1500..1501)).await;
         assert_refused(Limit::NameBytes, ErrorCode::InvalidRequest, add_acl(broker, &"n".repeat(513))).await;
+    });
+}
+
+#[test]
+fn settings_raise_the_lengths_of_names_and_the_number_of_roles() {
+    const SETTINGS: &[(&str, &str)] = &[
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("super.users", "User:ANONYMOUS"),
+        ("max.name.bytes", "2048"),
+        ("max.principal.roles", "40"),
+    ];
+    once(SETTINGS, async |broker| {
+        let (longest, too_long) = ("n".repeat(2048), "n".repeat(2049));
+        assert_eq!([add_acl(broker, &longest).await, add_user(broker, &longest).await], [ErrorCode::None; 2]);
+        assert_refused(Limit::NameBytes, ErrorCode::InvalidRequest, add_acl(broker, &too_long)).await;
+        assert_refused(Limit::NameBytes, ErrorCode::UnacceptableCredential, add_user(broker, &too_long)).await;
+        let admin = User::with(broker, "ANONYMOUS", &[]).await;
+        let add_role = async |role: u32| {
+            let (role, added) = (role.to_string().into(), vec!["User:a".into()]);
+            admin.call(0, &AlterRolesRequest { role, added, removed: vec![] }).await.error_code
+        };
+        for role in 0..40 {
+            assert_eq!(add_role(role).await, ErrorCode::None);
+        }
+        assert_refused(Limit::MemberRoles, ErrorCode::PolicyViolation, add_role(40)).await;
+    });
+}
+
+async fn alter(broker: Broker, resource_type: i8, name: &str, pairs: Vec<(String, String)>) -> ErrorCode {
+    let config = |(name, value): (String, String)| AlterableConfig {
+        name: name.into(),
+        value: Some(value.into()),
+        ..Default::default()
+    };
+    let configs = pairs.into_iter().map(config).collect();
+    let resources = vec![AlterConfigsResource { resource_type, resource_name: name.into(), configs }];
+    broker.call(1, &IncrementalAlterConfigsRequest { resources, ..Default::default() }).await.responses[0].error_code
+}
+
+#[test]
+fn settings_raise_the_sizes_of_regular_expressions() {
+    once(&[("max.regex.bytes", "524288"), ("telemetry.max.regex.bytes", "65536")], async |broker| {
+        coordinated(broker, "g").await;
+        let subscribe = async |length: usize| {
+            let request = ConsumerGroupHeartbeatRequest {
+                group_id: "g".into(),
+                member_id: length.to_string().into(),
+                rebalance_timeout_ms: 60_000,
+                subscribed_topic_regex: Some("a".repeat(length).into()),
+                topic_partitions: Some(Vec::new()),
+                ..Default::default()
+            };
+            broker.call(1, &request).await.error_code
+        };
+        assert_eq!(subscribe(10_000).await, ErrorCode::None);
+        assert_refused(Limit::RegexBytes, ErrorCode::InvalidRegularExpression, subscribe(20_000)).await;
+
+        let select =
+            |length| alter(broker, 16, "s", vec![("match".into(), format!("client_id={}", "a".repeat(length)))]);
+        assert_eq!(select(1500).await, ErrorCode::None);
+        assert_refused(Limit::TelemetryRegexBytes, ErrorCode::InvalidConfig, select(3000)).await;
+    });
+}
+
+#[test]
+fn a_setting_raises_the_number_of_settings_of_listeners() {
+    once(&[("max.listener.configs", "150")], async |broker| {
+        let pair = |number| (format!("listener.name.l{number}.max.connections"), "10".to_owned());
+        let set = |count: u32| alter(broker, 4, "", (0..count).map(pair).collect());
+        assert_eq!(set(150).await, ErrorCode::None);
+        assert_refused(Limit::ListenerConfigs, ErrorCode::InvalidConfig, set(151)).await;
     });
 }
 

@@ -143,6 +143,19 @@ fn right_passwords_are_accepted_and_wrong_ones_are_refused_late() {
 }
 
 #[test]
+fn a_raised_limit_lets_a_user_with_a_long_name_log_in() {
+    // SCRAM escapes each comma with three bytes.
+    let name: &str = ",".repeat(2048).leak();
+    let settings = [SETTINGS[0], ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256"), SETTINGS[3]];
+    let settings = [&settings[..], &[("sasl.bootstrap.user", name), ("max.name.bytes", "2048")]].concat();
+    on_shards_with(1, settings.leak(), move |_| async move {
+        for mechanism in [Mechanism::Plain, Mechanism::ScramSha256] {
+            assert_eq!(attempt(Login::password(mechanism, name, "secret")).await, Ok(0));
+        }
+    });
+}
+
+#[test]
 fn listed_users_exclude_stored_ones_on_a_listener_without_scram() {
     const ONLY_PLAIN: &[(&str, &str)] =
         &[SETTINGS[0], ("sasl.enabled.mechanisms", "PLAIN"), SETTINGS[2], SETTINGS[3], SETTINGS[4]];

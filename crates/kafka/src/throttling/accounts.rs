@@ -143,6 +143,7 @@ impl Accounts {
             ),
             broker_in: settings.quota_broker_in_bytes_per_second.map(|rate| rate as f64),
             broker_out: settings.quota_broker_out_bytes_per_second.map(|rate| rate as f64),
+            names: ailurus_cluster::name_limit(&settings),
         };
         if self.rules.replace(rules.clone()) != rules {
             self.is_active.set(!rules.is_empty());

@@ -7,7 +7,7 @@ use std::time::Duration;
 use ailurus_model::Revision;
 use ailurus_rt::{self as rt, Instant};
 use ailurus_security::Principal;
-use ailurus_security::quota::{Budget, Budgets, NAME_BYTES_MAX};
+use ailurus_security::quota::{Budget, Budgets};
 
 use super::accounts::Accounts;
 
@@ -74,8 +74,7 @@ impl Throttle {
 
     /// Returns the budgets for a request with this client id.
     pub(super) fn budgets(&self, accounts: &Accounts, principal: &Principal, client_id: &str) -> Arc<Budgets> {
-        // The remainder of a longer client id has no effect on the budgets.
-        let client_id = &client_id[..client_id.ceil_char_boundary(client_id.len().min(NAME_BYTES_MAX + 1))];
+        let client_id = accounts.rules().significant(client_id);
         let mut resolved = self.resolved.borrow_mut();
         let is_same_client = |known: &Resolved| known.client_id == client_id && known.principal == *principal;
         if let Some(known) = resolved.as_deref().filter(|it| it.revision == accounts.revision() && is_same_client(it)) {

@@ -232,7 +232,9 @@ fn clients_that_do_not_complete_a_handshake_are_told_apart() {
         assert_eq!(answer.as_deref(), Some(&[21, 3][..]));
         // A ClientHello that announces 60,000 bytes, in records of 1,024 bytes.
         let record = [&[22, 3, 1, 4, 0, 1, 0, 0xea, 0x60][..], &[0; 1020]].concat();
+        let logged = ailurus_rt::Limit::HandshakeBytes.count();
         assert!(matches!(refusal_of(record.repeat(50)).await.0, TlsError::TooLarge));
+        assert_eq!(ailurus_rt::Limit::HandshakeBytes.count(), logged + 1);
     });
 }
 

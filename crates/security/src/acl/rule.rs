@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::network::Network;
 use super::operation::{Operation, Operations, ResourceType};
+use crate::capacity::NameLimit;
 
 /// The name of the only resource of the type [`ResourceType::Cluster`].
 pub const CLUSTER_NAME: &str = "kafka-cluster";
@@ -13,15 +14,12 @@ pub const CLUSTER_NAME: &str = "kafka-cluster";
 /// The literal name that stands for all resources of a type, and the host that stands for all.
 pub const WILDCARD: &str = "*";
 
-/// Maximum length of the name in an ACL. It bounds the depth of the index. A resource with a longer
-/// name is covered by a prefix.
-const NAME_BYTES_MAX: usize = 512;
-/// Maximum length of a principal. The subject of a certificate can have several hundred bytes.
-const PRINCIPAL_BYTES_MAX: usize = 1024;
-/// Maximum length of a host, which is that of a name in the DNS.
-const HOST_BYTES_MAX: usize = 255;
-/// Maximum length of the name of a role.
-const ROLE_BYTES_MAX: usize = 255;
+/// The length that the name in an ACL may always have. The limit bounds the depth of the index. A
+/// resource with a longer name is covered by a prefix.
+const RESOURCE_BYTES: usize = 512;
+/// The length that a principal may always have. The subject of a certificate can have several
+/// hundred bytes.
+const PRINCIPAL_BYTES: usize = 1024;
 
 /// Memory of an ACL or a membership without its texts, including its part of the index. An ACL with
 /// a host has a further table, and counts twice. The example `acl_check` verifies this bound.
@@ -87,10 +85,10 @@ impl Acl {
     ///
     /// # Errors
     /// The reason why it may not.
-    pub fn validate(&self) -> Result<(), String> {
-        check_length("the name of the resource", &self.name, NAME_BYTES_MAX)?;
-        check_length("the principal", &self.principal, PRINCIPAL_BYTES_MAX)?;
-        check_length("the host", &self.host, HOST_BYTES_MAX)?;
+    pub fn validate(&self, names: NameLimit) -> Result<(), String> {
+        check_length("the name of the resource", &self.name, names.at_least(RESOURCE_BYTES))?;
+        check_length("the principal", &self.principal, names.at_least(PRINCIPAL_BYTES))?;
+        check_length("the host", &self.host, names.0)?;
         if self.resource_type == ResourceType::Cluster && self.name != CLUSTER_NAME {
             Err(format!("the name of the cluster is always {CLUSTER_NAME}"))
         } else if !self.principal.contains(':') {
@@ -166,9 +164,9 @@ impl Membership {
     ///
     /// # Errors
     /// The reason why it may not.
-    pub fn validate(&self) -> Result<(), String> {
-        check_length("the name of the role", &self.role, ROLE_BYTES_MAX)?;
-        check_length("the member", &self.member, PRINCIPAL_BYTES_MAX)?;
+    pub fn validate(&self, names: NameLimit) -> Result<(), String> {
+        check_length("the name of the role", &self.role, names.0)?;
+        check_length("the member", &self.member, names.at_least(PRINCIPAL_BYTES))?;
         if self.role.contains(|c: char| c.is_control() || ":,*".contains(c)) {
             return Err("the name of a role must not contain ':', ',', '*' or control characters".to_owned());
         }
@@ -191,7 +189,7 @@ fn check_length(subject: &str, text: &str, bytes_max: usize) -> Result<(), Strin
     match text.len() {
         0 => Err(format!("{subject} is empty")),
         bytes if bytes > bytes_max => {
-            let why = format!("{subject} has {bytes} bytes, and at most {bytes_max} are allowed");
+            let why = format!("{subject} has {bytes} bytes, and at most {bytes_max} are allowed; raise max.name.bytes");
             ailurus_rt::Limit::NameBytes.reached(&why);
             Err(why)
         }

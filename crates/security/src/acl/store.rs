@@ -11,9 +11,6 @@ use super::rule::{Acl, Membership};
 use crate::capacity::Capacity;
 use crate::refusal::Refusal;
 
-/// Maximum number of roles of one principal. A check makes one lookup for each.
-pub(super) const ROLES_PER_MEMBER_MAX: usize = 32;
-
 /// A request to change the ACLs or roles. A command whose result exists already changes nothing.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
@@ -98,17 +95,18 @@ impl Acls {
     pub(crate) fn decide(&self, command: Command, capacity: &Capacity) -> Result<Vec<Change>, Refusal> {
         let change = match command {
             Command::Create(acl) if !self.all.contains(&acl) => {
-                acl.validate().map_err(Refusal::Invalid)?;
+                acl.validate(capacity.names).map_err(Refusal::Invalid)?;
                 self.check_room(acl.text_bytes(), capacity)?;
                 self.check_memory(acl.memory_bytes(), capacity.acl_memory_bytes)?;
                 Change::Added(acl)
             }
             Command::Join(membership) if !self.memberships.contains(&membership) => {
-                membership.validate().map_err(Refusal::Invalid)?;
+                membership.validate(capacity.names).map_err(Refusal::Invalid)?;
                 self.check_room(membership.text_bytes(), capacity)?;
                 self.check_memory(membership.memory_bytes(), capacity.acl_memory_bytes)?;
-                if self.roles_of(&membership.member).len() >= ROLES_PER_MEMBER_MAX {
-                    let why = format!("a principal may have at most {ROLES_PER_MEMBER_MAX} roles");
+                let roles_max = capacity.principal_roles;
+                if self.roles_of(&membership.member).len() >= roles_max {
+                    let why = format!("a principal may have at most {roles_max} roles; raise max.principal.roles");
                     return Err(Refusal::full(Limit::MemberRoles, why));
                 }
                 Change::Joined(membership)

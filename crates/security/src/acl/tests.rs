@@ -8,7 +8,6 @@ use proptest::sample::select;
 
 use super::Operation::*;
 use super::ResourceType::{Cluster, Group, Topic};
-use super::store::ROLES_PER_MEMBER_MAX;
 use super::*;
 use crate::Capacity;
 use crate::refusal::Refusal;
@@ -176,7 +175,7 @@ fn rules_are_limited_in_number_and_size() {
         let mut acls = Acls::default();
         (0..).find(|n| matches!(run(&mut acls, command(*n)), Err(Refusal::Full(_)))).unwrap()
     };
-    assert_eq!(accepted(&|n| Command::Join(membership(&n.to_string(), "User:a"))), ROLES_PER_MEMBER_MAX);
+    assert_eq!(accepted(&|n| Command::Join(membership(&n.to_string(), "User:a"))), Capacity::default().principal_roles);
     assert_eq!(accepted(&|n| Command::Join(membership("r", &format!("User:{n}")))), 50_000);
     assert_eq!(
         accepted(&|n| Command::Create(acl(&format!("allow User:{n:01017} * Read t")))),

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::capacity::NameLimit;
 use crate::refusal::Refusal;
 
 /// The entity type of users.
@@ -14,8 +15,8 @@ pub const CLIENT_ID: &str = "client-id";
 /// The entity type of client addresses.
 pub const IP: &str = "ip";
 
-/// The longest name in a quota, in bytes. It suffices for the subject of a certificate.
-pub const NAME_BYTES_MAX: usize = 512;
+/// The length that a name in a quota may always have. It suffices for the subject of a certificate.
+pub(super) const NAME_BYTES: usize = 512;
 
 /// One component of an entity.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -40,7 +41,10 @@ impl Entity {
     ///
     /// # Errors
     /// A type is unknown or repeated, a name is invalid, or the types cannot be combined.
-    pub fn parse<'a>(components: impl IntoIterator<Item = (&'a str, Option<&'a str>)>) -> Result<Entity, Refusal> {
+    pub fn parse<'a>(
+        components: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
+        names: NameLimit,
+    ) -> Result<Entity, Refusal> {
         let invalid = |text: &str| Err(Refusal::Invalid(text.to_owned()));
         let mut entity = Entity::default();
         for (entity_type, name) in components {
@@ -50,7 +54,7 @@ impl Entity {
                 IP => &mut entity.ip,
                 _ => return invalid("the type of an entity must be user, client-id or ip"),
             };
-            if component.replace(parse_name(entity_type, name)?).is_some() {
+            if component.replace(parse_name(entity_type, name, names.at_least(NAME_BYTES))?).is_some() {
                 return invalid(&format!("the entity type {entity_type} is named more than once"));
             }
         }
@@ -71,10 +75,10 @@ impl Entity {
     }
 }
 
-fn parse_name(entity_type: &str, name: Option<&str>) -> Result<Name, Refusal> {
+fn parse_name(entity_type: &str, name: Option<&str>, bytes_max: usize) -> Result<Name, Refusal> {
     let Some(name) = name else { return Ok(Name::Default) };
-    if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
-        let why = format!("the name of the {entity_type} must have 1 to {NAME_BYTES_MAX} bytes");
+    if !(1..=bytes_max).contains(&name.len()) {
+        let why = format!("the name of the {entity_type} must have 1 to {bytes_max} bytes");
         if !name.is_empty() {
             ailurus_rt::Limit::NameBytes.reached(&why);
         }

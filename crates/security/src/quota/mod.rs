@@ -20,7 +20,7 @@ mod stored;
 mod tests;
 
 pub use budget::{Account, Budget, Limit};
-pub use entity::{CLIENT_ID, Entity, IP, NAME_BYTES_MAX, Name, USER};
+pub use entity::{CLIENT_ID, Entity, IP, Name, USER};
 pub use filter::{Filter, FilterError, Match};
 pub use ledger::{ACCOUNTS_MAX, Ledger, Throttling, Usage};
 pub use rules::{Budgets, Rules};

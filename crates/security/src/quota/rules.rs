@@ -14,8 +14,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::budget::{Budget, Limit};
-use super::entity::{Entity, NAME_BYTES_MAX, Name, address_name};
+use super::entity::{Entity, NAME_BYTES, Name, address_name};
 use super::stored::{Key, Quotas};
+use crate::capacity::NameLimit;
 use crate::principal::Principal;
 
 /// The burst of the limits for the whole broker, in seconds of their rate. These limits protect the
@@ -35,6 +36,8 @@ pub struct Rules {
     pub broker_in: Option<f64>,
     /// Bytes per second that all clients together may fetch.
     pub broker_out: Option<f64>,
+    /// The limit for the names in quotas.
+    pub names: NameLimit,
 }
 
 /// The budgets to which the requests of one client are charged.
@@ -56,8 +59,15 @@ impl Rules {
         self.quotas.is_empty() && self.broker_in.is_none() && self.broker_out.is_none()
     }
 
+    /// Returns the part of a client's name that affects its budgets. A name that is too long for a
+    /// quota is shortened, but stays too long, so that it equals no name in a quota.
+    pub fn significant<'a>(&self, name: &'a str) -> &'a str {
+        &name[..name.ceil_char_boundary(name.len().min(self.names.at_least(NAME_BYTES) + 1))]
+    }
+
     /// Returns the budgets of a client.
     pub fn budgets(&self, principal: &Principal, client_id: &str) -> Budgets {
+        let exact = |name| Some(Name::Exact(self.significant(name).to_owned()));
         let (user, client_id) = (exact(principal.name()), exact(client_id));
         let client = Entity { user: user.clone(), client_id: client_id.clone(), ip: None };
         let mut candidates = Vec::new();
@@ -125,10 +135,4 @@ impl Rules {
         };
         Some(Budget::new(Limit::Quota(key, entity.clone()), holder, rate, burst.as_secs_f64()))
     }
-}
-
-/// Returns a client's name as a component. A name that is too long for a quota is shortened, but
-/// stays too long, so that it equals no name in a quota.
-fn exact(name: &str) -> Option<Name> {
-    Some(Name::Exact(name[..name.ceil_char_boundary(name.len().min(NAME_BYTES_MAX + 1))].to_owned()))
 }

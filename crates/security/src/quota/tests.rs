@@ -12,7 +12,10 @@ const ENTITIES_MAX: usize = 10_000;
 /// Parses `user=a,client-id`, where a type without a name is the default.
 fn parse(text: &str) -> Result<Entity, Refusal> {
     let components = text.split(',').filter(|part| !part.is_empty());
-    Entity::parse(components.map(|part| part.split_once('=').map_or((part, None), |(of, name)| (of, Some(name)))))
+    Entity::parse(
+        components.map(|part| part.split_once('=').map_or((part, None), |(of, name)| (of, Some(name)))),
+        crate::NameLimit::default(),
+    )
 }
 
 fn alter(quotas: &mut Quotas, entity: &str, operations: &[(&str, Option<f64>)]) -> Result<usize, Refusal> {
@@ -36,7 +39,7 @@ fn budget(rules: &Rules, user: &str, client_id: &str) -> Budget {
 
 #[test]
 fn entities_keys_and_values_are_validated() {
-    let long = format!("user={}", "a".repeat(NAME_BYTES_MAX + 1));
+    let long = format!("user={}", "a".repeat(entity::NAME_BYTES + 1));
     let cases = [
         ("user=a,client-id", "producer_byte_rate", 1.0, true),
         ("client-id=a", "request_percentage", 0.01, true),
@@ -238,4 +241,15 @@ fn the_limit_of_a_broker_is_shared_equally_and_nothing_of_it_is_wasted() {
         let rates = achieved(&users);
         assert!(rates.iter().zip(expected).all(|(rate, wanted)| (rate / wanted - 1.0).abs() < 0.03), "{rates:?}");
     }
+}
+
+#[test]
+fn a_raised_limit_lets_a_long_client_id_have_its_own_quota() {
+    let (long, names) = ("c".repeat(1000), crate::NameLimit(1000));
+    let entity = Entity::parse([(CLIENT_ID, Some(&*long))], names).unwrap();
+    let command = Command::parse(entity, [("producer_byte_rate", Some(1000.0))]).unwrap();
+    let mut rules = Rules { names, ..Rules::default() };
+    rules.quotas.decide(command, ENTITIES_MAX).unwrap().iter().for_each(|change| rules.quotas.apply(change));
+    let has_quota = |client_id: &str| !rules.budgets(&crate::Principal::ANONYMOUS, client_id).produce.is_empty();
+    assert!(has_quota(&long) && !has_quota(&long[1..]) && !has_quota(&format!("{long}c")));
 }

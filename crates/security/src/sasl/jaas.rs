@@ -13,6 +13,7 @@ use std::str::Chars;
 use subtle::ConstantTimeEq;
 
 use super::failure::Failure;
+use crate::capacity::NameLimit;
 use crate::users::{ScramHash, check_name};
 
 /// The login modules that the broker implements. Others are refused, because the broker would skip
@@ -67,7 +68,7 @@ impl ListedUsers {
     ///
     /// # Errors
     /// The end of a sentence that begins with the name of the setting.
-    pub fn parse(text: &str) -> Result<ListedUsers, &'static str> {
+    pub fn parse(text: &str, names: NameLimit) -> Result<ListedUsers, &'static str> {
         let JaasEntry { module, options } = JaasEntry::parse(text)?;
         if !LOGIN_MODULES.contains(&&*module) {
             return Err("must name one of Kafka's own login modules; Ailurus cannot load Java classes");
@@ -75,7 +76,7 @@ impl ListedUsers {
         let mut digests = BTreeMap::new();
         for (name, value) in &options {
             if let Some(user) = name.strip_prefix("user_") {
-                check_name(user).map_err(|_| "has a user whose name is empty, too long, or not printable")?;
+                check_name(user, names).map_err(|_| "has a user whose name is empty, too long, or not printable")?;
                 digests.insert(user.to_owned(), digest(value));
             }
         }

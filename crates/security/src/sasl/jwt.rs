@@ -15,6 +15,7 @@ use jsonwebtoken::DecodingKey;
 use serde_json::Value;
 
 use super::failure::Failure;
+use crate::capacity::NameLimit;
 use crate::users::check_name;
 
 /// Maximum number of keys in a set. Issuers have a few: the current one and those around it.
@@ -132,6 +133,8 @@ pub struct TokenRules {
     pub clock_skew: Duration,
     /// The claim that contains the name of the user.
     pub subject_claim: String,
+    /// The limit for the name of the user.
+    pub names: NameLimit,
 }
 
 impl TokenRules {
@@ -149,7 +152,7 @@ impl TokenRules {
             return Err(Failure::Token("the audience of the token is not in sasl.oauthbearer.expected.audience"));
         }
         let remaining = self.remaining(&claims, unix_ms as f64 / 1000.0)?;
-        let user = claims[&self.subject_claim].as_str().filter(|user| check_name(user).is_ok());
+        let user = claims[&self.subject_claim].as_str().filter(|user| check_name(user, self.names).is_ok());
         let user = user.ok_or(Failure::Token("the token has no user name in sasl.oauthbearer.sub.claim.name"))?;
         Ok((user.to_owned(), remaining))
     }

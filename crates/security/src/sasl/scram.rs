@@ -16,11 +16,12 @@ use subtle::ConstantTimeEq;
 
 use super::failure::{ClientFailure, Failure};
 use super::gs2::{self, FirstMessage, OTHER_IDENTITY};
+use crate::capacity::NameLimit;
 use crate::users::{Credential, ITERATIONS, ScramHash, Users};
 
-/// Maximum length of the client's first message in bytes. The broker keeps it during the exchange.
-/// The longest name takes 765 bytes when it is escaped, and may appear twice.
-const FIRST_BYTES_MAX: usize = 2048;
+/// The length of the client's first message beyond its names, in bytes. The broker keeps the
+/// message during the exchange. Escaping can triple a name, which may appear twice.
+const FIRST_BYTES_EXTRA: usize = 518;
 
 /// The header `n,,` in base 64.
 const PLAIN_HEADER: &str = "biws";
@@ -45,9 +46,10 @@ impl ScramServer {
         hash: ScramHash,
         message: &[u8],
         users: &Users,
+        names: NameLimit,
         own_nonce: &str,
     ) -> Result<(ScramServer, Vec<u8>), Failure> {
-        if message.len() > FIRST_BYTES_MAX {
+        if message.len() > 6 * names.0 + FIRST_BYTES_EXTRA {
             return Err(MALFORMED);
         }
         let FirstMessage { header, acts_as, body } = FirstMessage::parse(message)?;

@@ -18,6 +18,7 @@
 
 use std::time::Duration;
 
+use ailurus_rt::Limit;
 use zeroize::Zeroizing;
 
 use super::failure::{Failure, INVALID_TOKEN};
@@ -25,8 +26,9 @@ use super::gs2::OTHER_IDENTITY;
 use super::mechanism::Mechanism;
 use super::scram::{self, ScramServer};
 use super::{bearer, plain};
+use crate::capacity::NameLimit;
 use crate::principal::Principal;
-use crate::users::{NAME_BYTES_MAX, Users};
+use crate::users::Users;
 
 /// Number of ApiVersions requests before the handshake. Clients send one, and another if the broker
 /// does not know their version.
@@ -164,9 +166,9 @@ impl Session {
     ///
     /// # Errors
     /// The reason for [`Session::fail`].
-    pub fn step(&mut self, message: &[u8], users: &Users, random: [u8; 24]) -> Result<Step, Failure> {
+    pub fn step(&mut self, message: &[u8], users: &Users, names: NameLimit, random: [u8; 24]) -> Result<Step, Failure> {
         match std::mem::replace(&mut self.state, State::Failed) {
-            State::FirstMessage(mechanism) => self.first_step(mechanism, message, users, random),
+            State::FirstMessage(mechanism) => self.first_step(mechanism, message, users, names, random),
             State::ScramFinal(server) => {
                 let message = server.finish(message, users)?;
                 self.state = State::Verifying(self.mechanism.expect("an exchange has a mechanism"));
@@ -182,29 +184,30 @@ impl Session {
         mechanism: Mechanism,
         message: &[u8],
         users: &Users,
+        names: NameLimit,
         random: [u8; 24],
     ) -> Result<Step, Failure> {
         if let Some(hash) = mechanism.scram_hash() {
-            let (server, challenge) = ScramServer::start(hash, message, users, &scram::nonce(random))?;
-            self.claim(server.user())?;
+            let (server, challenge) = ScramServer::start(hash, message, users, names, &scram::nonce(random))?;
+            self.claim(server.user(), names)?;
             self.state = State::ScramFinal(Box::new(server));
             return Ok(Step::Challenge(challenge));
         }
         let proof = if mechanism == Mechanism::Plain {
             let (user, password) = plain::parse(message)?;
-            self.claim(user)?;
+            self.claim(user, names)?;
             Proof::Password { user: user.to_owned(), password: Zeroizing::new(password.to_owned()) }
         } else {
             let (token, acts_as) = bearer::parse(message)?;
-            acts_as.map_or(Ok(()), |user| self.claim(&user))?;
+            acts_as.map_or(Ok(()), |user| self.claim(&user, names))?;
             Proof::Token(Zeroizing::new(token.to_owned()))
         };
         self.state = State::Verifying(mechanism);
         Ok(Step::Verify(proof))
     }
 
-    fn claim(&mut self, user: &str) -> Result<(), Failure> {
-        if user.len() > NAME_BYTES_MAX {
+    fn claim(&mut self, user: &str, names: NameLimit) -> Result<(), Failure> {
+        if !Limit::NameBytes.admits(user.len() <= names.0, "a client authenticates with a name that is too long") {
             return Err(Failure::Protocol("the user name is too long"));
         }
         self.claimed = Some(user.to_owned());

@@ -42,7 +42,7 @@ fn exchange(session: &mut Session, users: &Users, login: &Login, now: Duration) 
     session.handshake(login.mechanism().name(), &Mechanism::ALL)?;
     let (mut client, mut message) = ClientExchange::start(login, [1; 24]);
     let grant = loop {
-        match session.step(&message, users, [2; 24])? {
+        match session.step(&message, users, Default::default(), [2; 24])? {
             Step::Challenge(challenge) => message = client.step(&challenge).unwrap().unwrap(),
             Step::Verify(Proof::Verified(grant)) => break grant,
             Step::Verify(Proof::Password { user, password }) => match PasswordCheck::new(users, &user, &password) {
@@ -65,10 +65,11 @@ fn exchange(session: &mut Session, users: &Users, login: &Login, now: Duration) 
 fn both_sides_of_scram_follow_the_example_of_the_rfc() {
     let [first, challenge, proof, signature] = EXAMPLE.map(|message| message.as_bytes().to_vec());
     let users = users(&["user"]);
-    let (server, answer) = ScramServer::start(ScramHash::Sha256, &first, &users, SERVER_NONCE).unwrap();
+    let (server, answer) =
+        ScramServer::start(ScramHash::Sha256, &first, &users, Default::default(), SERVER_NONCE).unwrap();
     assert_eq!((answer, server.finish(&proof, &users)), (challenge.clone(), Ok(signature.clone())));
     assert_eq!(server.finish(&proof, &Users::default()), Err(Failure::UnknownUser), "removed during the exchange");
-    let (replayed, _) = ScramServer::start(ScramHash::Sha256, &first, &users, "another").unwrap();
+    let (replayed, _) = ScramServer::start(ScramHash::Sha256, &first, &users, Default::default(), "another").unwrap();
     assert!(matches!(replayed.finish(&proof, &users), Err(Failure::Protocol(_))));
 
     let (client, message) = ScramClient::start(ScramHash::Sha256, "user", CLIENT_NONCE);
@@ -86,7 +87,10 @@ fn scram_accepts_the_variants_of_real_clients_and_no_others() {
     let (client_key, credential) = (hash.client_key(&salted), Credential::new(hash, 4096, &salt(), &salted));
     let accepts = |header: &str, body: &str, signed: &str| {
         let first = format!("{header}{body}");
-        let Ok((server, challenge)) = ScramServer::start(hash, first.as_bytes(), &users, "S") else { return false };
+        let Ok((server, challenge)) = ScramServer::start(hash, first.as_bytes(), &users, Default::default(), "S")
+        else {
+            return false;
+        };
         let transcript = format!("{body},{},{signed}", String::from_utf8(challenge).unwrap());
         let signature = hash.sign(&credential.stored_key, transcript.as_bytes());
         let proof: Vec<u8> = client_key.as_ref().iter().zip(signature.as_ref()).map(|(a, b)| a ^ b).collect();
@@ -155,7 +159,10 @@ fn requests_are_admitted_only_between_success_and_expiry() {
     let with_extension = b"n,a=root,\x01auth=Bearer t\x01logicalCluster=x\x01\x01";
     let mut session = Session::default();
     session.handshake("OAUTHBEARER", &Mechanism::ALL).unwrap();
-    assert!(matches!(session.step(with_extension, &users, [0; 24]), Ok(Step::Verify(Proof::Token(_)))));
+    assert!(matches!(
+        session.step(with_extension, &users, Default::default(), [0; 24]),
+        Ok(Step::Verify(Proof::Token(_)))
+    ));
     assert_eq!(
         session.succeed(&Grant { user: "a".into(), ..Grant::default() }, None, SECOND),
         Err(gs2::OTHER_IDENTITY)
@@ -166,7 +173,7 @@ fn requests_are_admitted_only_between_success_and_expiry() {
 fn users_are_read_from_jaas_settings() {
     let parse = |options: &str| {
         let text = format!("org.apache.kafka.common.security.plain.PlainLoginModule {options}");
-        ListedUsers::parse(&text)
+        ListedUsers::parse(&text, Default::default())
     };
     let listed = parse(r#"required username="x" password="y" user_a="p;\"=" user_b-1 = 'q' user_c=r;"#).unwrap();
     let checked = [("a", "p;\"="), ("b-1", "q"), ("c", "r"), ("c", "q"), ("x", "y")].map(|(u, p)| listed.check(u, p));
@@ -175,12 +182,12 @@ fn users_are_read_from_jaas_settings() {
     for options in ["required", "user_a=p;", "required user_a;", "required user_a=\"p;", "required; Other required;"] {
         assert!(parse(options).is_err(), "{options}");
     }
-    assert!(ListedUsers::parse("com.example.Ldap required;").is_err());
+    assert!(ListedUsers::parse("com.example.Ldap required;", Default::default()).is_err());
 }
 
 fn rules() -> TokenRules {
     let (issuer, audiences) = (Some("idp".into()), vec!["kafka".into(), "ailurus".into()]);
-    TokenRules { issuer, audiences, clock_skew: 30 * SECOND, subject_claim: "sub".into() }
+    TokenRules { issuer, audiences, clock_skew: 30 * SECOND, subject_claim: "sub".into(), names: Default::default() }
 }
 
 fn encode(value: &Value) -> String {
@@ -288,7 +295,7 @@ proptest! {
         let mut session = Session::default();
         session.handshake(mechanism.name(), &Mechanism::ALL).unwrap();
         for message in messages {
-            let step = session.step(message.as_bytes(), &Users::default(), [0; 24]);
+            let step = session.step(message.as_bytes(), &Users::default(), Default::default(), [0; 24]);
             prop_assert!(!matches!(step, Ok(Step::Verify(Proof::Verified(_)))));
             prop_assert!(session.clone().admit(RequestKind::Other, SECOND).is_err());
         }

@@ -166,7 +166,7 @@ pub(super) fn check(iterations: u32, salt: &[u8]) -> Result<(), Refusal> {
         let (least, most) = ITERATIONS.into_inner();
         return Err(Refusal::Invalid(format!("the iterations must be from {least} to {most}")));
     }
-    match !ailurus_rt::Limit::NameBytes.admits(salt.len() <= SALT_BYTES_MAX, "a salt is too long") {
+    match salt.len() > SALT_BYTES_MAX {
         true => Err(Refusal::Invalid(format!("a salt has at most {SALT_BYTES_MAX} bytes"))),
         false => Ok(()),
     }

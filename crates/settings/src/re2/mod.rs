@@ -9,14 +9,16 @@ mod class;
 
 use std::collections::BTreeSet;
 
+use regex_lite::{Regex, RegexBuilder};
+use thiserror::Error;
+
 use self::class::{CODE_MAX, Class};
 
-/// Maximum length of an expression. No longer one of any use fits into the compiled size that the
-/// callers allow.
-const EXPRESSION_BYTES_MAX: usize = 64 << 10;
+/// The greatest compiled size that a setting can allow. Stored expressions are compiled with it.
+pub const COMPILED_BYTES_MAX: usize = 4 << 20;
 
-/// Maximum length of a translation, in which a class of three bytes can take a hundred.
-const TRANSLATION_BYTES_MAX: usize = 256 << 10;
+/// The length that a translation may always have. A class of three bytes can take a hundred in it.
+const TRANSLATION_BYTES_MIN: usize = 256 << 10;
 
 /// RE2's highest count in `{n,m}`.
 const REPEAT_MAX: u32 = 1000;
@@ -35,25 +37,50 @@ pub struct Translation {
     pub differs_in_java: bool,
 }
 
-/// Translates an expression.
+/// The reason why an expression is refused.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+pub enum RegexError {
+    /// The compiled expression would be larger than its limit.
+    #[error("it is too large")]
+    TooLarge,
+    /// The syntax is wrong.
+    #[error("{0}")]
+    Malformed(String),
+}
+
+/// Compiles an expression in the syntax of `regex_lite` into at most `bytes_max`.
 ///
 /// # Errors
-/// The reason why RE2/J refuses the expression, or that it is too large.
-pub fn translate(expression: &str) -> Result<Translation, &'static str> {
-    if expression.len() > EXPRESSION_BYTES_MAX {
-        return Err("it is longer than 64 KiB");
+/// [`RegexError`].
+pub fn build(text: &str, bytes_max: usize) -> Result<Regex, RegexError> {
+    // The errors of `regex_lite` have no kind.
+    RegexBuilder::new(text).size_limit(bytes_max).build().map_err(|error| match error.to_string() {
+        text if text.contains("size limit") => RegexError::TooLarge,
+        text => RegexError::Malformed(text),
+    })
+}
+
+/// Translates an expression that is to be compiled into at most `bytes_max`.
+///
+/// # Errors
+/// RE2/J refuses the expression, or it is so long that no useful one of its length would fit.
+pub fn translate(expression: &str, bytes_max: usize) -> Result<Translation, RegexError> {
+    let (translation_bytes_max, malformed) =
+        (bytes_max.max(TRANSLATION_BYTES_MIN), |reason: &str| RegexError::Malformed(reason.to_owned()));
+    if expression.len() > translation_bytes_max / 4 {
+        return Err(RegexError::TooLarge);
     }
     let last_posix_end = expression.rfind(":]").map(|at| expression.len() - at);
     let mut parser = Parser { rest: expression, last_posix_end, ..Parser::default() };
     while let Some(next) = parser.rest.chars().next() {
-        parser.item(next)?;
-        if parser.out.len() > TRANSLATION_BYTES_MAX {
-            return Err("it is too large");
+        parser.item(next).map_err(malformed)?;
+        if parser.out.len() > translation_bytes_max {
+            return Err(RegexError::TooLarge);
         }
     }
     match parser.groups.is_empty() {
         true => Ok(Translation { text: parser.out, differs_in_java: parser.differs_in_java }),
-        false => Err("a `(` is not closed"),
+        false => Err(malformed("a `(` is not closed")),
     }
 }
 

@@ -63,8 +63,24 @@ impl BrokerSettings {
             let reason = format!("is {sessions}, which is less than group.share.max.size ({size})");
             return Err(Invalid { name: "group.share.max.share.sessions".into(), reason }.into());
         }
+        check_names(&config)?;
         listeners::check(self, &config)?;
         group::check_defaults(self)?;
         TopicOverrides::default().check_with(self).map_err(StartupError::from)
     }
+}
+
+/// Checks that longer names leave the users and quotas within the size that their greatest number
+/// has with the default lengths. A snapshot of the controller's log has them in one record.
+fn check_names(config: &crate::BrokerConfig) -> Result<(), Invalid> {
+    let length = i64::from(config.max_name_bytes);
+    let counts = [("max.users", config.max_users, 255), ("max.quota.entities", config.max_quota_entities, 512)];
+    for (name, count, default_length) in counts {
+        let count_max = 100_000 * default_length / length.max(default_length);
+        if i64::from(count) > count_max {
+            let reason = format!("is {count}, but max.name.bytes={length} allows at most {count_max}");
+            return Err(Invalid { name: name.into(), reason });
+        }
+    }
+    Ok(())
 }

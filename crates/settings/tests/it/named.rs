@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use ailurus_settings::{
-    AlterError, BrokerSettings, ClientProperty, ConfigSource, GroupConfig, MigrationPolicy, OffsetReset, Subscription,
-    Texts, describe_group, replace_group, replace_subscription,
+    AlterError, BrokerSettings, ClientProperty, ConfigSource, GroupConfig, Layer, MigrationPolicy, OffsetReset,
+    Subscription, Texts, describe_group, re2, replace_group, replace_subscription,
 };
 
 /// Parses `NAME=VALUE` pairs that are separated by spaces.
@@ -100,14 +100,16 @@ fn subscriptions_are_refused_with_kafkas_codes() {
         (r"match=client_id=(a)\11", "40 match has the invalid expression"),
         ("match=client_id=(a{1000}){1000}", "40 match has the invalid expression"),
     ] {
-        let outcome = outcome(replace_subscription(&pairs(text)));
+        let outcome = outcome(replace_subscription(&pairs(text), &BrokerSettings::default()));
         assert!(outcome.starts_with(expected), "{text}: {outcome}");
     }
 }
 
 #[test]
 fn all_conditions_must_match_whole_values() {
-    let texts = replace_subscription(&pairs("match=client_id=a|b.*,client_software_name=java")).unwrap();
+    let texts =
+        replace_subscription(&pairs("match=client_id=a|b.*,client_software_name=java"), &BrokerSettings::default())
+            .unwrap();
     let subscription = Subscription::new(&texts).unwrap();
     let matches = |id, software| subscription.matches(|name| if name == ClientProperty::Id { id } else { software });
     assert!(matches("a", "java") && matches("bc", "java"));
@@ -116,6 +118,30 @@ fn all_conditions_must_match_whole_values() {
 
 #[test]
 fn a_condition_may_quote_its_text() {
-    let subscription = Subscription::new(&replace_subscription(&pairs(r"match=client_id=\Qa.\E\pL")).unwrap()).unwrap();
+    let subscription = Subscription::new(
+        &replace_subscription(&pairs(r"match=client_id=\Qa.\E\pL"), &BrokerSettings::default()).unwrap(),
+    )
+    .unwrap();
     assert!(subscription.matches(|_| "a.b") && !subscription.matches(|_| "axb"));
+}
+
+#[test]
+fn stored_expressions_compile_with_every_value_of_their_limits() {
+    for name in ["max.regex.bytes", "telemetry.max.regex.bytes"] {
+        let accepts = |bytes: usize| BrokerSettings::default().set(Layer::Flags, name, &bytes.to_string()).is_ok();
+        assert!(accepts(re2::COMPILED_BYTES_MAX) && !accepts(re2::COMPILED_BYTES_MAX + 1), "{name}");
+    }
+}
+
+#[test]
+fn longer_names_allow_fewer_users_and_quotas() {
+    let check = |name, count| {
+        let mut settings = BrokerSettings::default();
+        settings.set(Layer::Flags, "max.name.bytes", "2048").unwrap();
+        settings.set(Layer::Flags, name, count).unwrap();
+        settings.check().map_err(|error| error.to_string())
+    };
+    assert_eq!([check("max.users", "12451"), check("max.quota.entities", "25000")], [Ok(()), Ok(())]);
+    assert!(check("max.users", "12452").unwrap_err().contains("allows at most 12451"));
+    assert!(check("max.quota.entities", "25001").unwrap_err().contains("allows at most 25000"));
 }

@@ -94,7 +94,7 @@ impl ConsumerGroup {
             self.check_epoch(&request)?;
         }
         let is_full = request.is_full();
-        let profile = self.changed_profile(&mut request)?;
+        let profile = self.changed_profile(cx.config, &mut request)?;
         self.update_member(cx, &id, profile)?;
         let has_changed = self.reconcile(cx, &id, request.owned.as_ref());
         self.start_session(cx, &id);
@@ -178,7 +178,7 @@ impl ConsumerGroup {
     }
 
     /// Returns the member's profile with the fields of the request.
-    fn changed_profile(&self, request: &mut ConsumerHeartbeat) -> Result<Profile, GroupRefusal> {
+    fn changed_profile(&self, config: &GroupConfig, request: &mut ConsumerHeartbeat) -> Result<Profile, GroupRefusal> {
         let before = self.stored.member(&request.member_id).map(|it| it.profile().clone()).unwrap_or_default();
         // A member that joins may be another process, which inherits nothing but its identity.
         let before = match request.member_epoch {
@@ -190,7 +190,7 @@ impl ConsumerGroup {
             let names = request.topics.take().unwrap_or_else(|| subscription.names.clone());
             let regex = request.regex.take().or_else(|| subscription.regex.clone()).filter(|it| !it.is_empty());
             if let Some(regex) = regex.as_ref().filter(|regex| !self.stored.matches().contains_key(*regex)) {
-                Pattern::compile(regex)
+                Pattern::compile(regex, config.regex_bytes_max)
                     .map_err(|why| GroupRefusal::new(CoordinatorError::InvalidRegularExpression, why))?;
             }
             subscription = Rc::new(Subscription { names, regex, principal: None });

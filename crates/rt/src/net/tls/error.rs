@@ -1,5 +1,6 @@
 //! The failures of TLS, explained to an operator.
 
+use crate::limits::Limit;
 use rustls::{AlertDescription as Alert, CertificateError, Error, PeerIncompatible};
 use std::io;
 
@@ -36,6 +37,12 @@ pub enum TlsError {
 }
 
 impl TlsError {
+    /// Returns [`TlsError::TooLarge`], and logs the limit.
+    pub(super) fn too_large() -> TlsError {
+        Limit::HandshakeBytes.reached(TlsError::TooLarge);
+        TlsError::TooLarge
+    }
+
     /// Returns whether the failure says nothing about TLS. Health checks and port scanners cause
     /// such failures.
     pub fn is_silent_peer(&self) -> bool {

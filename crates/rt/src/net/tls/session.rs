@@ -155,7 +155,7 @@ impl Session {
             let used = run(&mut self.side, record, &mut self.output, deliver)?;
             self.fragments = record[used..].to_vec();
         } else if self.fragments.len() + record.len() > HANDSHAKE_BYTES_MAX {
-            return Err(TlsError::TooLarge);
+            return Err(TlsError::too_large());
         } else {
             self.fragments.reserve_exact(record.len());
             self.fragments.extend_from_slice(record);

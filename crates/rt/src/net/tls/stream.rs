@@ -39,7 +39,7 @@ impl Stream<'_> {
             let progress = self.session.borrow_mut().open(&mut |_| unreachable!("data follows the handshake"));
             match progress {
                 Ok(Progress::Record(bytes)) if processed + bytes > HANDSHAKE_BYTES_MAX => {
-                    return Err(TlsError::TooLarge);
+                    return Err(TlsError::too_large());
                 }
                 Ok(Progress::Record(bytes)) => processed += bytes,
                 Ok(Progress::Incomplete) => self.exchange(processed).await?,

@@ -1,6 +1,9 @@
 //! The long test run. It runs long forms of the checks of CI, and records the results with the
 //! commit in `docs/proof.md`. The output of each step is in `target/prove/STEP.log`, during the run
 //! and afterwards.
+//!
+//! The page has one generated row for each step. A result belongs to the command that produced it,
+//! so a step whose command changes has no recorded run.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -191,15 +194,14 @@ const STEPS: &[Step] = &[
     },
 ];
 
-const HEAD: &str = "# Proof
-
-Results of the long tests that `cargo xtask prove` runs, and the commits that were tested. CI runs
-short forms of most of them for every change (`bash .ci/run`). A row stays until its step is run
-again.
-
-| step | what | command | result | took | commit | date |
-|---|---|---|---|---|---|---|
-";
+/// The line of the page before the generated table.
+const TABLE_BEGIN: &str = "<!-- results: written by cargo xtask prove -->\n";
+/// The line of the page after the generated table.
+const TABLE_END: &str = "<!-- end of results -->\n";
+const TABLE_HEAD: &str = "| step | what it checks | command | result | took | commit | date |\n\
+                          |---|---|---|---|---|---|---|\n";
+/// The cells for result, duration, commit and date of a step without a recorded run.
+const NO_RUN: &str = "no recorded run | | | |";
 
 /// Runs the steps with these names, or all steps, and updates the page. The error names the steps
 /// that failed.
@@ -277,24 +279,36 @@ fn run(command: &str, log: &Path) -> Result<(Option<i32>, String), String> {
     Ok((status.code(), String::from_utf8_lossy(&said).into_owned()))
 }
 
-fn write(page: &Path, step: &Step, result: &str, took: Duration, commit: &str) -> Result<(), String> {
-    let failed = |error: std::io::Error| format!("{}: {error}", page.display());
-    let before = if page.exists() { std::fs::read_to_string(page).map_err(failed)? } else { String::new() };
-    let own = format!("| {} |", step.name);
-    let mut rows: Vec<String> =
-        before.lines().filter(|line| is_row(line) && !line.starts_with(&own)).map(str::to_owned).collect();
-    let date = today()?;
+/// Records a run of `step` in the page.
+fn write(path: &Path, step: &Step, result: &str, took: Duration, commit: &str) -> Result<(), String> {
+    let failed = |error: std::io::Error| format!("{}: {error}", path.display());
     let minutes = took.as_secs().div_ceil(60);
-    rows.push(format!("{own} {} | `{}` | {result} | {minutes} min | {commit} | {date} |", step.about, step.command));
-    let place = |row: &String| STEPS.iter().position(|step| row.starts_with(&format!("| {} |", step.name)));
-    rows.sort_by_key(place);
-    // The sections after the table are written by hand.
-    let sections = before.find("\n## ").map_or("", |at| &before[at..]);
-    std::fs::write(page, format!("{HEAD}{}\n{sections}", rows.join("\n"))).map_err(failed)
+    let cells = format!("{} | {minutes} min | {commit} | {} |", result.replace('|', "\\|"), today()?);
+    let page = std::fs::read_to_string(path).map_err(failed)?;
+    std::fs::write(path, with_table(&page, Some((step.name, &cells)))?).map_err(failed)
 }
 
-fn is_row(line: &str) -> bool {
-    STEPS.iter().any(|step| line.starts_with(&format!("| {} |", step.name)))
+/// Returns the page with a new table. `run` is the name of a step and the cells of its new result.
+/// All other steps keep the results that the page has.
+fn with_table(page: &str, run: Option<(&str, &str)>) -> Result<String, String> {
+    let missing = |line: &str| format!("docs/proof.md lacks the line {}", line.trim_end());
+    let (before, rest) = page.split_once(TABLE_BEGIN).ok_or_else(|| missing(TABLE_BEGIN))?;
+    let (table, after) = rest.split_once(TABLE_END).ok_or_else(|| missing(TABLE_END))?;
+    let row = |step: &Step| {
+        let cells = match run {
+            Some((name, cells)) if name == step.name => cells,
+            _ => recorded(table, step).unwrap_or(NO_RUN),
+        };
+        format!("| {} | {} | `{}` | {cells}\n", step.name, step.about, step.command)
+    };
+    let rows: String = STEPS.iter().map(row).collect();
+    Ok([before, TABLE_BEGIN, TABLE_HEAD, &rows, TABLE_END, after].concat())
+}
+
+/// Returns the cells of the result that the table has for the step with its current command.
+fn recorded<'a>(table: &'a str, step: &Step) -> Option<&'a str> {
+    let row = table.lines().find(|row| row.starts_with(&format!("| {} |", step.name)))?;
+    row.split_once(&format!("| `{}` | ", step.command)).map(|(_, cells)| cells)
 }
 
 fn today() -> Result<String, String> {
@@ -356,6 +370,42 @@ mod tests {
         assert_eq!(result(fuzz, Some(1), output), "**failed**");
         assert_eq!(result(fuzz, Some(124), output), "**failed**: it was not done after 60 min");
         assert_eq!(result(fuzz, None, output), "**failed**");
+    }
+
+    #[test]
+    fn the_page_has_a_row_for_each_step() {
+        let path = repository().join("docs/proof.md");
+        let read = || std::fs::read_to_string(&path).expect("the page is checked in");
+        let expected = with_table(&read(), None).expect("the page has a table");
+        if std::env::var_os("AILURUS_WRITE_PAGES").is_some() {
+            std::fs::write(&path, &expected).expect("the page can be written");
+        }
+        assert_eq!(read(), expected, "`AILURUS_WRITE_PAGES=1 cargo test -p xtask --lib prove` writes the table");
+    }
+
+    #[test]
+    fn a_result_stays_until_its_step_runs_again_or_changes_its_command() {
+        let record = |page: &str, name, cells| with_table(page, Some((name, cells))).expect("it has a table");
+        let steps_without_run = |page: &str| page.matches(NO_RUN).count();
+        let empty = format!("before\n{TABLE_BEGIN}{TABLE_END}after\n");
+        let page = record(&record(&empty, "fuzz", "first |"), "rare", "second |");
+        let page = record(&page, "rare", "third |");
+        assert!(page.starts_with("before\n") && page.ends_with("after\n"), "{page}");
+        assert!(page.contains("| `fuzz/smoke 600` | first |\n"), "{page}");
+        assert!(page.contains("| `cargo xtask rare` | third |\n"), "{page}");
+        assert_eq!(steps_without_run(&page), STEPS.len() - 2);
+
+        let page = with_table(&page.replace("fuzz/smoke 600", "fuzz/smoke 5"), None).expect("it has a table");
+        assert!(page.contains(&format!("| `fuzz/smoke 600` | {NO_RUN}\n")), "{page}");
+        assert_eq!(steps_without_run(&page), STEPS.len() - 1);
+    }
+
+    #[test]
+    fn a_page_without_a_table_is_refused() {
+        for (page, lacking) in [("text\n", TABLE_BEGIN), (TABLE_BEGIN, TABLE_END)] {
+            let refused = with_table(page, None).expect_err("a line is missing");
+            assert!(refused.ends_with(lacking.trim_end()), "{refused}");
+        }
     }
 
     fn folder(name: &str) -> PathBuf {

@@ -18,6 +18,7 @@ pub mod bench;
 pub mod codegen;
 pub mod docs;
 pub mod package;
+mod process;
 pub mod prove;
 pub mod rare;
 pub mod sim;

@@ -8,6 +8,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::process;
+
 const HELP: &str = "usage: cargo xtask package [--bin PATH]
 
 Writes target/package/ailurus_VERSION_ARCH.deb and prints its path. The program is built for release, or taken from PATH.
@@ -107,10 +109,10 @@ fn glibc(program: &[u8]) -> Option<String> {
     newest.max().map(|minor| format!("2.{minor}"))
 }
 
-/// Builds the program as the README describes.
+/// Builds the program as the README describes. After such a build, this compiles nothing.
 fn build(repository: &Path) -> Result<PathBuf, String> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let mut build = Command::new(cargo);
+    let mut build = process::command(cargo);
     build.args(["build", "--locked", "--release", "--package", "ailurus"]).current_dir(repository);
     run(&mut build)?;
     Ok(target(repository).join("release/ailurus"))

@@ -5,7 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Command;
+
+use crate::process;
 
 /// The commands whose simulated runs are examined by default: all tests, and whole clusters.
 const COMMANDS: [&str; 2] = ["cargo test --tests", "cargo xtask sim --count 300"];
@@ -38,7 +39,7 @@ pub fn rare(command: &[String]) -> Result<(), String> {
 
 /// Runs a command whose simulated runs add the marks that they reach to `ledger`.
 fn run(command: &[&str], ledger: &Path) -> Result<(), String> {
-    let status = Command::new(command[0]).args(&command[1..]).env("AILURUS_SIM_REACHED", ledger).status();
+    let status = process::command(command[0]).args(&command[1..]).env("AILURUS_SIM_REACHED", ledger).status();
     match status.map_err(|error| format!("{}: {error}", command[0]))? {
         status if status.success() => Ok(()),
         status => Err(format!("{}: {status}", command.join(" "))),

@@ -1,9 +1,9 @@
 """The subjects: Ailurus, Apache Kafka, Krabka and the null broker, each as one process or as a
 cluster, with the CPUs and the memory of a set-up.
 
-There are two classes of durability. In class D, records are flushed before they are acknowledged.
-In class R, they are acknowledged from memory and flushed later. For Ailurus and Kafka, the settings
-of a topic determine its class. The null broker gets its class at the start. Krabka has only class R.
+There are two classes of durability. `flushed` records are flushed before they are acknowledged.
+`cached` records are acknowledged from memory and flushed later. For Ailurus and Kafka, the settings
+of a topic determine its class. The null broker gets its class at the start. Krabka has only `cached`.
 """
 
 import collections
@@ -22,7 +22,9 @@ from driver.cluster import Cluster, Wish
 
 import probe
 
-D, R = "D", "R"
+D, R = "flushed", "cached"
+#: Other names of the classes, which arguments and raw data may use.
+CLASS_ALIASES = {"D": D, "R": R, "d": D, "r": R}
 #: The settings of topics, by subject and class.
 TOPIC_SETTINGS: dict[str, dict[str, dict[str, str]]] = {
     "ailurus": {D: {}, R: {"write.caching": "true"}},
@@ -46,6 +48,10 @@ class Setup:
     #: The limit of each broker, including its page cache.
     memory_bytes: int = 2 * GIBIBYTE
     brokers: int = 1
+
+    def broker_prefix(self) -> list[str]:
+        """Returns the words before a command that starts a broker."""
+        return _taskset(self.broker_cpus)
 
     def load_prefix(self) -> list[str]:
         """Returns the words before a command that starts a load generator."""
@@ -230,7 +236,7 @@ def running(name: str, processes: list[brokers.Process], setup: Setup) -> typing
     with contextlib.ExitStack() as stack:
         groups = [stack.enter_context(cgroup.held(process.folder.name, setup.memory_bytes)) for process in processes]
         for process, group in zip(processes, groups):
-            process.prefix = [*group.prefix, *_taskset(setup.broker_cpus)]
+            process.prefix = [*group.prefix, *setup.broker_prefix()]
         cluster = stack.enter_context(clusters.started(Cluster(processes)))
         if len(processes) > 1:
             cluster.wait_formed()
@@ -243,11 +249,15 @@ def flush_disk() -> None:
     os.sync()
 
 
+def kafka_version() -> str:
+    """Returns the version of Apache Kafka's jars."""
+    jars = (tools.CACHE / "oracle").glob("kafka-clients-*.jar")
+    return ", ".join(sorted(jar.stem.removeprefix("kafka-clients-") for jar in jars))
+
+
 def versions(programs: Programs) -> dict[str, str]:
     """Returns the versions of the subjects for the report."""
     said = subprocess.run([str(programs.ailurus), "--version"], capture_output=True, text=True, timeout=10).stdout.split()
-    jars = (tools.CACHE / "oracle").glob("kafka-clients-*.jar")
     java = subprocess.run(["java", "-version"], capture_output=True, text=True, timeout=30).stderr.split('"')
-    kafka = ", ".join(sorted(jar.stem.removeprefix("kafka-clients-") for jar in jars))
     krabka = {"krabka": tools.output(programs.krabka / Krabka.BROKER, "--version").split()[-1]} if programs.krabka else {}
-    return {"ailurus": said[-1] if said else "?", "kafka": kafka, **krabka, "java": java[1] if len(java) > 1 else "?"}
+    return {"ailurus": said[-1] if said else "?", "kafka": kafka_version(), **krabka, "java": java[1] if len(java) > 1 else "?"}

@@ -6,7 +6,7 @@ window. The page cache is shown beside it and is not a part of it.
 
 Memory does not depend on other load of the machine, so the subjects run one after the other, each
 with all its repeats on one broker. The *idle* figure is VmRSS before the first load, 15 s after each
-partition was written once, as in W0. Ailurus in class R runs first, and stays idle while the others
+partition was written once, as in `start`. Ailurus in the class `cached` runs first, and stays idle while the others
 run.
 """
 
@@ -98,7 +98,7 @@ def goals(rows: list[Row]) -> list[Goal]:
     what = "memory: peak resident at full load with 1,000 partitions"
     after, before = cost(rows, "rested_resident_mib"), cost(rows, "idle_resident_mib")
     return [
-        quotient(f"{what}, class R, against the best peer", peak(("ailurus",), R), peak(PEERS[R], R), at_most=1),
-        quotient(f"{what}, class D, against the best peer in class R", peak(("ailurus",), D), peak(PEERS[R], R), at_most=1),
+        quotient(f"{what}, cached, against the best peer", peak(("ailurus",), R), peak(PEERS[R], R), at_most=1),
+        quotient(f"{what}, flushed, against the best cached peer", peak(("ailurus",), D), peak(PEERS[R], R), at_most=1),
         quotient("memory: resident a minute after the load against the idle figure", after, before, at_most=RESTED_FACTOR_MAX),
     ]

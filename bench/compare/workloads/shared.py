@@ -1,10 +1,10 @@
 """Measures the cost of calls between two shards, with a fixed load of 5 MB/s that is not pinned to
 a CPU.
 
-This is the load of W1 at its lowest rate. At higher rates, broker and load generator use both cores
+This is the load of `latency` at its lowest rate. At higher rates, broker and load generator use both cores
 completely, and the latency is that of a growing queue. *ailurus* is one node and forwards requests
 to the shard that owns a partition. *ailurus-direct* (`shard.direct=true`) shows each shard as a
-separate node. `--cost` measures only class R. Kafka is never measured in class D, where it does not
+separate node. `--cost` measures only the class `cached`. Kafka is never measured in the class `flushed`, where it does not
 sustain this load.
 """
 
@@ -17,7 +17,7 @@ from subjects import D, R, TWO_SHARED, Subject
 from .w1_latency import shape
 
 NAME = "shared"
-ABOUT = "two shards, load unpinned at 5 MB/s: CPU per GB, crossings, hop against shard-direct"
+ABOUT = "two shards, load unpinned at 5 MB/s: CPU per GB, calls between shards, `shard.direct`"
 MINUTES = 4
 IS_COST = True
 COLUMNS = {
@@ -52,12 +52,12 @@ def measure(bench: Bench) -> None:
 
 def goals(rows: list[Row]) -> list[Goal]:
     found = [
-        *cpu_ratios(rows, "shared: CPU per GB of small requests on two shards, class R, against Kafka", R, ["kafka"], 1 / 2),
-        bounded("shard-direct: crossings per record, unmodified client", cost(rows, "crossings_per_record", subject="ailurus-direct"), 0),
+        *cpu_ratios(rows, "shared: CPU per GB of small requests on two shards, cached, against Kafka", R, ["kafka"], 1 / 2),
+        bounded("shard-direct: calls between shards per record with `shard.direct`", cost(rows, "crossings_per_record", subject="ailurus-direct"), 0),
     ]
     # These values have no limit. They help to choose the default mode.
     for title, key, kind in (("CPU per GB", "cpu_s_per_gb", cost), ("end to end p99", "e2e_p99_ms", latency)):
         for klass in sorted({row["class"] for row in rows}):
             direct, hop = (of_best(rows, key, [name], klass, kind) for name in ("ailurus-direct", "ailurus"))
-            found.append(stated(f"shard-direct: {title} beside hop mode, class {klass}", direct, hop))
+            found.append(stated(f"shard-direct: {title} beside hop mode, {klass}", direct, hop))
     return found

@@ -10,7 +10,7 @@ from goals import Goal, of_best, stated
 from subjects import D, R, TWO_SHARED, Subject
 
 NAME = "single"
-ABOUT = "one client produces and then consumes: the default beside shard-direct"
+ABOUT = "one client produces and then consumes: the default beside `shard.direct`"
 MINUTES = 2
 IS_COST = True
 #: The CPU times of a window per record.
@@ -52,5 +52,5 @@ def goals(rows: list[Row]) -> list[Goal]:
     for case in (PRODUCE, CONSUME):
         for title, key in (("MiB/s", "mib_per_s"), ("CPU per record", "cpu_us")):
             direct, hop = (of_best(of(rows, case=case), key, [name], R) for name in ("ailurus-direct", "ailurus"))
-            found.append(stated(f"shard-direct: one client, {case}, {title} beside hop mode, class R", direct, hop))
+            found.append(stated(f"shard-direct: one client, {case}, {title} beside hop mode, cached", direct, hop))
     return found

@@ -1,7 +1,7 @@
 """A small load on cores that the broker shares with its clients, as on a laptop.
 
 One producer writes 1,000 records/s of 100 B to one partition or to 16, and one consumer reads them.
-Class R. The goals use one partition: with several, librdkafka rejects many of Krabka's responses and
+Writes are cached. The goals use one partition: with several, librdkafka rejects many of Krabka's responses and
 fetches again at once, so that Krabka's CPU time is not that of this load. *ailurus-one* has one
 shard, and shows what the second shard costs.
 """
@@ -51,7 +51,7 @@ def goals(rows: list[Row]) -> list[Goal]:
     rows = of(rows, case=ONE)
     ours, theirs = (of_best(rows, "e2e_p99_ms", names, R, latency) for names in (["ailurus"], PEERS[R]))
     return [
-        quotient("small: end to end p99, class R, against the best peer", ours, theirs, at_most=1),
-        *cpu_ratios(rows, "small: CPU, class R, against the best peer", R, PEERS[R], 1 / 2, ("cpu_percent", "without_load_percent")),
+        quotient("small: end to end p99, cached, against the best peer", ours, theirs, at_most=1),
+        *cpu_ratios(rows, "small: CPU, cached, against the best peer", R, PEERS[R], 1 / 2, ("cpu_percent", "without_load_percent")),
         *shards,
     ]

@@ -45,7 +45,7 @@ def measure(bench: Bench) -> None:
 def goals(rows: list[Row]) -> list[Goal]:
     flushed, unflushed = of_best(rows, "cpu_s_per_gb", ["ailurus"], D), of_best(rows, "cpu_s_per_gb", PEERS[R], R)
     return [
-        *cpu_ratios(rows, "three brokers: CPU per GB, class D, against the best peer (only Kafka flushes)", D, PEERS[D], 1 / 2),
-        *cpu_ratios(rows, "three brokers: CPU per GB, class R, against the best peer", R, PEERS[R], 1 / 2),
-        stated("three brokers: CPU per GB, class D, beside the best peer in class R: process", flushed, unflushed),
+        *cpu_ratios(rows, "three brokers: CPU per GB, flushed, against the best peer (only Kafka flushes)", D, PEERS[D], 1 / 2),
+        *cpu_ratios(rows, "three brokers: CPU per GB, cached, against the best peer", R, PEERS[R], 1 / 2),
+        stated("three brokers: CPU per GB, flushed, beside the best cached peer: process", flushed, unflushed),
     ]

@@ -1,8 +1,8 @@
-"""W0: start, idle, and restart after `kill -9`.
+"""`start`: first start, idle, and restart after `kill -9`.
 
 A raw client that retries every millisecond measures the times. *First ack*: from exec on an empty
 directory to the first acknowledged produce to a topic that is created automatically, with acks=all
-and class D; four times per repeat. *Idle*: 1,000 partitions, each written once; VmRSS, and the CPU
+and a flush; four times per repeat. *Idle*: 1,000 partitions, each written once; VmRSS, and the CPU
 time of 30 s, beginning 15 s after the last request; in the first two repeats. *Restart*: 10 GB in
 1,000 partitions, then `kill -9`; from exec until all partitions report their previous end offsets,
 and until a new topic accepts a record; once.
@@ -21,7 +21,8 @@ from bench import Bench, Row
 from goals import Found, Goal, bounded, worst
 from subjects import D, TWO_SHARED, Subject
 
-NAME = "W0"
+NAME = "start"
+ALIAS = "W0"
 ABOUT = "exec to first acknowledged produce, idle, restart after kill -9"
 MINUTES = 12
 COLUMNS = {
@@ -35,7 +36,7 @@ PARTITIONS = 1000
 STARTS = 4
 IDLE_REPEATS, RESTART_REPEATS = 2, 1
 READY_SECONDS = 300
-#: Class D for topics that are created automatically.
+#: The class `flushed` for topics that are created automatically.
 SETTINGS = {"ailurus": {}, "kafka": {"log.flush.interval.messages": "1"}}
 
 
@@ -151,8 +152,8 @@ def goals(rows: list[Row]) -> list[Goal]:
         return worst(rows, key, subject="ailurus")
 
     return [
-        bounded("W0 exec to first acknowledged produce, worst", ours("first_ack_ms"), 100, " ms"),
-        bounded("W0 idle with 1,000 partitions: resident", ours("idle_resident_mib"), 64, " MiB"),
-        bounded("W0 idle with 1,000 partitions: CPU", ours("idle_cpu_percent"), 0.5, " %"),
-        bounded("W0 restart after kill -9 with 1,000 partitions and 10 GB", ours("restart_s"), 5, " s"),
+        bounded("start: exec to first acknowledged produce, worst", ours("first_ack_ms"), 100, " ms"),
+        bounded("start: idle with 1,000 partitions: resident", ours("idle_resident_mib"), 64, " MiB"),
+        bounded("start: idle with 1,000 partitions: CPU", ours("idle_cpu_percent"), 0.5, " %"),
+        bounded("start: restart after kill -9 with 1,000 partitions and 10 GB", ours("restart_s"), 5, " s"),
     ]

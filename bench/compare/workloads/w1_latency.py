@@ -1,4 +1,4 @@
-"""W1: latency at rates that every subject can sustain.
+"""`latency`: latency at rates that every subject can sustain.
 
 One topic of 12 partitions, records of 1 KiB with keys, 16 producers, 2 consumers, at 5, 10 and 20
 MB/s, with a new topic for each rate.
@@ -12,7 +12,8 @@ from clients import Shape
 from goals import Goal, latency, median, quotient, values
 from subjects import D, ONE_AND_ONE, R, Subject
 
-NAME = "W1"
+NAME = "latency"
+ALIAS = "W1"
 ABOUT = "latency of 16 producers on 12 partitions at 5, 10 and 20 MB/s"
 MINUTES = 22
 COLUMNS = {
@@ -58,7 +59,7 @@ def goals(rows: list[Row]) -> list[Goal]:
     for title, key in (("publish", "publish_p999_ms"), ("end to end", "e2e_p999_ms")):
         ours = latency(rows, key, subject="ailurus", **{"class": D})
         kafka_d = latency(rows, key, subject="kafka", **{"class": D})
-        found.append(quotient(f"W1 {title} p99.9 at 10 MB/s, class D, against Kafka D", ours, kafka_d, at_most=1 / 5))
+        found.append(quotient(f"latency: {title} p99.9 at 10 MB/s, flushed, against Kafka", ours, kafka_d, at_most=1 / 5))
     return found
 
 
@@ -73,6 +74,6 @@ def plot(rows: list[Row], folder: pathlib.Path) -> list[tuple[str, str]]:
                 series[f"{subject} {klass}"] = points
     if not series:
         return []
-    title = "W1: end to end at 10 MB/s (medians of the repeats)"
-    plots.lines(folder / "W1.svg", title, "ms", "quantile", series, list(quantiles.values()))
-    return [("W1.svg", title)]
+    title = "Latency from producer to consumer at 10 MB/s (medians of the repeats)"
+    plots.lines(folder / "latency.svg", title, "ms", "quantile", series, list(quantiles.values()))
+    return [("latency.svg", title)]

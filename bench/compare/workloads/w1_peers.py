@@ -1,10 +1,10 @@
-"""The latency of flushed records against that of peers that do not flush, with W1's load at 10 MB/s.
+"""The latency of flushed records against that of peers that do not flush, with the load of `latency` at 10 MB/s.
 
 It has 4 producers instead of 16, because 16 keep the load's core busy, and the latency would be that
 of the client. Publish latency is measured without a consumer, and end-to-end latency with one.
 
 The time of *one flush* is the additional time that the null broker needs if it flushes before it
-answers: its publish p99.9 in class D less that in class R.
+answers: its publish p99.9 in the class `flushed` less that in `cached`.
 """
 
 import dataclasses
@@ -15,8 +15,9 @@ from subjects import D, ONE_AND_ONE, PEERS, R, Subject
 
 from . import w1_latency
 
-NAME = "W1-peers"
-ABOUT = "latency at 10 MB/s in class D, against the peers in class R plus one flush"
+NAME = "flush-cost"
+ALIAS = "W1-peers"
+ABOUT = "latency at 10 MB/s, flushed, against cached peers plus one flush"
 MINUTES = 5
 IS_COST = True
 COLUMNS = w1_latency.COLUMNS
@@ -42,5 +43,5 @@ def goals(rows: list[Row]) -> list[Goal]:
     for title, key, case in (("publish", "publish_p999_ms", ALONE), ("end to end", "e2e_p999_ms", CONSUMED)):
         ours, theirs = (of_best(of(rows, case=case), key, names, klass, latency) for names, klass in ((["ailurus"], D), (PEERS[R], R)))
         limit = theirs.plus(flushed.beyond(unflushed)) if theirs and flushed and unflushed else None
-        found.append(quotient(f"W1 {title} p99.9 at 10 MB/s, class D, against the best peer in class R plus one flush", ours, limit, at_most=1))
+        found.append(quotient(f"flush-cost: {title} p99.9 at 10 MB/s, flushed, against the best cached peer plus one flush", ours, limit, at_most=1))
     return found

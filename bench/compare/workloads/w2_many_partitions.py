@@ -1,4 +1,4 @@
-"""W2: many partitions with few records each, class D.
+"""`many-producers`: many partitions with few records each, flushed.
 
 180 partitions, 30 producers with 500 records of 1 KiB per second each, linger 1 ms, 10 s to warm up
 and 60 s measured. Before the first repeat, the benchmark searches for the highest rate at which
@@ -14,8 +14,9 @@ from clients import Shape
 from goals import CLIENT_BOUND_WORD, Goal, bounded, client_bound, latency, median, quotient
 from subjects import D, ONE_AND_ONE, Subject
 
-NAME = "W2"
-ABOUT = "180 partitions, 30 producers x 500 records/s, class D"
+NAME = "many-producers"
+ALIAS = "W2"
+ABOUT = "180 partitions, 30 producers x 500 records/s, flushed"
 MINUTES = 23
 COLUMNS = {
     "publish_p50_ms": "publish p50 ms",
@@ -86,13 +87,13 @@ def goals(rows: list[Row]) -> list[Goal]:
     key = "e2e_p99_ms"
     cases = [row["case"] for row in rows if row["subject"] == "kafka" and not row["case"].startswith(SEARCH) and row["case"] != FULL]
     at_full = latency(rows, key, subject="ailurus", case=FULL) or latency(rows, key, subject="ailurus", case=f"{FULL_RATE} records/s")
-    found = [bounded("W2 p99 end to end, class D, 15,000 records/s", at_full, 20, " ms")]
+    found = [bounded("many-producers: p99 end to end, flushed, 15,000 records/s", at_full, 20, " ms")]
     # Later measurements at this rate may have been above a second, so the median decides.
     held = [case for case in cases if (median(rows, key, subject="kafka", case=case) or KAFKA_P99_MAX_MS) < KAFKA_P99_MAX_MS]
     case = held[0] if held else None
     ours = latency(rows, key, subject="ailurus", case=case)
     theirs = latency(rows, key, subject="kafka", case=case)
-    what = f"W2 p99 end to end, class D, at the highest rate where Kafka's is under 1 s ({case or 'it held none'})"
+    what = f"many-producers: p99 end to end, flushed, at the highest rate where Kafka's is under 1 s ({case or 'it held none'})"
     goal = quotient(what, ours, theirs, at_most=1 / 20)
     if ours and theirs and _search_was_client_bound(rows, case):
         # Kafka might sustain a higher rate with a faster client, so this may not be the rate of the
@@ -104,7 +105,7 @@ def goals(rows: list[Row]) -> list[Goal]:
     if kafka:
         p99, inward, lost = (median(kafka, key) for key in (key, "mb_per_s_in", "lost"))
         state = f"p99 {p99 or 0:,.0f} ms, {inward:.1f} of 15.4 MB/s acknowledged, {lost:,.0f} records not within 10 s"
-        found.append(Goal("W2 Kafka D at full rate", "stated", state, None))
+        found.append(Goal("many-producers: Kafka at full rate", "stated", state, None))
     return found
 
 
@@ -122,9 +123,9 @@ def plot(rows: list[Row], folder: pathlib.Path) -> list[tuple[str, str]]:
     for subject in ("ailurus", "kafka"):
         chosen = [row for row in rows if row["subject"] == subject and row.get("series")]
         if chosen:
-            series[f"{subject} D"] = [(second[0], max(0.001, second[2] / 1000)) for second in chosen[0]["series"]]
+            series[subject] = [(second[0], max(0.001, second[2] / 1000)) for second in chosen[0]["series"]]
     if not series:
         return []
-    title = "W2: end to end p99 of each second at full rate (first repeat)"
-    plots.lines(folder / "W2.svg", title, "ms", "seconds", series)
-    return [("W2.svg", title)]
+    title = "End-to-end p99 of each second at 15,000 records/s, flushed (first repeat)"
+    plots.lines(folder / "many-producers.svg", title, "ms", "seconds", series)
+    return [("many-producers.svg", title)]

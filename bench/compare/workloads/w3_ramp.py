@@ -1,4 +1,4 @@
-"""W3: the highest rate with a publish p99 under 50 ms, for records of 100 B, 1 KiB and 16 KiB.
+"""`throughput`: the highest rate with a publish p99 under 50 ms, for records of 100 B, 1 KiB and 16 KiB.
 
 4 producers write to 12 partitions; there are no consumers. The rate doubles until the p99 is too
 high, a record is lost, less than 97 % of the due records are acknowledged, or the core of the load
@@ -19,7 +19,8 @@ from clients import Shape
 from goals import CLIENT_BOUND, Goal, ratio, throughput, values
 from subjects import D, ONE_AND_ONE, R, Subject
 
-NAME = "W3"
+NAME = "throughput"
+ALIAS = "W3"
 ABOUT = "ramp to the highest rate with p99 under 50 ms, at 100 B, 1 KiB and 16 KiB"
 MINUTES = 40
 COLUMNS = {
@@ -132,7 +133,7 @@ def stated_rows(row: Row, repeats: int) -> int:
 
 def goals(rows: list[Row]) -> list[Goal]:
     def goal(klass: str) -> Goal:
-        what = f"W3 highest rate at 1 KiB, class {klass}, against Kafka"
+        what = f"throughput: highest rate at 1 KiB, {klass}, against Kafka"
         return ratio(rows, what, "highest_mb_per_s", klass, "kafka", at_least=2, kind=throughput, case="1 KiB")
 
     return [goal(klass) for klass in (D, R)]
@@ -141,6 +142,6 @@ def goals(rows: list[Row]) -> list[Goal]:
 def plot(rows: list[Row], folder: pathlib.Path) -> list[tuple[str, str]]:
     groups = [(klass, case) for klass in (D, R) for case in SIZES]
     series = {name: [plots.whisker(values(of(rows, subject=name, case=case, **{"class": klass}), "highest_mb_per_s")) for klass, case in groups] for name in ("ailurus", "kafka")}
-    title = "W3: highest rate with a publish p99 under 50 ms"
-    plots.bars(folder / "W3.svg", title, "MB/s", [f"{klass} {case}" for klass, case in groups], series)
-    return [("W3.svg", title)]
+    title = "Highest rate with a publish p99 under 50 ms"
+    plots.bars(folder / "throughput.svg", title, "MB/s", [f"{case}\n{klass}" for klass, case in groups], series)
+    return [("throughput.svg", title)]

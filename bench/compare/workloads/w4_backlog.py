@@ -1,4 +1,4 @@
-"""W4: a consumer reads a backlog of 5 GB while 10 MB/s are written to the same topic, class D.
+"""`backlog`: a consumer reads a backlog of 5 GB while 10 MB/s are written to the same topic, flushed.
 
 rdkafka_performance fills 12 partitions with more data than the broker's memory. The publish latency
 is measured at 10 MB/s, first without a reader, and then while Kafka's ConsumerPerformance reads
@@ -21,8 +21,9 @@ from clients import Shape
 from goals import Goal, latency, quotient, ratio, throughput, values
 from subjects import D, ONE_AND_ONE, Subject
 
-NAME = "W4"
-ABOUT = "5 GB backlog read while 10 MB/s are written, class D"
+NAME = "backlog"
+ALIAS = "W4"
+ABOUT = "5 GB backlog read while 10 MB/s are written, flushed"
 MINUTES = 15
 COLUMNS = {
     "publish_p50_ms": "publish p50 ms",
@@ -137,10 +138,10 @@ def _moment(text: str) -> float:
 def goals(rows: list[Row]) -> list[Goal]:
     during = latency(rows, "publish_p99_ms", subject="ailurus", case=READ)
     alone = latency(rows, "publish_p99_ms", subject="ailurus", case=ALONE)
-    p99 = quotient("W4 publish p99 during the drain against that without", during, alone, at_most=2)
+    p99 = quotient("backlog: publish p99 while the backlog is read, against that without a reader", during, alone, at_most=2)
     covered = min(values(rows, "covered", subject="ailurus", case=READ), default=1)
     if during and covered < 1:
         p99.measured += f"; the reader covered only {covered:.0%} of the window"
         if p99.reached:
-            p99.reached, p99.why = None, "window not inside the drain"
-    return [p99, ratio(rows, "W4 drain rate against Kafka", "drain_mb_per_s", D, "kafka", at_least=1, kind=throughput, case=READ)]
+            p99.reached, p99.why = None, "window not inside the read"
+    return [p99, ratio(rows, "backlog: read rate against Kafka", "drain_mb_per_s", D, "kafka", at_least=1, kind=throughput, case=READ)]

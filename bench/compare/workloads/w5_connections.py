@@ -1,4 +1,4 @@
-"""W5: 20 MB/s over 1, 10 and 50 connections, class D. More connections result in smaller batches.
+"""`connections`: 20 MB/s over 1, 10 and 50 connections, flushed. More connections result in smaller batches.
 """
 
 from bench import COST_COLUMNS, Bench, Row, measured, records_per_second
@@ -6,8 +6,9 @@ from clients import Shape
 from goals import Goal
 from subjects import D, ONE_AND_ONE, Subject
 
-NAME = "W5"
-ABOUT = "20 MB/s over 1, 10 and 50 connections, class D"
+NAME = "connections"
+ALIAS = "W5"
+ABOUT = "20 MB/s over 1, 10 and 50 connections, flushed"
 MINUTES = 10
 COLUMNS = {
     "publish_p50_ms": "publish p50 ms",

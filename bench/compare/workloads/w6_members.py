@@ -1,9 +1,9 @@
-"""W6: pauses of consumption in a group of 50 members, of which one leaves or joins every 5 s.
+"""`rebalance`: pauses of consumption in a group of 50 members, of which one leaves or joins every 5 s.
 
 Each partition receives ten records per second. A partition makes progress when a member receives a
 record with a higher offset than all members before. A time of more than 1 s without progress is a
 pause and counts completely, including its first second. The result is the sum over all partitions.
-The class is R, because other workloads measure the cost of Kafka's flushes, and the class of the
+The class is `cached`, because other workloads measure the cost of Kafka's flushes, and the class of the
 topic does not affect commits of groups.
 """
 
@@ -11,7 +11,8 @@ from bench import Bench, Row
 from goals import Goal
 from subjects import ONE_AND_ONE, R, Subject
 
-NAME = "W6"
+NAME = "rebalance"
+ALIAS = "W6"
 ABOUT = "a group of 50 members, one joins or leaves every 5 s"
 MINUTES = 10
 COLUMNS = {

@@ -1,4 +1,4 @@
-"""W8: the cost of a GB that is produced once and consumed once, and of a GB that is only produced.
+"""`cpu`: the cost of a GB that is produced once and consumed once, and of a GB that is only produced.
 
 rdkafka_performance produces records of 1 KiB to 12 partitions as fast as possible (acks=all, linger
 1 ms), while a second instance consumes them. CPU time is measured from before the first record
@@ -14,7 +14,8 @@ from bench import COST_COLUMNS, MEMORY_COLUMNS, Bench, Row, flooded, of
 from goals import Goal, cpu_ratios, values
 from subjects import D, ONE_AND_ONE, R, Subject
 
-NAME = "W8"
+NAME = "cpu"
+ALIAS = "W8"
 ABOUT = "CPU per GB produced plus consumed once, as fast as rdkafka_performance goes"
 MINUTES = 5
 IS_COST = True
@@ -49,12 +50,12 @@ def measure(bench: Bench) -> None:
 def goals(rows: list[Row]) -> list[Goal]:
     both, produced = of(rows, case=BOTH), of(rows, case=PRODUCED)
     return [
-        *cpu_ratios(both, "W8 CPU per GB, class R, against Krabka", R, ["krabka"], 1),
-        *cpu_ratios(both, "W8 CPU per GB, class R, against Kafka", R, ["kafka"], 1 / 4),
-        *cpu_ratios(produced, "W8 CPU per GB produced only, class R, against Krabka", R, ["krabka"], 1),
-        *cpu_ratios(both, "W8 CPU per GB, class D, against Kafka", D, ["kafka"], 1 / 5),
-        *cpu_ratios(both, "W8 CPU per GB, class D, against the null broker", D, ["null"], 1.25),
-        *cpu_ratios(both, "W8 CPU per GB, class R, against the null broker", R, ["null"], 1.25),
+        *cpu_ratios(both, "cpu: CPU per GB, cached, against Krabka", R, ["krabka"], 1),
+        *cpu_ratios(both, "cpu: CPU per GB, cached, against Kafka", R, ["kafka"], 1 / 4),
+        *cpu_ratios(produced, "cpu: CPU per GB produced only, cached, against Krabka", R, ["krabka"], 1),
+        *cpu_ratios(both, "cpu: CPU per GB, flushed, against Kafka", D, ["kafka"], 1 / 5),
+        *cpu_ratios(both, "cpu: CPU per GB, flushed, against the null broker", D, ["null"], 1.25),
+        *cpu_ratios(both, "cpu: CPU per GB, cached, against the null broker", R, ["null"], 1.25),
     ]
 
 
@@ -65,6 +66,6 @@ def plot(rows: list[Row], folder: pathlib.Path) -> list[tuple[str, str]]:
         for name in ENTRANTS
         if of(rows, subject=name)
     }
-    title = "W8: broker CPU per GB, produced and consumed"
-    plots.bars(folder / "W8.svg", title, "s/GB", [f"class {klass}" for klass in classes], series)
-    return [("W8.svg", title)]
+    title = "Broker CPU per GB, produced and consumed"
+    plots.bars(folder / "cpu.svg", title, "s/GB", list(classes), series)
+    return [("cpu.svg", title)]

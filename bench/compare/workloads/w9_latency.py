@@ -1,4 +1,4 @@
-"""The publish latency of W9 with 10 and with 10,000 partitions, for Ailurus alone.
+"""The publish latency of `partitions` with 10 and with 10,000 partitions, for Ailurus alone.
 
 Each window has a fresh broker. A second broker that waited for its turn would still be draining
 10,000 logs, and would delay the one with 10 partitions. With 10,000 partitions, the window
@@ -13,7 +13,8 @@ from subjects import D, ONE_AND_ONE
 
 from .w9_partitions import COLUMNS, TOPICS, shape  # noqa: F401
 
-NAME = "W9-p99"
+NAME = "partition-latency"
+ALIAS = "W9-p99"
 ABOUT = "publish latency with 10 and 10,000 partitions"
 MINUTES = 5
 IS_COST = True
@@ -39,4 +40,4 @@ def _case(count: int) -> str:
 
 def goals(rows: list[Row]) -> list[Goal]:
     many, few = (latency(rows, "publish_p99_ms", case=_case(count)) for count in (MANY, FEW))
-    return [quotient("W9 publish p99 at 10,000 partitions against that at 10", many, few, at_most=1.5)]
+    return [quotient("partition-latency: publish p99 at 10,000 partitions against that at 10", many, few, at_most=1.5)]

@@ -1,5 +1,5 @@
-"""W9: 10, 1,000 and 10,000 partitions: time to create them, memory of each idle partition, and the
-publish p99 at 2 MB/s over all partitions, class D.
+"""`partitions`: 10, 1,000 and 10,000 partitions: time to create them, memory of each idle partition, and the
+publish p99 at 2 MB/s over all partitions, flushed.
 
 The partitions belong to ten topics, each with its own producer. A producer of 10,000 partitions
 checks all of them whenever it sends, and four such producers would need a whole core for 2 MB/s.
@@ -16,7 +16,8 @@ from clients import Shape
 from goals import Goal, bounded, cost, latency, quotient
 from subjects import D, ONE_AND_ONE, Subject
 
-NAME = "W9"
+NAME = "partitions"
+ALIAS = "W9"
 ABOUT = "10, 1,000 and 10,000 partitions"
 MINUTES = 13
 COLUMNS = {
@@ -78,6 +79,6 @@ def goals(rows: list[Row]) -> list[Goal]:
     flushes = (cost(rows, "flushes_per_s", **wanted(count)) for count in (most, COUNTS[0]))
     idle = {count: cost(rows, "idle_kib_per_partition", **wanted(count)) for count in COUNTS[1:]}
     return [
-        *(bounded(f"W9 resident per idle partition, {count:,} of them", found, 20, " KiB") for count, found in idle.items()),
+        *(bounded(f"partitions: resident per idle partition, {count:,} of them", found, 20, " KiB") for count, found in idle.items()),
         quotient(f"data path: flushes per second at {most:,} partitions against those at 10", *flushes, at_most=1.2),
     ]

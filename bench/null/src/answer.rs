@@ -242,7 +242,7 @@ mod tests {
         Rc::new(Node {
             shard: 0,
             shards: 1,
-            class: Class::R,
+            class: Class::Cached,
             registry,
             topics: RefCell::default(),
             memory: RefCell::new(Memory::new(1 << 20)),

@@ -1,11 +1,11 @@
 //! Writes batches to memory and to disk. Each shard has one task for this, which commits all
 //! pending requests as one group.
 //!
-//! Class D copies, writes and flushes the batches, then makes them readable and acknowledges them.
-//! Requests that arrive in the meantime form the next group. Class R copies the batches, makes them
-//! readable and acknowledges them. Their bytes are collected in a block that is written when it is
-//! full or old. If the disk is too slow, producers have to wait: at most [`UNWRITTEN_MAX`] full
-//! blocks are in memory.
+//! The class `flushed` copies, writes and flushes the batches, then makes them readable and
+//! acknowledges them. Requests that arrive in the meantime form the next group. The class `cached`
+//! copies the batches, makes them readable and acknowledges them. Their bytes are collected in a
+//! block that is written when it is full or old. If the disk is too slow, producers have to wait:
+//! at most [`UNWRITTEN_MAX`] full blocks are in memory.
 
 use ailurus_base::sync::Notify;
 use ailurus_model::{Offset, Term};
@@ -24,9 +24,9 @@ use crate::node::Node;
 use crate::partition::{Batch, Partition};
 use crate::produce::Pending;
 
-/// The maximum number of full blocks of class R that wait for the disk.
+/// The maximum number of full blocks of cached writes that wait for the disk.
 const UNWRITTEN_MAX: usize = 8;
-/// The age at which a block of class R is written even if it is not full.
+/// The age at which a block of cached writes is written even if it is not full.
 const AGE_MAX: Duration = Duration::from_millis(100);
 
 /// The requests that wait for the next group.
@@ -55,8 +55,8 @@ impl Commit {
 /// Commits groups until the disk fails.
 pub(crate) async fn run(node: Rc<Node>, disk: Disk) {
     let ended = match node.class {
-        Class::D => durably(&node, disk).await,
-        Class::R => relaxed(&node, disk).await,
+        Class::Flushed => durably(&node, disk).await,
+        Class::Cached => relaxed(&node, disk).await,
     };
     let Err(error) = ended;
     // After a disk error, no measurement is possible.
@@ -113,7 +113,7 @@ async fn either<T>(first: impl Future<Output = ()>, second: &mut rt::Task<T>) ->
     .await
 }
 
-/// The blocks of class R that are acknowledged but not written yet.
+/// The blocks of cached writes that are acknowledged but not written yet.
 #[derive(Default)]
 struct Behind {
     full: RefCell<VecDeque<DmaBuf>>,

@@ -4,9 +4,9 @@
 //! It receives produce requests, checks the CRC of each batch, and copies the batch into the memory
 //! that serves fetches. From there the batch is copied into an aligned block and written to one
 //! file that was allocated and written before (with direct I/O, used as a ring buffer). Then the
-//! request is acknowledged. Class D flushes before the acknowledgement, once for all requests that
-//! arrived in the meantime (group commit). Class R acknowledges immediately and writes in the
-//! background. Fetches wait as their parameters say.
+//! request is acknowledged. The class `flushed` flushes before the acknowledgement, once for all
+//! requests that arrived in the meantime (group commit). The class `cached` acknowledges at once
+//! and writes in the background. Fetches wait as their parameters say.
 //!
 //! It is not a real broker. It has no replication, index, segments, recovery (written data is never
 //! read), admission control, groups or transactions, and it does not check records or sequence
@@ -71,9 +71,11 @@ struct Cli {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Class {
     /// Flushed before it is acknowledged.
-    D,
+    #[value(alias = "d")]
+    Flushed,
     /// Acknowledged from memory, written in the background, never flushed.
-    R,
+    #[value(alias = "r")]
+    Cached,
 }
 
 #[global_allocator]

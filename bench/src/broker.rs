@@ -1,5 +1,9 @@
 //! The broker under test. It is started on a new directory, observed through /proc and /metrics,
 //! and ended by its process id.
+//!
+//! All other benchmarks start their brokers with `compat/driver`. This launcher exists because
+//! `first-ack` and `restart` measure from the `exec` itself: the client must already run in the
+//! process that starts the broker, and read the same clock directly before it.
 
 use std::fs::File;
 use std::io::{Read, Write};

@@ -21,9 +21,9 @@ tests with the simulated disk do.
 
 import argparse
 import contextlib
+import pathlib
 import random
 import socket
-import subprocess
 import sys
 import threading
 import time
@@ -31,6 +31,10 @@ import zlib
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+
+from driver import brokers  # noqa: E402
 
 TOPIC, GROUP = "crash", "crash-group"
 PARTITIONS = 4
@@ -53,22 +57,20 @@ READY_SECONDS = 30
 PATIENCE = 60
 
 
-class Broker:
+class Broker(brokers.Prepared):
     """The broker process that is killed."""
 
     def __init__(self, command: list[str], port: int, log: str, shards: list[int], dice: random.Random):
-        self.command, self.port, self.log, self.shards, self.dice = command, port, log, shards, dice
-        self.child: subprocess.Popen[bytes] | None = None
+        super().__init__(command, f"127.0.0.1:{port}", pathlib.Path(log))
+        self.choices, self.dice = shards, dice
         self.started = 0.0
         self.ready_times: list[float] = []
 
     def start(self) -> int:
-        shards = self.dice.choice(self.shards)
-        words = [word.format(shards=shards) for word in self.command]
+        self.shards = self.dice.choice(self.choices)
         self.started = time.monotonic()
-        with open(self.log, "ab") as log:
-            self.child = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        return shards
+        super().start()
+        return self.shards
 
     def wait_ready(self) -> None:
         while time.monotonic() < self.started + READY_SECONDS:
@@ -96,8 +98,7 @@ class Broker:
 
     def kill(self) -> None:
         self.check_alive()
-        self.child.kill()
-        self.child.wait()
+        super().kill()
 
 
 def content(producer: int, seq: int) -> bytes:

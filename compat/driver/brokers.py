@@ -164,6 +164,21 @@ class Ailurus(Process):
         return json.loads(tools.output(self.program, *words, "--bootstrap", self.address, "--format", "json"))
 
 
+class Prepared(Process):
+    """A broker whose command, address and log were chosen by the suite that started this script.
+    `{shards}` in the command stands for the attribute `shards`.
+    """
+
+    def __init__(self, words: list[str], address: str, log: pathlib.Path):
+        # The suite owns the port, the folder and the log, so `Process` must not create them.
+        Broker.__init__(self, address)
+        self.words, self.log, self.shards = words, log, 1
+        self.prefix, self.child = [], None
+
+    def command(self, shards: object = None) -> list[str]:
+        return [word.format(shards=self.shards if shards is None else shards) for word in self.words]
+
+
 class Kafka(Process):
     """Apache Kafka with KRaft. `controllers` has the addresses of all voters, if there are several.
     """

@@ -1,1 +1,1 @@
-"""The figures of `bench/cluster`."""
+"""The figures of `cargo xtask bench cluster`."""

@@ -16,7 +16,7 @@ import typing
 from driver import observe, tools, wire
 from driver.cluster import Cluster, add_ailurus
 
-from .load import PARTITIONS, Writer, cpu_seconds, flood, p99, spread, until_balanced
+from .load import PARTITIONS, Line, Writer, cpu_seconds, flood, p99, spread, until_balanced
 
 #: The number of partitions that move at the same time in `moves`.
 MOVING = 4
@@ -34,7 +34,7 @@ class Shape:
     log: str | None = None
 
 
-def join(cluster: Cluster, _: argparse.Namespace) -> typing.Iterator[str]:
+def join(cluster: Cluster, _: argparse.Namespace) -> typing.Iterator[Line]:
     observe.create(cluster, "t", PARTITIONS)
     observe.create(cluster, "idle", 120 - PARTITIONS)
     until_balanced(cluster)
@@ -46,13 +46,11 @@ def join(cluster: Cluster, _: argparse.Namespace) -> typing.Iterator[str]:
         even = time.monotonic() - begun
         until_nothing_moves(cluster)
         ended = time.monotonic() - begun
-    yield (
-        f"a fourth broker starts beside 120 partitions x 3 with 100 MB: leaders are even after {even:.1f} s, "
-        f"the moves end after {ended:.1f} s; {writer.errors} errors"
-    )
+    measured = f"{even:.1f} s; the moves end after {ended:.1f} s; {writer.errors} errors"
+    yield Line("a fourth broker starts beside 120 partitions x 3, until leaders are even", measured, "<= 10 s", even <= 10)
 
 
-def moves(cluster: Cluster, _: argparse.Namespace) -> typing.Iterator[str]:
+def moves(cluster: Cluster, _: argparse.Namespace) -> typing.Iterator[Line]:
     """Measures before, during and after moves of the partitions that the producer writes to."""
     observe.create(cluster, "t", PARTITIONS)
     until_balanced(cluster)
@@ -65,12 +63,13 @@ def moves(cluster: Cluster, _: argparse.Namespace) -> typing.Iterator[str]:
 
     with Writer(cluster, "t", 2000) as writer:
         time.sleep(3)  # until the logs are drained
-        line = around_moves(cluster, p99_ms, "ms")
-    yield f"publish p99 at 2 MB/s: {line}; {writer.errors} errors"
-    yield f"throughput: {around_moves(cluster, lambda: flood(cluster, 't', 400), 'MB/s')}"
+        line, ratio = around_moves(cluster, p99_ms, "ms")
+    yield Line("publish p99 at 2 MB/s during moves", f"{line}; {writer.errors} errors", "<= 2x", ratio <= 2)
+    line, ratio = around_moves(cluster, lambda: flood(cluster, "t", 400), "MB/s")
+    yield Line("throughput during moves", line, ">= 90 %", ratio >= 0.9)
 
 
-def around_moves(cluster: Cluster, measure: typing.Callable[[], float], unit: str) -> str:
+def around_moves(cluster: Cluster, measure: typing.Callable[[], float], unit: str) -> tuple[str, float]:
     numbers, ended = itertools.cycle(range(PARTITIONS)), []
 
     def move_some() -> None:
@@ -87,13 +86,14 @@ def around_moves(cluster: Cluster, measure: typing.Callable[[], float], unit: st
     with repeating([move_some]):
         during, count = measure(), len(ended)
     after = measure()
+    ratio = during / statistics.mean([before, after])
     return (
         f"{during:.1f} {unit} while {MOVING} of {PARTITIONS} partitions move ({count} moves ended), "
-        f"{before:.1f} before, {after:.1f} after: {during / statistics.mean([before, after]):.2f}x"
-    )
+        f"{before:.1f} before, {after:.1f} after: {ratio:.2f}x"
+    ), ratio
 
 
-def relocation(cluster: Cluster, options: argparse.Namespace) -> typing.Iterator[str]:
+def relocation(cluster: Cluster, options: argparse.Namespace) -> typing.Iterator[Line]:
     """Switches the brokers between one shard and two, and reads the pauses from their logs."""
 
     def pauses() -> list[list[str]]:
@@ -108,11 +108,11 @@ def relocation(cluster: Cluster, options: argparse.Namespace) -> typing.Iterator
             for shards, id in itertools.product([2, 1] * (options.repeats + 1), cluster.members):
                 set_shards(cluster, id, shards)
         seconds = [int(micros) / 1e6 for old, new in zip(earlier, pauses()) for micros in new[len(old) :]]
-        yield f"pause of a relocation at 2 MB/s, replication factor {replicas}: {spread(seconds)}; {writer.errors} errors"
+        yield Line(f"pause of a relocation at 2 MB/s, replication factor {replicas}", f"{spread(seconds)}; {writer.errors} errors", "p99 <= 10 ms", p99(seconds) <= 0.01)
         cluster.members[1].ask("topic", "delete", topic, "--yes")
 
 
-def cores(cluster: Cluster, options: argparse.Namespace) -> typing.Iterator[str]:
+def cores(cluster: Cluster, options: argparse.Namespace) -> typing.Iterator[Line]:
     """Repeats one compressed batch, which costs the client little and which the broker must check.
     The connections stay open while the number of shards changes.
     """
@@ -140,13 +140,12 @@ def cores(cluster: Cluster, options: argparse.Namespace) -> typing.Iterator[str]
             windows[shards].append(rates())
     medians = {shards: list(map(statistics.median, zip(*rows))) for shards, rows in windows.items()}
     for shards, (work, broker, client) in medians.items():
-        yield (
-            f"{shards} of 2 shards active: {work / 1e6:.2f} million gzip records/s ({work / medians[1][0]:.2f}x); "
-            f"the broker uses {broker:.2f} cores, the client {client:.2f}"
-        )
+        ratio = work / medians[1][0]
+        measured = f"{work / 1e6:.2f} million gzip records/s ({ratio:.2f}x); the broker uses {broker:.2f} cores, the client {client:.2f}"
+        yield Line(f"work with {shards} of 2 shards active", measured, *((">= 1.9x", ratio >= 1.9) if shards == 2 else ()))
 
 
-def drain(cluster: Cluster, options: argparse.Namespace) -> typing.Iterator[str]:
+def drain(cluster: Cluster, options: argparse.Namespace) -> typing.Iterator[Line]:
     """Measures the whole command, which looks at the broker every 100 ms."""
     observe.create(cluster, "t", 3000)
     seconds = []
@@ -156,7 +155,8 @@ def drain(cluster: Cluster, options: argparse.Namespace) -> typing.Iterator[str]
             raise tools.Failed(f"the drained broker {id} still leads {left} partitions")
         seconds.append((time.monotonic() - begun) * 1000 / led)
         broker.ask("cluster", "resume", id)
-    yield f"drain, per 1,000 idle leaderships: median {statistics.median(seconds):.2f} s, longest {max(seconds):.2f} s of {len(seconds)}"
+    measured = f"median {statistics.median(seconds):.2f} s, longest {max(seconds):.2f} s of {len(seconds)}"
+    yield Line("drain, per 1,000 idle leaderships", measured, "<= 1 s", max(seconds) <= 1)
 
 
 @contextlib.contextmanager

@@ -1,6 +1,7 @@
 """The producers and the measurements that the figures share."""
 
 import collections
+import dataclasses
 import itertools
 import os
 import statistics
@@ -15,6 +16,21 @@ from driver.cluster import Cluster
 
 PARTITIONS = 12
 RECORD = os.urandom(1000)
+
+
+@dataclasses.dataclass
+class Line:
+    """One result of a figure."""
+
+    what: str
+    measured: str
+    goal: str = ""
+    is_reached: bool | None = None
+    #: For a goal against Apache Kafka: the value, and the line of Kafka whose value is the limit.
+    value: float = 0
+    limit: str = ""
+    #: Whether docs/benchmarks.md shows the line. It does not if another benchmark measures the same.
+    is_published: bool = True
 
 
 class Writer:

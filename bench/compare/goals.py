@@ -43,6 +43,8 @@ class Goal:
     measured: str
     reached: bool | None
     why: str = ""
+    #: The ratio alone, for a goal that compares two values.
+    ratio: str = ""
 
     def verdict(self) -> str:
         """Returns the result in one or two words."""
@@ -176,7 +178,8 @@ def quotient(
         reached = above.low >= at_least * below.high and above.counts
         missed = above.high < at_least * below.low
     measured = f"{number(above.value / below.value)} x ({above} : {below}){remark}"
-    return _judged(what, bound, measured, reached, missed, above.too_few or below.too_few)
+    goal = _judged(what, bound, measured, reached, missed, above.too_few or below.too_few)
+    return dataclasses.replace(goal, ratio=number(above.value / below.value))
 
 
 def ratio(

@@ -1,70 +1,58 @@
-"""Writes docs/benchmarks: the raw data of each workload, and a page that is generated from all raw
-data.
+"""Writes the raw data of each workload, and the tables and plots that are generated from all raw data.
 
-The page is generated from `raw/` each time. A workload that was not run now keeps its rows, with
-their own commit and date.
+The tables are generated from `raw/` each time. A workload that was not run keeps its rows, with
+their own commit and date. The results in docs/benchmarks also fill their parts of docs/benchmarks.md.
 """
 
-import datetime
 import json
 import os
 import pathlib
-import subprocess
 import typing
 
 from driver import tools
 
 import goals
-from subjects import ONE_AND_ONE
+import parts
+import sections
+from subjects import CLASS_ALIASES, ONE_AND_ONE
 from bench import Row
 
-PAGE = tools.ROOT / "docs" / "benchmarks"
 ORDER = {"ailurus": 0, "ailurus-direct": 1, "ailurus-one": 2, "kafka": 3, "krabka": 4, "null": 5}
 
 HEAD = """# Comparison with Apache Kafka, Krabka and the null broker
 
-This page is written by `cargo xtask bench`. [bench/README.md](../../bench/README.md) describes the
-workloads. Ailurus, Apache Kafka (KRaft, its published jars, the flags of its own scripts), Krabka
-and the *null broker* take turns on one machine with the same clients. The null broker receives
-batches, checks their CRC, writes them to one preallocated file, and serves fetches from memory. It
-shows the limit of this machine.
-
-Figures are medians of the repeats, with the smallest and the largest in brackets. In class **D**,
-records are flushed before they are acknowledged. In class **R**, they are acknowledged from memory.
-A goal compares subjects of the same class unless it says otherwise. The *best peer* is the better
-of Kafka and Krabka in the same run. Krabka is measured only in class R.
-
-**Figures of Krabka with a consumer favor Ailurus.** With several partitions, librdkafka rejects many
-of Krabka's fetch responses and fetches again, which raises Krabka's CPU time, latency and memory.
-Krabka runs without its log line for each request. Its build differs from the published source only
-in the paths of dependencies and in the address of its controller.
-
-*Broker* or *process* CPU is the CPU time of the brokers' processes. *Machine* is all CPU time, until
-the kernel has written the page cache back. *Machine without load* is that time without the load
-generators and other programs: that of the brokers and of the kernel's threads.
+`cargo xtask bench` writes these tables, with all columns. bench/README.md describes the workloads and
+the terms. Figures are medians of the repeats, with the smallest and the largest in brackets.
 """
 
 
-def refusal(folder: pathlib.Path, name: str, repeats: int, quick: bool) -> str:
+def refusal(folder: pathlib.Path, workload: typing.Any, repeats: int, quick: bool) -> str:
     """Returns the reason why results with this number of repeats must not replace the existing
     rows. Empty if they may.
     """
-    most = max(_repeats(_saved(folder, name)).values(), default=0)
+    most = max(_repeats(_saved(folder, workload)).values(), default=0)
     asked = 0 if quick else repeats
-    return f"{name}: {folder} has {most} repeats of it, these are {asked}" if asked < most else ""
+    return f"{workload.NAME}: {folder} has {most} repeats of it, these are {asked}" if asked < most else ""
 
 
-def loss(folder: pathlib.Path, name: str, rows: list[Row], quick: bool) -> str:
+def loss(folder: pathlib.Path, workload: typing.Any, rows: list[Row], quick: bool) -> str:
     """Returns which existing rows have more repeats than `rows`. Empty if there are none."""
     new = _repeats({"quick": quick, "rows": rows})
-    had = _repeats(_saved(folder, name))
+    had = _repeats(_saved(folder, workload))
     lost = [f"{subject} {klass}: {new.get((subject, klass), 0)} of {old}" for (subject, klass), old in had.items() if new.get((subject, klass), 0) < old]
     return f"fewer repeats than {folder} has ({', '.join(lost)})" if lost else ""
 
 
-def _saved(folder: pathlib.Path, name: str) -> dict[str, typing.Any]:
-    file = folder / "raw" / f"{name}.json"
-    return json.loads(file.read_text()) if file.exists() else {"quick": True, "rows": []}
+def _raw_files(folder: pathlib.Path, workload: typing.Any) -> list[pathlib.Path]:
+    """Returns the existing files of a workload: under its name, and then under its alias."""
+    names = dict.fromkeys((workload.NAME, getattr(workload, "ALIAS", workload.NAME)))
+    return [file for name in names if (file := folder / "raw" / f"{name}.json").exists()]
+
+
+def _saved(folder: pathlib.Path, workload: typing.Any) -> dict[str, typing.Any]:
+    files = _raw_files(folder, workload)
+    data = json.loads(files[0].read_text()) if files else {"quick": True, "rows": []}
+    return {**data, "rows": [{**row, "class": CLASS_ALIASES.get(row["class"], row["class"])} for row in data["rows"]]}
 
 
 def _repeats(data: dict[str, typing.Any]) -> dict[tuple[str, str], int]:
@@ -93,33 +81,30 @@ def save(folder: pathlib.Path, workload: typing.Any, rows: list[Row], facts: dic
 def facts(options: typing.Any, versions: dict[str, str]) -> dict[str, typing.Any]:
     """Returns the properties of a measurement: machine, time and versions."""
     return {
-        # A binary given with --bin was not built from this tree, so only the user knows its commit.
-        "commit": (options.commit or "unknown (--bin)") if options.bin else _commit(),
-        "date": datetime.datetime.now(datetime.UTC).strftime("%F %H:%M UTC"),
-        "machine": machine(),
+        **parts.origin(options),
         "versions": versions,
         "quick": options.quick,
         "warm_gb": options.warm_gb,
     }
 
 
-def machine() -> str:
-    """Returns a description of the processor, cores, memory, kernel and file system."""
-    cpu = next((line for line in pathlib.Path("/proc/cpuinfo").read_text().splitlines() if line.startswith("model name")), ": unknown processor")
-    memory = int(pathlib.Path("/proc/meminfo").read_text().split()[1]) >> 20
-    file_system = _said("stat", "-f", "-c", "%T", str(tools.TARGET))
-    return f"{os.cpu_count()} x {cpu.partition(':')[2].strip()}, {memory} GiB, Linux {os.uname().release}, {file_system}"
+def tables_of(folder: pathlib.Path) -> pathlib.Path:
+    """Returns the file with all columns of the results in `folder`. It is not checked in."""
+    return tools.TARGET / "compare" / "tables.md" if folder.resolve() == parts.RESULTS else folder / "README.md"
+
+
+def publish(workloads: list[typing.Any]) -> None:
+    """Writes the parts of docs/benchmarks.md from the checked-in raw data."""
+    for workload in workloads:
+        if _raw_files(parts.RESULTS, workload):
+            data = with_stated_rows(workload, _saved(parts.RESULTS, workload))
+            parts.replace(workload.NAME, sections.render(workload.NAME, data, workload.goals(data["rows"])))
 
 
 def write(folder: pathlib.Path, workloads: list[typing.Any]) -> list[goals.Goal]:
-    """Writes the page and its plots from all raw data in `folder`. Returns the goals."""
-    by_name = sorted(workloads, key=lambda workload: (not workload.NAME.startswith("W"), workload.NAME))
-    known = {workload.NAME: workload for workload in by_name}
-    saved = {}
-    for name in known:
-        file = folder / "raw" / f"{name}.json"
-        if file.exists():
-            saved[name] = with_stated_rows(known[name], json.loads(file.read_text()))
+    """Writes the tables and the plots from all raw data in `folder`. Returns the goals."""
+    known = {workload.NAME: workload for workload in workloads}
+    saved = {name: with_stated_rows(workload, _saved(folder, workload)) for name, workload in known.items() if _raw_files(folder, workload)}
     text = [HEAD]
     if not saved:
         text.append("Nothing has been measured yet.\n")
@@ -132,8 +117,10 @@ def write(folder: pathlib.Path, workloads: list[typing.Any]) -> list[goals.Goal]
         text += ["## Goals\n", _goal_table(all_goals)]
     for name, data in saved.items():
         text.append(_section(known[name], data, folder))
-    folder.mkdir(parents=True, exist_ok=True)
-    (folder / "README.md").write_text("\n".join(text))
+    tables_of(folder).parent.mkdir(parents=True, exist_ok=True)
+    tables_of(folder).write_text("\n".join(text))
+    if folder.resolve() == parts.RESULTS:
+        publish(workloads)
     return all_goals
 
 
@@ -154,13 +141,14 @@ def _goal_table(found: list[goals.Goal]) -> str:
 def _section(workload: typing.Any, data: dict[str, typing.Any], folder: pathlib.Path) -> str:
     versions = ", ".join(f"{name} {version}" for name, version in data["versions"].items())
     repeats = f"{data['repeats']} repeat{'s' if data['repeats'] != 1 else ''}"
+    link = lambda file: os.path.relpath(file, tables_of(folder).parent)
     text = [
         f"## {workload.NAME}: {workload.ABOUT}\n",
-        f"[Raw data](raw/{workload.NAME}.json). {data['machine']}. Commit {data['commit']}, {data['date']}, {repeats}, {versions}.\n",
+        f"[Raw data]({link(_raw_files(folder, workload)[0])}). {data['machine']}. Commit {data['commit']}, {data['date']}, {repeats}, {versions}.\n",
         _table(workload, data["rows"]),
     ]
     for file, title in getattr(workload, "plot", lambda *_: [])(data["rows"], folder):
-        text.append(f"![{title}]({file})\n")
+        text.append(f"![{title}]({link(folder / file)})\n")
     return "\n".join(text)
 
 
@@ -189,16 +177,3 @@ def _table(workload: typing.Any, rows: list[Row]) -> str:
         when = f"the load's core{unpinned} was at least {goals.CLIENT_BOUND:.0%} busy{failed}"
         lines.append(f"\\* {goals.CLIENT_BOUND_WORD}: {when}. Such a row compares only CPU per GB. Its other figures decide about a goal only where a bound is sufficient.\n")
     return "\n".join(lines)
-
-
-def _commit() -> str:
-    """Returns the checked-out commit, and whether any file except these pages differs from it."""
-    commit = _said("git", "describe", "--always", "--exclude", "*")
-    changed = _said("git", "status", "--porcelain", "--untracked-files=no", "--", ".", ":!docs/benchmarks")
-    return f"{commit}-dirty" if changed else commit
-
-
-def _said(*command: str) -> str:
-    done = subprocess.run(command, cwd=tools.ROOT, capture_output=True, text=True, timeout=30)
-    return done.stdout.strip()
-

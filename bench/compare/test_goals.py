@@ -2,23 +2,25 @@
 `python3 -m unittest discover bench/compare`.
 """
 
+import importlib
 import math
 import pathlib
 import sys
 import tempfile
 import types
 import unittest
+import unittest.mock
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent.parent / "compat")]
 
-# These tests draw nothing, and must run without matplotlib.
-sys.modules["plots"] = types.ModuleType("plots")
-
 import clients  # noqa: E402
 import goals  # noqa: E402
+import parts  # noqa: E402
 import probe  # noqa: E402
 import report  # noqa: E402
+import sections  # noqa: E402
+import summaries  # noqa: E402
 from driver import tools  # noqa: E402
 from goals import Found  # noqa: E402
 from workloads import calls, memory, shared, single_client, small, three_brokers, w0_start, w1_peers, w8_cost, w9_latency  # noqa: E402
@@ -28,11 +30,11 @@ IDLE = {"load_busy": 0.3}
 
 
 def row(subject: str, load: goals.Row, **numbers: float) -> goals.Row:
-    return {"subject": subject, "class": "D", "repeat": 0, **load, **numbers}
+    return {"subject": subject, "class": "flushed", "repeat": 0, **load, **numbers}
 
 
 def ratio(rows: list[goals.Row], key: str, **bound: object) -> goals.Goal:
-    return goals.ratio(rows, "what", key, "D", "kafka", **bound)
+    return goals.ratio(rows, "what", key, "flushed", "kafka", **bound)
 
 
 class Verdicts(unittest.TestCase):
@@ -112,16 +114,16 @@ class GoalsOfCost(unittest.TestCase):
     def test_each_cpu_goal_is_reached_at_its_bound_and_missed_above(self):
         both, produced = w8_cost.BOTH, w8_cost.PRODUCED
         cases = [
-            (w8_cost, "GB, class R, against Krabka", "R", both, ["krabka"], 1),
-            (w8_cost, "class R, against Kafka", "R", both, ["kafka"], 1 / 4),
-            (w8_cost, "produced only", "R", produced, ["krabka"], 1),
-            (w8_cost, "class D, against Kafka", "D", both, ["kafka"], 1 / 5),
-            (w8_cost, "class D, against the null", "D", both, ["null"], 1.25),
-            (w8_cost, "class R, against the null", "R", both, ["null"], 1.25),
-            (shared, "against Kafka", "R", "", ["kafka"], 1 / 2),
-            (small, "CPU", "R", small.ONE, ["kafka", "krabka"], 1 / 2),
-            (three_brokers, "class D", "D", "", ["kafka"], 1 / 2),
-            (three_brokers, "class R", "R", "", ["kafka", "krabka"], 1 / 2),
+            (w8_cost, "GB, cached, against Krabka", "cached", both, ["krabka"], 1),
+            (w8_cost, "cached, against Kafka", "cached", both, ["kafka"], 1 / 4),
+            (w8_cost, "produced only", "cached", produced, ["krabka"], 1),
+            (w8_cost, "flushed, against Kafka", "flushed", both, ["kafka"], 1 / 5),
+            (w8_cost, "flushed, against the null", "flushed", both, ["null"], 1.25),
+            (w8_cost, "cached, against the null", "cached", both, ["null"], 1.25),
+            (shared, "against Kafka", "cached", "", ["kafka"], 1 / 2),
+            (small, "CPU", "cached", small.ONE, ["kafka", "krabka"], 1 / 2),
+            (three_brokers, "flushed", "flushed", "", ["kafka"], 1 / 2),
+            (three_brokers, "cached", "cached", "", ["kafka", "krabka"], 1 / 2),
         ]
         for workload, words, klass, case, peers, bound in cases:
             with self.subTest(workload.NAME, words=words):
@@ -131,47 +133,47 @@ class GoalsOfCost(unittest.TestCase):
                     self.assertEqual(results(workload, [ours, *theirs], words), [reached, reached])
 
     def test_the_process_and_the_machine_are_judged_separately(self):
-        rows = [cpu("ailurus", "R", 1.0, 1.1, w8_cost.PRODUCED), cpu("krabka", "R", 0.9, 1.3, w8_cost.PRODUCED)]
+        rows = [cpu("ailurus", "cached", 1.0, 1.1, w8_cost.PRODUCED), cpu("krabka", "cached", 0.9, 1.3, w8_cost.PRODUCED)]
         self.assertEqual(results(w8_cost, rows, "produced only", "process"), [False])
         self.assertEqual(results(w8_cost, rows, "produced only", "machine"), [True])
 
     def test_the_best_peer_may_be_either(self):
         for kafka, krabka in ((10, 3), (3, 10)):
-            rows = [cpu("ailurus", "R", 2), cpu("kafka", "R", kafka), cpu("krabka", "R", krabka)]
-            self.assertEqual(results(three_brokers, rows, "class R"), [False, False])
+            rows = [cpu("ailurus", "cached", 2), cpu("kafka", "cached", kafka), cpu("krabka", "cached", krabka)]
+            self.assertEqual(results(three_brokers, rows, "cached"), [False, False])
 
     def test_without_krabka_no_goal_against_the_best_peer_is_reached(self):
         keys = ["cpu_percent", "without_load_percent", *goals.CPU_PER_GB, "e2e_p99_ms", "e2e_p999_ms", "publish_p999_ms", "peak_resident_mib"]
         cases = (memory.LOADED, small.ONE, w1_peers.ALONE, w1_peers.CONSUMED)
         values = {"ailurus": 1, "kafka": 100, "null": 1}
-        rows = [measured(name, klass, case, **dict.fromkeys(keys, value)) for name, value in values.items() for klass in "DR" for case in cases]
-        with_krabka = [*rows, *(measured("krabka", "R", case, **dict.fromkeys(keys, 100)) for case in cases)]
+        rows = [measured(name, klass, case, **dict.fromkeys(keys, value)) for name, value in values.items() for klass in ("flushed", "cached") for case in cases]
+        with_krabka = [*rows, *(measured("krabka", "cached", case, **dict.fromkeys(keys, 100)) for case in cases)]
         for workload in (small, three_brokers, memory, w1_peers):
             with self.subTest(workload.NAME):
-                self.assertEqual(set(results(workload, rows, "best peer", "class R")), {None})
-                self.assertEqual(set(results(workload, with_krabka, "best peer", "class R")), {True})
+                self.assertEqual(set(results(workload, rows, "best", "peer", "cached")), {None})
+                self.assertEqual(set(results(workload, with_krabka, "best", "peer", "cached")), {True})
 
     def test_a_peer_with_a_busy_client_may_be_the_best(self):
         self.assertEqual(goals.best([Found(5, 5, 5), Found(9, 0, 9, True)]), Found(5, 0, 5))
 
     def test_flushed_latency_may_exceed_the_best_peer_by_one_flush(self):
-        others = [("kafka", "R", 30), ("krabka", "R", 8), ("null", "D", 11), ("null", "R", 7)]
+        others = [("kafka", "cached", 30), ("krabka", "cached", 8), ("null", "flushed", 11), ("null", "cached", 7)]
         for ours, reached in ((12, True), (12.1, False)):
             rows = [
                 measured(name, klass, case, publish_p999_ms=value, e2e_p999_ms=value)
-                for name, klass, value in [*others, ("ailurus", "D", ours)]
+                for name, klass, value in [*others, ("ailurus", "flushed", ours)]
                 for case in (w1_peers.ALONE, w1_peers.CONSUMED)
             ]
             self.assertEqual(results(w1_peers, rows), [reached, reached])
 
     def test_latency_with_many_partitions(self):
         for many, reached in ((6, True), (6.1, False)):
-            rows = [measured("ailurus", "D", "10 partitions", publish_p99_ms=4), measured("ailurus", "D", "10,000 partitions", publish_p99_ms=many)]
+            rows = [measured("ailurus", "flushed", "10 partitions", publish_p99_ms=4), measured("ailurus", "flushed", "10,000 partitions", publish_p99_ms=many)]
             self.assertEqual(results(w9_latency, rows), [reached])
 
     def test_memory_returns_to_the_idle_figure(self):
         for rested, reached in ((25, True), (26, False)):
-            rows = [measured("ailurus", "R", memory.RESTED, idle_resident_mib=20, rested_resident_mib=rested)]
+            rows = [measured("ailurus", "cached", memory.RESTED, idle_resident_mib=20, rested_resident_mib=rested)]
             self.assertEqual(results(memory, rows, "idle"), [reached])
 
     def test_a_page_without_data_lists_the_goals_as_not_measured(self):
@@ -209,23 +211,23 @@ class Repeats(unittest.TestCase):
     def test_a_goal_needs_all_stated_repeats_on_both_sides(self) -> None:
         few = goals.TOO_FEW_WORD
         for ours, theirs, cost, verdict in ((5, 5, 1, "reached"), (5, 5, 9, "not reached"), (4, 5, 1, few), (5, 1, 1, few), (5, 1, 9, few)):
-            rows = self.repeated(ours, cpu("ailurus", "D", cost, case=w8_cost.BOTH)) + self.repeated(theirs, cpu("kafka", "D", 10, case=w8_cost.BOTH))
-            self.assertEqual(self.judged(w8_cost, rows, "class D, against Kafka"), [verdict] * 2)
+            rows = self.repeated(ours, cpu("ailurus", "flushed", cost, case=w8_cost.BOTH)) + self.repeated(theirs, cpu("kafka", "flushed", 10, case=w8_cost.BOTH))
+            self.assertEqual(self.judged(w8_cost, rows, "flushed, against Kafka"), [verdict] * 2)
             self.assertIn("5 repeats", self.page)
             self.assertEqual(f"(only {min(ours, theirs)} of 5)" in self.page, verdict == few)
 
     def test_a_repeat_without_the_value_does_not_count(self) -> None:
-        rows = self.repeated(3, cpu("ailurus", "D", 1, case=w8_cost.BOTH)) + self.repeated(3, cpu("kafka", "D", 10, case=w8_cost.BOTH))
+        rows = self.repeated(3, cpu("ailurus", "flushed", 1, case=w8_cost.BOTH)) + self.repeated(3, cpu("kafka", "flushed", 10, case=w8_cost.BOTH))
         del rows[0]["cpu_s_per_gb"]
-        self.assertEqual(self.judged(w8_cost, rows, "class D, against Kafka"), [goals.TOO_FEW_WORD, "reached"])
+        self.assertEqual(self.judged(w8_cost, rows, "flushed, against Kafka"), [goals.TOO_FEW_WORD, "reached"])
 
     def test_the_best_peer_needs_the_repeats_of_all_peers(self) -> None:
-        rows = [each for name, times, cost in (("ailurus", 3, 1), ("kafka", 3, 4), ("krabka", 2, 9)) for each in self.repeated(times, cpu(name, "R", cost))]
-        self.assertEqual(self.judged(three_brokers, rows, "class R, against"), [goals.TOO_FEW_WORD] * 2)
+        rows = [each for name, times, cost in (("ailurus", 3, 1), ("kafka", 3, 4), ("krabka", 2, 9)) for each in self.repeated(times, cpu(name, "cached", cost))]
+        self.assertEqual(self.judged(three_brokers, rows, "cached, against"), [goals.TOO_FEW_WORD] * 2)
 
     def test_a_workload_may_state_other_numbers(self) -> None:
-        starts = self.repeated(5, measured("ailurus", "D", "first ack", first_ack_ms=1)) * w0_start.STARTS
-        idle = self.repeated(w0_start.IDLE_REPEATS, measured("ailurus", "D", "idle", idle_resident_mib=1))
+        starts = self.repeated(5, measured("ailurus", "flushed", "first ack", first_ack_ms=1)) * w0_start.STARTS
+        idle = self.repeated(w0_start.IDLE_REPEATS, measured("ailurus", "flushed", "idle", idle_resident_mib=1))
         self.assertEqual(self.judged(w0_start, starts + idle)[:2], ["reached"] * 2)
         self.assertEqual(self.judged(w0_start, starts[1:] + idle[1:])[:2], [goals.TOO_FEW_WORD] * 2)
 
@@ -249,23 +251,46 @@ class Keeping(unittest.TestCase):
         report.save(self.folder, self.WORKLOAD, self.rows(**repeats), {"quick": quick})
 
     def test_fewer_repeats_are_refused_before_they_are_made(self):
-        self.assertEqual(report.refusal(self.folder, "W", 1, False), "")
+        self.assertEqual(report.refusal(self.folder, self.WORKLOAD, 1, False), "")
         self.save(ailurus=3, kafka=2)
-        self.assertEqual(report.refusal(self.folder, "W", 3, False), "")
-        self.assertIn("3 repeats", report.refusal(self.folder, "W", 2, False))
-        self.assertIn("3 repeats", report.refusal(self.folder, "W", 5, True))
+        self.assertEqual(report.refusal(self.folder, self.WORKLOAD, 3, False), "")
+        self.assertIn("3 repeats", report.refusal(self.folder, self.WORKLOAD, 2, False))
+        self.assertIn("3 repeats", report.refusal(self.folder, self.WORKLOAD, 5, True))
 
     def test_quick_rows_may_go(self):
         self.save(quick=True, ailurus=3)
-        self.assertEqual(report.refusal(self.folder, "W", 1, False), "")
-        self.assertEqual(report.loss(self.folder, "W", self.rows(ailurus=1), False), "")
+        self.assertEqual(report.refusal(self.folder, self.WORKLOAD, 1, False), "")
+        self.assertEqual(report.loss(self.folder, self.WORKLOAD, self.rows(ailurus=1), False), "")
 
     def test_a_subject_that_failed_is_a_loss(self):
         self.save(ailurus=2, kafka=2)
-        self.assertEqual(report.loss(self.folder, "W", self.rows(ailurus=2, kafka=2, null=1), False), "")
-        self.assertIn("kafka D: 1 of 2", report.loss(self.folder, "W", self.rows(ailurus=5, kafka=1), False))
-        self.assertIn("kafka D: 0 of 2", report.loss(self.folder, "W", self.rows(ailurus=5), False))
-        self.assertIn("ailurus D: 0 of 2", report.loss(self.folder, "W", self.rows(ailurus=2, kafka=2), True))
+        self.assertEqual(report.loss(self.folder, self.WORKLOAD, self.rows(ailurus=2, kafka=2, null=1), False), "")
+        self.assertIn("kafka flushed: 1 of 2", report.loss(self.folder, self.WORKLOAD, self.rows(ailurus=5, kafka=1), False))
+        self.assertIn("kafka flushed: 0 of 2", report.loss(self.folder, self.WORKLOAD, self.rows(ailurus=5), False))
+        self.assertIn("ailurus flushed: 0 of 2", report.loss(self.folder, self.WORKLOAD, self.rows(ailurus=2, kafka=2), True))
+
+
+class Page(unittest.TestCase):
+    def test_the_raw_data_reproduces_the_page(self) -> None:
+        workloads = [importlib.import_module(f"workloads.{file.stem}") for file in (HERE / "workloads").glob("*.py")]
+        self.assertEqual({workload.NAME for workload in workloads}, set(sections.COLUMNS))
+        checked_in = parts.PAGE.read_text()
+        with tempfile.TemporaryDirectory() as folder, unittest.mock.patch.object(parts, "PAGE", pathlib.Path(folder) / "page.md"):
+            parts.PAGE.write_text(checked_in)
+            for name in [*sections.COLUMNS, *summaries.BENCHMARKS]:
+                parts.replace(name, "")
+            report.publish(workloads)
+            summaries.publish()
+            self.assertEqual(parts.PAGE.read_text().splitlines(), checked_in.splitlines(), "run `cargo xtask bench --report`")
+
+    def test_raw_data_may_use_the_aliases_of_workloads_and_classes(self) -> None:
+        rows = [{**cpu(name, "D", cost), "setup": ""} for name, cost in (("ailurus", 1), ("kafka", 4))]
+        facts = {"quick": False, "machine": "", "commit": "", "date": "", "versions": {}}
+        workload = types.SimpleNamespace(**vars(three_brokers), ALIAS="W")
+        with tempfile.TemporaryDirectory() as folder:
+            report.save(pathlib.Path(folder), types.SimpleNamespace(NAME="W", ABOUT=""), rows, facts)
+            self.assertTrue(report.write(pathlib.Path(folder), [workload])[0].reached)
+            self.assertIn("kafka flushed: 0 of 1", report.loss(pathlib.Path(folder), workload, [], False))
 
 
 if __name__ == "__main__":

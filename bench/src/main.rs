@@ -1,5 +1,6 @@
 //! The benchmarks with goals for the broker. Each one is measured from outside the broker: with a
-//! started binary, raw or public clients, /proc and /metrics. `bench/run --list` lists them.
+//! started binary, raw or public clients, /proc and /metrics.
+//! `cargo xtask bench broker --list` lists them.
 //!
 //! Reading order: [`broker`] (the program under test), [`client`] (a raw client), [`figures`],
 //! [`report`].

@@ -4,8 +4,12 @@ use std::path::Path;
 use std::process::Command;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/benchmarks.md");
-const BEGIN: &str = "<!-- figures: written by bench/run -->";
-const END: &str = "<!-- end of figures -->";
+const BEGIN: &str = "<!-- broker: generated -->";
+const END: &str = "<!-- broker: end -->";
+const TITLES: &str = "| name | figure | goal | measured | result | commit and machine |\n|---|---|---|---|---|---|";
+
+/// The figures that the page takes from the comparison with other brokers. They are only printed.
+const COMPARED: [&str; 3] = ["first-ack", "idle", "restart"];
 
 /// One row of the table.
 pub(crate) struct Row {
@@ -46,27 +50,21 @@ pub(crate) fn print(rows: &[(&str, Row)]) {
     }
 }
 
-/// Writes these rows to the page. Rows of benchmarks that were not run now remain unchanged.
+/// Writes these rows to the page. Rows of benchmarks that did not run remain unchanged.
 pub(crate) fn write(rows: &[(&str, Row)]) -> Result<(), String> {
     let page = std::fs::read_to_string(PAGE).map_err(|error| format!("{PAGE}: {error}"))?;
     let (head, rest) = page.split_once(BEGIN).ok_or(format!("{PAGE} has no line {BEGIN}"))?;
     let (table, tail) = rest.split_once(END).ok_or(format!("{PAGE} has no line {END}"))?;
     let mut lines: Vec<String> = table.lines().filter(|line| line.starts_with("| `")).map(str::to_owned).collect();
-    lines.retain(|line| !rows.iter().any(|(figure, _)| line.starts_with(&format!("| `bench/run {figure}`"))));
-    let (when, commit) = (said("date", &["-u", "+%F"]), said("git", &["describe", "--always", "--dirty"]));
-    for (figure, row) in rows {
+    lines.retain(|line| !rows.iter().any(|(figure, _)| line.starts_with(&format!("| `{figure}`"))));
+    let origin = format!("{} on {}", said("git", &["describe", "--always", "--dirty"]), machine());
+    for (figure, row) in rows.iter().filter(|(figure, _)| !COMPARED.contains(figure)) {
         let Row { what, goal, result, .. } = row;
-        lines.push(format!(
-            "| `bench/run {figure}` | {what} | {goal} | {result} | {} | {commit} | {when} |",
-            row.verdict()
-        ));
+        let verdict = if row.met { row.verdict() } else { "**missed**" };
+        lines.push(format!("| `{figure}` | {what} | {goal} | {result} | {verdict} | <sub>{origin}</sub> |"));
     }
-    let table = format!(
-        "\n{}\n\n| command | figure | goal | measured | | commit | date |\n|---|---|---|---|---|---|---|\n{}\n",
-        machine(),
-        lines.join("\n")
-    );
-    std::fs::write(PAGE, format!("{head}{BEGIN}{table}{END}{tail}")).map_err(|error| format!("{PAGE}: {error}"))
+    let page = format!("{head}{BEGIN}\n{TITLES}\n{}\n{END}{tail}", lines.join("\n"));
+    std::fs::write(PAGE, page).map_err(|error| format!("{PAGE}: {error}"))
 }
 
 /// Describes the machine: processor, cores, memory, kernel, file system.
@@ -83,7 +81,7 @@ fn machine() -> String {
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
     let file_system = said("stat", &["-f", "-c", "%T", "."]);
     format!(
-        "Machine: {} x {}, {} GiB, Linux {}, {}.",
+        "{} x {}, {} GiB, Linux {}, {}",
         cores,
         model.trim_start_matches(['\t', ' ', ':']),
         kibibytes >> 20,

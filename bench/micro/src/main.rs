@@ -77,7 +77,7 @@ fn main() -> ExitCode {
             ExitCode::SUCCESS
         }
         _ => {
-            eprintln!("usage: ailurus-micro CASE | --list       (bench/micro/run is what you are looking for)");
+            eprintln!("usage: ailurus-micro CASE | --list       (see `cargo xtask bench instructions`)");
             ExitCode::from(2)
         }
     }

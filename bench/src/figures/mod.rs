@@ -59,7 +59,7 @@ pub(crate) const ALL: [Figure; 7] = [
 
 /// Returns the benchmark with this name.
 pub(crate) fn named(name: &str) -> Result<&'static Figure, String> {
-    ALL.iter().find(|figure| figure.name == name).ok_or(format!("no figure {name}; bench/run --list names them"))
+    ALL.iter().find(|figure| figure.name == name).ok_or(format!("no figure {name}; --list names them"))
 }
 
 /// Sorts the values and returns the quantile `share`.

@@ -1,7 +1,7 @@
 //! The project's development tasks, as a library, so that tests can compare their results with the
 //! checked-in files.
 //!
-//! - [`bench`]: the performance comparison with Apache Kafka.
+//! - [`bench`]: all benchmarks.
 //! - [`codegen`]: the message table and the Rust code generated from it.
 //! - [`docs`]: the reference pages.
 //! - [`package`]: the Debian package.

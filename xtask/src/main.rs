@@ -7,7 +7,7 @@ use xtask::{bench, codegen, docs, package, prove, rare, sim};
 
 const HELP: &str = "usage: cargo xtask <task>
 
-  bench      compare Ailurus with Apache Kafka and the null broker, or only in `bench WORKLOAD...`; see `bench --help`
+  bench      run a benchmark: `bench NAME`; `bench --list` lists them all with their duration
   codegen    write crates/wire/src/generated from the message table in crates/wire/messages
   docs       write docs/reference from the settings that crates/settings declares
   package    build a Debian package in target/package, or `package --bin PATH` from an existing program

@@ -123,7 +123,8 @@ def plot(rows: list[Row], folder: pathlib.Path) -> list[tuple[str, str]]:
     for subject in ("ailurus", "kafka"):
         chosen = [row for row in rows if row["subject"] == subject and row.get("series")]
         if chosen:
-            series[subject] = [(second[0], max(0.001, second[2] / 1000)) for second in chosen[0]["series"]]
+            # A second in which no record arrived has no latency.
+            series[subject] = [(second[0], second[2] / 1000) for second in chosen[0]["series"] if second[2]]
     if not series:
         return []
     title = "End-to-end p99 of each second at 15,000 records/s, flushed (first repeat)"

@@ -154,10 +154,11 @@ def build_rdkafka_performance(log: typing.TextIO) -> pathlib.Path:
 
 
 def build_crate(log: typing.TextIO, manifest: pathlib.Path, program: str) -> pathlib.Path:
-    """Builds a program outside the workspace in release mode, in the same target folder."""
+    """Builds a program of bench/ in the same target folder, with the profile that is named after its folder."""
+    profile = manifest.parent.name
     target = {"CARGO_TARGET_DIR": str(tools.TARGET)}
-    tools.run(log, "cargo", "build", "--locked", "--release", "--manifest-path", manifest, timeout=1800, **target)
-    return tools.TARGET / "release" / program
+    tools.run(log, "cargo", "build", "--locked", "--profile", profile, "--manifest-path", manifest, timeout=1800, **target)
+    return tools.TARGET / profile / program
 
 
 def java_tools(log: typing.TextIO) -> pathlib.Path:

@@ -271,7 +271,7 @@ fn run(command: &str, log: &Path) -> Result<(Option<i32>, String), String> {
     let program = words.next().unwrap_or_default();
     let failed = |error: std::io::Error| format!("{}: {error}", log.display());
     let out = File::create(log).map_err(failed)?;
-    let mut child = Command::new(program);
+    let mut child = crate::process::command(program);
     child.args(words).current_dir(repository()).stdin(Stdio::null());
     child.stdout(out.try_clone().map_err(failed)?).stderr(out);
     let status = child.status().map_err(|error| format!("{program}: {error}"))?;

@@ -1,4 +1,5 @@
-//! The deadlines for erasing deleted records. Logs set them, and [`crate::eraser`] meets them.
+//! The deadlines for erasing deleted records. Logs set them, and [`crate::tasks::eraser`] meets
+//! them.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;

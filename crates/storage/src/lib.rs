@@ -18,37 +18,27 @@
 //! - Deleted records leave all files within [`LogConfig::erase_within`].
 //!
 //! Modules in reading order:
-//! - [`config`], [`entry`], [`position`], [`frontiers`], [`epochs`], `controls`, [`error`],
-//!   `disk_error`, `aborts`: the basic types.
-//! - `pages`: the bytes of a direct write, in which large batches are shared instead of copied.
+//! - [`config`], [`entry`], [`position`], [`error`], `disk_error`: the basic types.
+//! - `cursor`, `pages`, [`background`]: decoding binary formats, the bytes of a direct write, and
+//!   the memory for reading stored records in the background.
 //! - [`journal`]: the journal, into which all entries are written first.
-//! - [`recovery`], `cursor`: how the logs are rebuilt from the journal after a restart, and the
-//!   formats that this needs.
-//! - [`background`]: memory and pauses for background tasks that read stored records.
-//! - [`tail`], [`log`]: the end of a log in memory, and the log itself.
 //! - [`segment`]: the segment files, where entries are stored permanently.
-//! - `offline`: reports of logs that went offline.
-//! - [`shared`], [`logs`], [`drain`], [`housekeeping`], `scrubber`, [`storage`], [`datadir`]: the
-//!   storage of one shard, its background tasks, and the data directory.
-//! - `erasures`, `eraser`: how deleted records leave the files that stay.
+//! - [`shared`], `offline`, `erasures`: the state that all logs of a shard share.
+//! - [`mod@log`]: one log, with its tail in memory, and the operations on it.
+//! - [`recovery`]: how the logs are rebuilt from the journal after a restart.
+//! - [`logs`], [`tasks`], [`storage`]: the logs of one shard, their background tasks, and the type
+//!   that starts and stops both.
+//! - [`datadir`]: the data directory, which all shards share.
 //! - `relocation`: how a log changes its shard while it is in use.
-//! - `set_aside`: how a data directory with a damaged journal is emptied.
 
-mod aborts;
 mod background;
 mod config;
-mod controls;
 mod cursor;
 mod datadir;
 mod disk_error;
-mod drain;
 mod entry;
-mod epochs;
-mod eraser;
 mod erasures;
 mod error;
-mod frontiers;
-mod housekeeping;
 mod journal;
 mod log;
 mod logs;
@@ -57,22 +47,20 @@ mod pages;
 mod position;
 mod recovery;
 mod relocation;
-mod scrubber;
 pub mod segment;
-mod set_aside;
 mod shared;
 mod storage;
-mod tail;
+mod tasks;
 
-pub use aborts::{ABORTS_LISTED_MAX, Abort, AbortIndex, Decided, Unlisted};
 pub use background::Background;
 pub use config::{LogConfig, StorageConfig, WriteCaching};
 pub use datadir::{DataDir, VERSION as DATA_DIR_VERSION};
 pub use entry::{Entry, HardState, LogId, Ticket};
-pub use epochs::{EpochRow, EpochTable};
 pub use error::{ReadError, StorageError};
-pub use frontiers::Frontiers;
 pub use journal::JournalStats;
+pub use log::aborts::{ABORTS_LISTED_MAX, Abort, AbortIndex, Decided, Unlisted};
+pub use log::epochs::{EpochRow, EpochTable};
+pub use log::frontiers::Frontiers;
 pub use log::{
     AbortedRuns, CopiedState, FoundByTime, Log, Lookahead, ProducerSource, Read, SegmentCopy, StateSink, StateSource,
     TransactionSource,
@@ -80,7 +68,7 @@ pub use log::{
 pub use offline::OfflineLog;
 pub use position::{LogStart, Position};
 pub use relocation::{Arrival, Departed, Departure, FrozenSegments, LogInTransit};
-pub use scrubber::ScrubCounts;
 pub use segment::{Damage, Piece, SegmentError};
 pub use shared::DrainCounts;
 pub use storage::{ScannedJournal, Storage, StorageStats};
+pub use tasks::scrubber::ScrubCounts;

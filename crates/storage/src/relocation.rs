@@ -23,7 +23,8 @@ use crate::logs::Logs;
 use crate::position::Position;
 use crate::recovery::collect::Found;
 use crate::segment::{SegmentCheckpoint, SegmentSet};
-use crate::{Log, Storage, StorageError, datadir, drain};
+use crate::tasks::drain;
+use crate::{Log, Storage, StorageError, datadir};
 
 /// A log that is about to leave this shard. If this value is dropped, the log stays.
 pub struct Departure {

@@ -13,19 +13,20 @@ use bytes::Bytes;
 use crate::config::{LogConfig, StorageConfig};
 use crate::datadir::{self, OpenedSegments};
 use crate::entry::LogId;
-use crate::epochs::EpochTable;
 use crate::journal::files::first_file;
 use crate::journal::format::Kind;
 use crate::journal::{Journal, JournalStats};
+use crate::log::epochs::EpochTable;
 use crate::logs::Logs;
 use crate::offline::OfflineLog;
 use crate::recovery::checkpoint::{Checkpoint, CheckpointFile};
 use crate::recovery::collect::{Collector, Ended, Found, FoundLogs, Journaled};
 use crate::recovery::scan::scan;
-use crate::scrubber::{ScrubCounts, Scrubber};
 use crate::segment::{CacheStats, Damage, SegmentCheckpoint, SegmentSet, SegmentShard};
 use crate::shared::{DrainCounts, Shared};
-use crate::{Log, LogStart, StorageError, drain, eraser, housekeeping};
+use crate::tasks::scrubber::{ScrubCounts, Scrubber};
+use crate::tasks::{drain, eraser, housekeeping};
+use crate::{Log, LogStart, StorageError};
 
 /// Maximum time that a shutdown waits for the last flush while the drain task still runs.
 const LAST_FLUSH_MAX: Duration = Duration::from_secs(5);

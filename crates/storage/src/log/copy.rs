@@ -14,11 +14,11 @@ use ailurus_model::{Index, Offset};
 use ailurus_rt as rt;
 use bytes::Bytes;
 
+use super::epochs::EpochTable;
 use super::hold::Hold;
 use super::state::Life;
 use super::{Log, StateSink};
 use crate::entry::Ticket;
-use crate::epochs::EpochTable;
 use crate::error::{ReadError, StorageError};
 use crate::journal::format::Kind;
 use crate::position::{LogStart, Position};

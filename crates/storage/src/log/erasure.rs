@@ -1,5 +1,5 @@
 //! Erases a log's deleted records: sets the deadlines, and removes the records before the log start
-//! from the tail and the first segment. [`crate::eraser`] describes the steps.
+//! from the tail and the first segment. [`crate::tasks::eraser`] describes the steps.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -7,13 +7,13 @@ use ailurus_model::{Index, Term};
 use bytes::Bytes;
 
 use super::Log;
+use super::tail::TailEntry;
 use crate::entry::Ticket;
 use crate::journal::format::{EntryHead, Kind};
 use crate::journal::gather::{Due, Payload};
 use crate::journal::journaled_log::{CommitSlot, JournaledLog, Mark};
 use crate::recovery::payload::with_payload;
 use crate::segment::SegmentCheckpoint;
-use crate::tail::TailEntry;
 
 impl Log {
     /// Gives an entry of this log the next sequence number and adds it to the shard's next commit.

@@ -11,12 +11,12 @@ use ailurus_rt as rt;
 use bytes::Bytes;
 
 use super::Log;
+use super::aborts::{AbortIndex, Decided};
+use super::epochs::EpochTable;
 use super::hold::Hold;
 use super::outcomes::LogOutcomes;
 use super::state::Life;
-use crate::aborts::{AbortIndex, Decided};
 use crate::disk_error::{disk_failed, is_full};
-use crate::epochs::EpochTable;
 use crate::journal::format::Kind;
 use crate::journal::gather::{Due, Payload};
 use crate::position::Position;

@@ -18,9 +18,13 @@
 //! segments between replicas; [`hold`] keeps entries in the tail for a leader; `outcomes` finds the
 //! batches of aborted transactions; `erasure` removes deleted records from the files.
 
+pub(crate) mod aborts;
+pub(crate) mod controls;
 mod copy;
 mod damage;
+pub(crate) mod epochs;
 mod erasure;
+pub(crate) mod frontiers;
 pub(crate) mod hold;
 mod journal;
 pub(crate) mod keep;
@@ -30,6 +34,7 @@ mod replication;
 mod retention;
 pub(crate) mod spans;
 mod state;
+pub(crate) mod tail;
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -44,19 +49,19 @@ pub use outcomes::{AbortedRuns, Lookahead};
 pub use read::{FoundByTime, Read};
 
 use crate::StorageError;
-use crate::aborts::Decided;
 use crate::config::{LogConfig, WriteCaching};
 use crate::entry::{Entry, HardState, LogId, Ticket, encode_vote};
 use crate::erasures::LogErasure;
-use crate::frontiers::Frontiers;
 use crate::journal::format::{BLOCK, ENTRY_HEAD_LEN, Kind};
 use crate::journal::gather::Due;
 use crate::journal::journaled_log::CommitSlot;
 use crate::position::LogStart;
 use crate::recovery::collect::Found;
-use crate::segment::frame::{CONTROL_BYTES_MAX, FRAME_HEADER_LEN, PAYLOAD_BYTES_MAX};
+use crate::segment::format::frame::{CONTROL_BYTES_MAX, FRAME_HEADER_LEN, PAYLOAD_BYTES_MAX};
 use crate::segment::{SegmentCheckpoint, SegmentSet};
 use crate::shared::Shared;
+use aborts::Decided;
+use frontiers::Frontiers;
 use state::{Life, State};
 
 /// A function that returns the encoded producer state at the end of the committed records, whose

@@ -14,7 +14,7 @@ use ailurus_record::{BatchHeader, Outcome};
 use bytes::Bytes;
 
 use super::Log;
-use crate::aborts::{Abort, AbortIndex};
+use super::aborts::{Abort, AbortIndex};
 use crate::error::ReadError;
 use crate::segment::SegmentError;
 use crate::segment::compaction::Outcomes;

@@ -10,10 +10,10 @@ use ailurus_model::{Index, Offset};
 
 use super::Log;
 use super::state::State;
+use super::tail::TailEntry;
 use crate::config::LogConfig;
 use crate::position::{LogStart, Position};
 use crate::segment::{SegmentError, TailFacts};
-use crate::tail::TailEntry;
 
 impl Log {
     /// Returns whether the log's configuration requires that the tail is drained or the growing

@@ -6,18 +6,18 @@ use ailurus_model::{Index, Offset};
 use ailurus_rt as rt;
 use bytes::Bytes;
 
+use super::controls::KeptControls;
+use super::epochs::EpochTable;
+use super::frontiers::Frontiers;
 use super::spans::Spans;
-use crate::controls::KeptControls;
+use super::tail::Tail;
 use crate::entry::HardState;
-use crate::epochs::EpochTable;
-use crate::frontiers::Frontiers;
 use crate::journal::format::Kind;
 use crate::position::{LogStart, Position};
 use crate::recovery::checkpoint::Checkpoint;
 use crate::recovery::collect::Found;
-use crate::segment::frame::FrameHeader;
+use crate::segment::format::frame::FrameHeader;
 use crate::segment::{Body, SegmentCheckpoint};
-use crate::tail::Tail;
 
 /// Whether a log accepts and serves entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

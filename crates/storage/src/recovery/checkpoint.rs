@@ -18,11 +18,11 @@ use ailurus_model::{Index, Offset, OwnerEpoch, PartitionId, ReplicaId, TopicId, 
 use bytes::Bytes;
 
 use super::payload::{Frames, frame, with_payload};
-use crate::controls::KeptControls;
 use crate::cursor::Cursor;
 use crate::entry::{HardState, VOTE_LEN, decode_vote, encode_vote};
-use crate::epochs::{EpochRow, EpochTable};
 use crate::journal::format::{EntryHead, decode_entries};
+use crate::log::controls::KeptControls;
+use crate::log::epochs::{EpochRow, EpochTable};
 use crate::position::LogStart;
 
 const VERSION: u8 = 3;

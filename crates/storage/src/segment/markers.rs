@@ -8,7 +8,7 @@ use ailurus_model::Offset;
 use ailurus_rt::fs;
 
 use super::SegmentError;
-use super::name::Marker;
+use super::format::name::Marker;
 use super::set::SegmentSet;
 
 impl SegmentSet {

@@ -16,73 +16,51 @@
 //! - Segments are contiguous: each one begins where the previous one ends. Gaps exist only inside
 //!   closed segments. Compaction and the removal of damaged records leave them.
 //!
-//! Modules, in reading order:
-//! - [`frame`], [`header`], [`name`]: the format of an entry, of a file header, and of file names.
-//! - [`index`], [`summary`], [`checkpoint`]: lookup in a segment, the metadata of a segment, and
-//!   the state that a restart needs.
-//! - [`cache`], [`lru`], `shard`: state that all logs of a shard share.
-//! - `state`: the list of a log's segments, and their positions; `set`: their files, and flushing;
-//!   `open`: opening them after a restart.
-//! - `blocks`, `append`: writing; `walker`, `consumers`, `readers`, `read`, `time`: reading;
-//!   `truncate`: removing the oldest segments.
-//! - [`retention`], [`compaction`]: deciding which records may be deleted; `skip`: removing damaged
-//!   records; `erase`: removing the records before the log start from the first segment.
-//! - `markers`: how far the log is compacted; `piece`, `copy`, `install`: reading segments for
-//!   another replica, writing its copy, and making the copy a segment.
-//! - [`damage`], [`error`]: damaged ranges and errors; `scrub`: searching a segment for damage.
+//! Modules in reading order:
+//! - [`mod@format`], [`damage`], [`error`]: the file formats, damaged ranges, and errors.
+//! - `shard`: the state that all logs of a shard share.
+//! - `state`: the list of a log's segments; `set`: their files; `open`: opening them after a
+//!   restart.
+//! - `write`, [`read`]: appending and reading.
+//! - [`retention`], `markers`, [`compaction`], `rewrite`: deleting records.
+//! - `copy`: copying segments between replicas; `scrub`: searching a segment for damage.
 
-mod append;
-mod blocks;
-pub mod cache;
-pub mod checkpoint;
 pub mod compaction;
-mod consumers;
 mod copy;
 pub mod damage;
-mod erase;
 pub mod error;
-pub mod frame;
-pub mod header;
-pub mod index;
-mod install;
-pub mod lru;
+pub mod format;
 mod markers;
-pub mod name;
 mod open;
-mod piece;
-mod read;
-mod readers;
+pub mod read;
 pub mod retention;
+mod rewrite;
 mod scrub;
 mod set;
 mod shard;
-mod skip;
 mod state;
-pub mod summary;
-mod time;
-mod truncate;
-mod walker;
+mod write;
 
 pub use crate::position::Position;
-pub(crate) use append::{DrainRound, TailFacts};
-pub use cache::{BatchCache, CacheStats, CachedBatch};
-pub use checkpoint::SegmentCheckpoint;
 pub use compaction::CompactionReport;
-pub(crate) use copy::CopyFile;
+pub(crate) use copy::file::CopyFile;
+pub(crate) use copy::install::Replaced;
+pub use copy::piece::Piece;
+pub(crate) use copy::piece::PieceRange;
 pub use damage::{Damage, Damages};
 pub use error::SegmentError;
-pub use frame::{Body, Frame};
-pub(crate) use install::Replaced;
+pub use format::checkpoint::SegmentCheckpoint;
+pub use format::frame::{Body, Frame};
 pub use open::OpenAt;
-pub use piece::Piece;
-pub(crate) use piece::PieceRange;
-pub use read::SegmentRead;
+pub use read::cache::{BatchCache, CacheStats, CachedBatch};
+pub use read::reader::SegmentRead;
+pub use read::time::TimeFound;
+pub(crate) use read::time::or_start;
 pub(crate) use scrub::ListedSegment;
 pub use set::SegmentSet;
 pub use shard::{BLOCK, SegmentLimits, SegmentShard};
 pub use state::PendingFlush;
-pub use time::TimeFound;
-pub(crate) use time::or_start;
+pub(crate) use write::append::{DrainRound, TailFacts};
 
 #[cfg(test)]
 mod tests;

@@ -10,15 +10,15 @@ use std::rc::Rc;
 use ailurus_model::{Index, Offset, ReplicaId};
 use ailurus_rt::{DmaBuf, File, IoClass, fs};
 
-use super::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
-use super::header::{FILE_HEADER_LEN, FileHeader};
-use super::index::{INDEX_ROWS_MAX, SparseIndex};
-use super::name::{FileName, SegmentName};
+use super::format::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
+use super::format::header::{FILE_HEADER_LEN, FileHeader};
+use super::format::index::{INDEX_ROWS_MAX, SparseIndex};
+use super::format::name::{FileName, SegmentName};
+use super::format::summary::Summary;
+use super::read::walker::{Span, Step, Walk, Walker, read_head};
 use super::set::SegmentSet;
 use super::shard::{BLOCK, SegmentShard};
 use super::state::{Growing, Segment, State};
-use super::summary::Summary;
-use super::walker::{Span, Step, Walk, Walker, read_head};
 use super::{Position, SegmentError};
 use crate::config::LogConfig;
 

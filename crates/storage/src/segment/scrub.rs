@@ -7,10 +7,10 @@ use ailurus_model::Offset;
 use ailurus_rt::IoClass;
 
 use super::SegmentError;
-use super::header::{FILE_HEADER_LEN, FileHeader};
-use super::read::{Seek, Source};
+use super::format::header::{FILE_HEADER_LEN, FileHeader};
+use super::read::reader::{Seek, Source};
+use super::read::walker::{Met, read_head};
 use super::set::SegmentSet;
-use super::walker::{Met, read_head};
 
 /// A segment file that belonged to a log when it was listed.
 #[derive(Clone, Copy, Debug)]

@@ -8,10 +8,10 @@ use std::rc::Rc;
 use ailurus_base::sync::Semaphore;
 use ailurus_rt::{File, OpenOptions};
 
-use super::cache::{BatchCache, CacheStats};
 use super::damage::Damages;
-use super::index::SparseIndex;
-use super::lru::Lru;
+use super::format::index::SparseIndex;
+use super::read::cache::{BatchCache, CacheStats};
+use super::read::lru::Lru;
 use crate::config::StorageConfig;
 
 /// The block size for direct I/O in bytes: all reads and writes are whole blocks. Every file system

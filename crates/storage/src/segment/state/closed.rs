@@ -6,8 +6,8 @@ use std::rc::Rc;
 
 use ailurus_rt::File;
 
-use crate::segment::name::SegmentName;
-use crate::segment::summary::Summary;
+use crate::segment::format::name::SegmentName;
+use crate::segment::format::summary::Summary;
 
 /// A closed segment: no entries are appended to it.
 pub(crate) struct Segment {

@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::segment::frame::FrameHeader;
-use crate::segment::header::FileHeader;
-use crate::segment::index::{IndexRow, SparseIndex};
-use crate::segment::name::SegmentName;
-use crate::segment::summary::Summary;
+use crate::segment::format::frame::FrameHeader;
+use crate::segment::format::header::FileHeader;
+use crate::segment::format::index::{IndexRow, SparseIndex};
+use crate::segment::format::name::SegmentName;
+use crate::segment::format::summary::Summary;
 
 /// The growing segment: the one to which entries are appended.
 pub(crate) struct Growing {

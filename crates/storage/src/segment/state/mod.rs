@@ -15,11 +15,11 @@ use std::rc::Rc;
 
 use ailurus_model::Offset;
 
-use super::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
-use super::frame::FrameHeader;
-use super::index::CHECKPOINT_ROWS_MAX;
-use super::name::{Marker, SegmentName};
-use super::summary::Summary;
+use super::format::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
+use super::format::frame::FrameHeader;
+use super::format::index::CHECKPOINT_ROWS_MAX;
+use super::format::name::{Marker, SegmentName};
+use super::format::summary::Summary;
 use crate::config::LogConfig;
 use crate::position::Position;
 pub(crate) use closed::Segment;
@@ -448,9 +448,9 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::segment::frame::{Body, Frame, Seal};
-    use crate::segment::header::FileHeader;
-    use crate::segment::index::SparseIndex;
+    use crate::segment::format::frame::{Body, Frame, Seal};
+    use crate::segment::format::header::FileHeader;
+    use crate::segment::format::index::SparseIndex;
 
     /// Returns the state of a log whose growing segment has no frames yet.
     fn begun() -> State {

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use super::model::{NONE_ABORTED, REPLICA, dir};
 use crate::config::LogConfig;
 use crate::segment::compaction::HANDLE_RETRY;
-use crate::segment::frame::{Body, Frame};
+use crate::segment::format::frame::{Body, Frame};
 use crate::segment::{CompactionReport, OpenAt, Position, SegmentCheckpoint, SegmentLimits, SegmentSet, SegmentShard};
 
 type Value = Option<Bytes>;

@@ -13,12 +13,12 @@ use ailurus_rt::{DmaBuf, File, IoClass, OpenOptions, fs};
 use bytes::Bytes;
 
 use super::model::{REPLICA, dir, shard, tiny};
-use crate::segment::checkpoint::GrowingCheckpoint;
-use crate::segment::frame::{Body, Frame, Seal};
-use crate::segment::header::{FORMAT_VERSION, FileHeader};
-use crate::segment::index::{INDEX_ROWS_MAX, SparseIndex};
-use crate::segment::name::SegmentName;
-use crate::segment::summary::{Summary, encode_sidecar};
+use crate::segment::format::checkpoint::GrowingCheckpoint;
+use crate::segment::format::frame::{Body, Frame, Seal};
+use crate::segment::format::header::{FORMAT_VERSION, FileHeader};
+use crate::segment::format::index::{INDEX_ROWS_MAX, SparseIndex};
+use crate::segment::format::name::SegmentName;
+use crate::segment::format::summary::{Summary, encode_sidecar};
 use crate::segment::{OpenAt, Position, SegmentCheckpoint, SegmentSet};
 
 fn batch(index: i64, offset: i64, term: i32, codec: Codec) -> Frame {

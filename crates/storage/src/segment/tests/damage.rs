@@ -12,9 +12,9 @@ use bytes::Bytes;
 
 use super::model::{NONE_ABORTED, REPLICA, dir, shard};
 use crate::config::LogConfig;
-use crate::segment::frame::{Body, FRAME_HEADER_LEN, Frame};
-use crate::segment::header::FILE_HEADER_LEN;
-use crate::segment::name::SegmentName;
+use crate::segment::format::frame::{Body, FRAME_HEADER_LEN, Frame};
+use crate::segment::format::header::FILE_HEADER_LEN;
+use crate::segment::format::name::SegmentName;
 use crate::segment::{OpenAt, Position, SegmentCheckpoint, SegmentError, SegmentSet};
 
 /// Number of records per batch.

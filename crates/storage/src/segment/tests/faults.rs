@@ -10,7 +10,7 @@ use ailurus_rt::sim::{Dice, DiskFaults, DiskOp, Outcome, Sim, SimConfig};
 
 use super::model::{Model, dir, shard, tiny};
 use super::random::{Shared, checkpoint, live, open};
-use crate::segment::frame::Body;
+use crate::segment::format::frame::Body;
 use crate::segment::{Frame, SegmentError, SegmentSet};
 
 fn machine(seed: u64, disk: DiskFaults) -> (Sim, Shared) {

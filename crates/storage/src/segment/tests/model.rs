@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use crate::config::LogConfig;
 use crate::segment::compaction::sieve::Aborting;
-use crate::segment::frame::{Body, Frame};
+use crate::segment::format::frame::{Body, Frame};
 use crate::segment::{
     OpenAt, Position, SegmentCheckpoint, SegmentError, SegmentLimits, SegmentSet, SegmentShard, TimeFound,
 };

@@ -15,9 +15,9 @@ use bytes::Bytes;
 use super::model::{Model, NONE_ABORTED, REPLICA, dir, shard, tiny};
 use super::random::open;
 use crate::config::LogConfig;
-use crate::segment::append::{DrainRound, ROLLS_MAX};
-use crate::segment::frame::{Body, Frame};
-use crate::segment::name::SegmentName;
+use crate::segment::format::frame::{Body, Frame};
+use crate::segment::format::name::SegmentName;
+use crate::segment::write::append::{DrainRound, ROLLS_MAX};
 use crate::segment::{OpenAt, Position, SegmentLimits, SegmentSet, SegmentShard};
 
 /// Returns a batch of one record whose value is its offset. It has one of twenty keys.

@@ -7,17 +7,17 @@ use ailurus_model::Offset;
 use ailurus_rt::{File, IoClass, fs};
 use bytes::BytesMut;
 
-use super::SegmentError;
 use super::blocks::BlockWriter;
-use super::cache::CachedBatch;
-use super::compaction::plan::{COMPACT_ROLL_BYTES_MIN, roll_age_ms, roll_bytes};
-use super::frame::{Body, Frame, FrameHeader, Seal};
-use super::header::{FILE_HEADER_LEN, FileHeader};
-use super::name::SegmentName;
-use super::set::SegmentSet;
-use super::shard::BLOCK;
-use super::state::{Growing, State};
-use super::summary::Summary;
+use crate::segment::SegmentError;
+use crate::segment::compaction::plan::{COMPACT_ROLL_BYTES_MIN, roll_age_ms, roll_bytes};
+use crate::segment::format::frame::{Body, Frame, FrameHeader, Seal};
+use crate::segment::format::header::{FILE_HEADER_LEN, FileHeader};
+use crate::segment::format::name::SegmentName;
+use crate::segment::format::summary::Summary;
+use crate::segment::read::cache::CachedBatch;
+use crate::segment::set::SegmentSet;
+use crate::segment::shard::BLOCK;
+use crate::segment::state::{Growing, State};
 
 /// Drained batches up to this total size are copied for the cache. Without the copy, the cache
 /// would keep the whole chunk of the tail allocated in which they lie. In a partition with little
@@ -27,7 +27,7 @@ const COPIED_MAX: usize = 64 << 10;
 /// Maximum number of segments that one round of draining closes at a size below [`HURRIED_BYTES`].
 /// Each segment is a file to create and to flush, and all logs of the shard wait for that. With a
 /// tiny `segment.bytes`, every batch is a segment.
-pub(super) const ROLLS_MAX: usize = 16;
+pub(crate) const ROLLS_MAX: usize = 16;
 
 /// Minimum size at which further segments are closed after [`ROLLS_MAX`] small ones. This is
 /// Kafka's minimum for `segment.bytes` since 4.0 (KIP-1030).
@@ -55,7 +55,7 @@ pub(crate) struct TailFacts {
 pub(crate) struct DrainRound {
     /// Number of small segments that the round may still close. After that, segments grow to
     /// [`HURRIED_BYTES`] even if `segment.bytes` is smaller.
-    pub(super) rolls_left: usize,
+    pub(crate) rolls_left: usize,
     /// Whether entries are appended faster than they are drained.
     is_behind: bool,
 }
@@ -201,7 +201,7 @@ impl SegmentSet {
         Ok(())
     }
 
-    pub(super) async fn make_dir(&self) -> Result<(), SegmentError> {
+    pub(crate) async fn make_dir(&self) -> Result<(), SegmentError> {
         if self.state.borrow().dir_exists() {
             return Ok(());
         }

@@ -7,10 +7,10 @@ use ailurus_model::Offset;
 use ailurus_rt::{DmaBuf, File, IoClass};
 use bytes::Bytes;
 
-use super::damage::Damage;
-use super::frame::{FRAME_HEADER_LEN, FrameFault, FrameHeader, Seal};
-use super::shard::BLOCK;
-use super::{Position, SegmentError};
+use crate::segment::damage::Damage;
+use crate::segment::format::frame::{FRAME_HEADER_LEN, FrameFault, FrameHeader, Seal};
+use crate::segment::shard::BLOCK;
+use crate::segment::{Position, SegmentError};
 
 /// The parameters of a [`Walker`].
 pub(crate) struct Walk {

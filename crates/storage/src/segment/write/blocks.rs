@@ -4,8 +4,8 @@ use ailurus_rt::{File, IoClass};
 use bytes::Bytes;
 use std::io;
 
-use super::shard::BLOCK;
 use crate::pages::Pages;
+use crate::segment::shard::BLOCK;
 
 // A block of a file is written from one page of memory.
 const _: () = assert!(BLOCK as usize == ailurus_rt::dma::PAGE);

@@ -20,7 +20,7 @@ use bytes::Bytes;
 
 use crate::pages::gap_to_align;
 use crate::position::Position;
-use crate::segment::frame::FRAME_HEADER_LEN;
+use crate::segment::format::frame::FRAME_HEADER_LEN;
 use crate::segment::{Body, Frame};
 
 /// Estimated memory of an entry in addition to its payload, in bytes: the frame, the handle, and

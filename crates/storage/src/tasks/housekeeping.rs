@@ -5,8 +5,8 @@ use std::rc::Rc;
 
 use ailurus_rt as rt;
 
+use super::drain::drain_together;
 use crate::Log;
-use crate::drain::drain_together;
 use crate::logs::Logs;
 use crate::shared::Shared;
 

@@ -19,7 +19,7 @@ use ailurus_record::header::CRC_START;
 use ailurus_record::{BatchHeader, HEADER_LEN, crc_ok};
 use bytes::Bytes;
 
-use super::Position;
+use crate::segment::Position;
 
 /// Length of the frame header in bytes. The payload follows it.
 pub const FRAME_HEADER_LEN: usize = 24;
@@ -268,7 +268,7 @@ impl Frame {
     }
 
     /// Returns the batch of this frame, if it has at least `bytes` bytes.
-    pub(super) fn batch_of_at_least(&self, bytes: usize) -> Option<&Bytes> {
+    pub(in crate::segment) fn batch_of_at_least(&self, bytes: usize) -> Option<&Bytes> {
         match &self.body {
             Body::Batch(batch) if batch.len() >= bytes => Some(batch),
             _ => None,
@@ -276,7 +276,7 @@ impl Frame {
     }
 
     /// Returns the encoded header of the frame.
-    pub(super) fn head(&self, seal: Seal) -> [u8; FRAME_HEADER_LEN] {
+    pub(in crate::segment) fn head(&self, seal: Seal) -> [u8; FRAME_HEADER_LEN] {
         let kind = match &self.body {
             Body::Batch(_) => FrameKind::Batch,
             Body::Control { .. } => FrameKind::Control,

@@ -14,10 +14,10 @@
 use ailurus_base::crc;
 use ailurus_model::{Index, Offset, ReplicaId, Term};
 
-use super::Position;
 use super::frame::{FrameHeader, Seal};
 use super::header::{FILE_HEADER_LEN, FileHeader};
 use super::index::{INDEX_ROWS_MAX, IndexRow, ROW_LEN, SparseIndex};
+use crate::segment::Position;
 
 /// The version of the index file format that this code writes.
 pub const SIDECAR_VERSION: u16 = 1;

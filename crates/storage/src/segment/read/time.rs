@@ -6,12 +6,12 @@ use ailurus_record::{BatchHeader, Limits, RecordError, RecordTime};
 use ailurus_rt::{IoClass, Limit};
 use bytes::Bytes;
 
-use super::SegmentError;
-use super::frame::FrameHeader;
-use super::read::{Seek, Source};
-use super::set::SegmentSet;
+use super::reader::{Seek, Source};
 use super::walker::{Met, Walked};
 use crate::Background;
+use crate::segment::SegmentError;
+use crate::segment::format::frame::FrameHeader;
+use crate::segment::set::SegmentSet;
 
 /// A record that was found by timestamp.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -13,8 +13,8 @@
 use ailurus_base::crc;
 use ailurus_model::{Index, Offset, ReplicaId, Term};
 
-use super::Position;
 use super::frame::Seal;
+use crate::segment::Position;
 
 /// Length of the header in bytes. The first frame begins here.
 pub const FILE_HEADER_LEN: usize = 128;

@@ -8,18 +8,18 @@ use ailurus_record::BatchHeader;
 use ailurus_rt::{self as rt, DmaBuf, File, IoClass};
 use bytes::Bytes;
 
-use super::blocks::BlockWriter;
-use super::frame::{Body, CONTROL_BYTES_MAX, Frame, PAYLOAD_BYTES_MAX, Seal};
-use super::header::{FILE_HEADER_LEN, FileHeader};
-use super::index::SparseIndex;
-use super::name::SegmentName;
 use super::piece::Piece;
-use super::set::SegmentSet;
-use super::shard::BLOCK;
-use super::summary::Summary;
-use super::{Position, SegmentError};
-use crate::controls::TERM_START;
-use crate::epochs::EpochTable;
+use crate::log::controls::TERM_START;
+use crate::log::epochs::EpochTable;
+use crate::segment::format::frame::{Body, CONTROL_BYTES_MAX, Frame, PAYLOAD_BYTES_MAX, Seal};
+use crate::segment::format::header::{FILE_HEADER_LEN, FileHeader};
+use crate::segment::format::index::SparseIndex;
+use crate::segment::format::name::SegmentName;
+use crate::segment::format::summary::Summary;
+use crate::segment::set::SegmentSet;
+use crate::segment::shard::BLOCK;
+use crate::segment::write::blocks::BlockWriter;
+use crate::segment::{Position, SegmentError};
 
 /// Maximum number of control entries that may be missing in one piece. Each one takes a row of the
 /// epoch table, so an invalid position must not claim any number of them.
@@ -27,14 +27,14 @@ const MISSING_CONTROLS_MAX: i64 = 1 << 20;
 
 /// A temporary file with copied entries.
 pub(crate) struct CopyFile {
-    pub(super) temporary: Temporary,
-    pub(super) file: File,
-    pub(super) summary: Summary,
-    pub(super) index: SparseIndex,
+    pub(crate) temporary: Temporary,
+    pub(crate) file: File,
+    pub(crate) summary: Summary,
+    pub(crate) index: SparseIndex,
     /// The term in the name of the segment, once it is known.
-    pub(super) name_term: Option<Term>,
+    pub(crate) name_term: Option<Term>,
     /// Tombstones before this offset may be missing in the file; 0 if none are.
-    pub(super) tombstones_removed_below: Offset,
+    pub(crate) tombstones_removed_below: Offset,
     epochs: EpochTable,
     /// The first block of the file. It is written again when the header is known.
     head: Vec<u8>,
@@ -45,9 +45,9 @@ pub(crate) struct CopyFile {
 
 /// The name of a temporary file. After this value is dropped, the file is removed by
 /// [`SegmentSet::remove_abandoned`], unless it was renamed.
-pub(super) struct Temporary {
+pub(crate) struct Temporary {
     set: Rc<SegmentSet>,
-    pub(super) name: String,
+    pub(crate) name: String,
 }
 
 impl Drop for Temporary {
@@ -58,7 +58,7 @@ impl Drop for Temporary {
 
 impl SegmentSet {
     /// Creates the file for a copy that begins at `base`.
-    pub(super) async fn create_copy(self: &Rc<Self>, base: Position) -> Result<CopyFile, SegmentError> {
+    pub(crate) async fn create_copy(self: &Rc<Self>, base: Position) -> Result<CopyFile, SegmentError> {
         self.remove_abandoned().await?;
         let _lock = self.lock().await?;
         self.make_dir().await?;
@@ -109,11 +109,11 @@ impl CopyFile {
     }
 
     /// Returns whether the file covers any offsets. If not, it cannot be a closed segment.
-    pub(super) fn has_records(&self) -> bool {
+    pub(crate) fn has_records(&self) -> bool {
         self.summary.end.offset > self.summary.base.offset
     }
 
-    pub(super) fn name(&self) -> SegmentName {
+    pub(crate) fn name(&self) -> SegmentName {
         SegmentName { base: self.summary.base.offset, term: self.name_term.unwrap_or(self.summary.end.term) }
     }
 

@@ -11,17 +11,17 @@ use ailurus_model::Offset;
 use ailurus_record::{Judge, Limits, RecordFacts, Retained, retain};
 use ailurus_rt::{self as rt, IoClass};
 
-use super::blocks::BlockWriter;
-use super::compaction::Rewritten;
-use super::compaction::sieve::Sieved;
-use super::frame::{Body, Frame};
-use super::read::Seek;
-use super::set::SegmentSet;
-use super::state::Segment;
-use super::summary::Summary;
-use super::walker::{Met, Walked};
-use super::{Position, SegmentError};
 use crate::Background;
+use crate::segment::compaction::Rewritten;
+use crate::segment::compaction::sieve::Sieved;
+use crate::segment::format::frame::{Body, Frame};
+use crate::segment::format::summary::Summary;
+use crate::segment::read::reader::Seek;
+use crate::segment::read::walker::{Met, Walked};
+use crate::segment::set::SegmentSet;
+use crate::segment::state::Segment;
+use crate::segment::write::blocks::BlockWriter;
+use crate::segment::{Position, SegmentError};
 
 impl SegmentSet {
     /// Returns about how many bytes [`SegmentSet::erase_before`] would copy, or `None` if no

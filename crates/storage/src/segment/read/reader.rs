@@ -13,15 +13,15 @@ use ailurus_rt::{File, IoClass, TaskClass};
 use bytes::Bytes;
 
 use super::cache::CachedBatch;
-use super::damage::Damage;
-use super::frame::{FRAME_HEADER_LEN, Frame, FrameHeader, Seal};
-use super::header::FILE_HEADER_LEN;
-use super::index::SparseIndex;
 use super::readers::Cursor;
-use super::set::SegmentSet;
-use super::state::Segment;
 use super::walker::{Met, Span, Walk, Walked, Walker};
-use super::{Position, SegmentError};
+use crate::segment::damage::Damage;
+use crate::segment::format::frame::{FRAME_HEADER_LEN, Frame, FrameHeader, Seal};
+use crate::segment::format::header::FILE_HEADER_LEN;
+use crate::segment::format::index::SparseIndex;
+use crate::segment::set::SegmentSet;
+use crate::segment::state::Segment;
+use crate::segment::{Position, SegmentError};
 
 /// The result of [`SegmentSet::read`].
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -120,7 +120,7 @@ impl SegmentSet {
 
     /// Returns the first offset from `start` on that is worth caching when `bytes` are drained from
     /// there on. Returns `None` if no consumer is near.
-    pub(super) fn worth_caching_from(&self, start: Offset, bytes: u64) -> Option<Offset> {
+    pub(crate) fn worth_caching_from(&self, start: Offset, bytes: u64) -> Option<Offset> {
         let (cache, mut consumers) = (self.shard.cache.borrow(), self.readers.consumers.borrow_mut());
         consumers.keep_near(|position| position >= start || cache.covers(self.replica, position));
         if cache.has_space_for_unwanted(bytes) { Some(start) } else { Some(consumers.wanted_from()?.max(start)) }
@@ -398,7 +398,7 @@ impl SegmentSet {
         })
     }
 
-    pub(super) fn growing_source(&self, offset: Offset, seek: Seek) -> Option<Source> {
+    pub(crate) fn growing_source(&self, offset: Offset, seek: Seek) -> Option<Source> {
         let state = self.state.borrow();
         let growing = state.growing().filter(|growing| growing.name().base <= offset)?;
         let (summary, end) = (growing.summary(), state.end().offset);

@@ -12,11 +12,11 @@ use ailurus_model::{Index, Offset, ReplicaId};
 
 use crate::cursor::Cursor;
 
-use super::Position;
 use super::frame::Seal;
 use super::index::{IndexRow, ROW_LEN};
 use super::name::SegmentName;
 use super::summary::Summary;
+use crate::segment::Position;
 
 /// The checkpoint format version that this code writes.
 pub const CHECKPOINT_VERSION: u8 = 1;

@@ -14,6 +14,10 @@
 //! Invariant: each log is either in a journal, or complete in its directory with a `checkpoint`
 //! file. It is in two journals only during its relocation. The journals are retired all at once, by
 //! one rename, after each of their logs is complete in its directory.
+//!
+//! `set_aside` empties a data directory whose journal is damaged.
+
+mod set_aside;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -29,7 +33,7 @@ use crate::recovery::checkpoint::CheckpointFile;
 use crate::recovery::collect::{Collector, Ended, Found};
 use crate::recovery::scan::scan;
 use crate::segment::{OpenAt, SegmentCheckpoint, SegmentSet, SegmentShard};
-use crate::set_aside::{self, LOCK_FILE};
+use set_aside::LOCK_FILE;
 
 /// The version of the directory's formats. It rises with each format that earlier versions of the
 /// broker cannot read.

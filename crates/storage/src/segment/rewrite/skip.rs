@@ -9,17 +9,17 @@ use std::rc::Rc;
 use ailurus_model::{Offset, Term};
 use ailurus_rt::IoClass;
 
-use super::blocks::BlockWriter;
-use super::compaction::Rewritten;
-use super::damage::Damage;
-use super::frame::{Frame, Seal};
-use super::header::FileHeader;
-use super::read::{Seek, Source};
-use super::set::SegmentSet;
-use super::state::Segment;
-use super::summary::Summary;
-use super::walker::Met;
-use super::{Position, SegmentError};
+use crate::segment::compaction::Rewritten;
+use crate::segment::damage::Damage;
+use crate::segment::format::frame::{Frame, Seal};
+use crate::segment::format::header::FileHeader;
+use crate::segment::format::summary::Summary;
+use crate::segment::read::reader::{Seek, Source};
+use crate::segment::read::walker::Met;
+use crate::segment::set::SegmentSet;
+use crate::segment::state::Segment;
+use crate::segment::write::blocks::BlockWriter;
+use crate::segment::{Position, SegmentError};
 
 impl SegmentSet {
     /// Returns all damage in the segment that contains `offset`, in order. Recorded damage that is
@@ -93,14 +93,14 @@ impl SegmentSet {
 
     /// Replaces `segment` by the file that was written to `temporary`, or removes that file if its
     /// writing has failed.
-    pub(super) async fn replace_by(
+    pub(crate) async fn replace_by(
         &self,
         segment: &Rc<Segment>,
         written: Result<Rewritten, SegmentError>,
         temporary: &Path,
     ) -> Result<(), SegmentError> {
         if written.is_err() {
-            super::set::remove_file(temporary).await?;
+            crate::segment::set::remove_file(temporary).await?;
         }
         let written = written?;
         let end = written.end;
@@ -116,7 +116,7 @@ impl SegmentSet {
 
     /// Returns the closed segment that contains `offset`, and the offset at which the next segment
     /// begins.
-    pub(super) fn closed_at(&self, offset: Offset) -> Option<(Rc<Segment>, Offset)> {
+    pub(crate) fn closed_at(&self, offset: Offset) -> Option<(Rc<Segment>, Offset)> {
         let state = self.state.borrow();
         let place = state.closed().partition_point(|segment| segment.name.base <= offset).checked_sub(1)?;
         let end = state.end_of(place);
@@ -169,7 +169,7 @@ impl SegmentSet {
 
     /// Returns the header of the new file. If the old header is lost, its fields are derived from
     /// the next segment.
-    pub(super) async fn header_without_damage(
+    pub(crate) async fn header_without_damage(
         &self,
         segment: &Rc<Segment>,
         end: Offset,

@@ -24,16 +24,16 @@ use super::sieve::{Outcomes, Sieve, Sieved, Unread};
 use crate::Background;
 use crate::config::LogConfig;
 use crate::segment::SegmentError;
-use crate::segment::blocks::BlockWriter;
-use crate::segment::frame::{Body, Frame, Seal};
-use crate::segment::header::FileHeader;
-use crate::segment::index::SparseIndex;
-use crate::segment::name::SegmentName;
-use crate::segment::read::{Seek, bad_payload};
+use crate::segment::format::frame::{Body, Frame, Seal};
+use crate::segment::format::header::FileHeader;
+use crate::segment::format::index::SparseIndex;
+use crate::segment::format::name::SegmentName;
+use crate::segment::format::summary::Summary;
+use crate::segment::read::reader::{Seek, bad_payload};
+use crate::segment::read::walker::Walked;
 use crate::segment::set::{SegmentSet, remove_file};
 use crate::segment::state::Segment;
-use crate::segment::summary::Summary;
-use crate::segment::walker::Walked;
+use crate::segment::write::blocks::BlockWriter;
 
 /// Time to wait for a free file handle in a step that must be completed.
 pub(crate) const HANDLE_RETRY: Duration = Duration::from_millis(200);

@@ -3,11 +3,11 @@
 use ailurus_model::{Index, Offset};
 use ailurus_rt::IoClass;
 
-use super::frame::{Frame, FrameHeader};
-use super::read::{Seek, Source};
-use super::set::SegmentSet;
-use super::walker::{Met, Walked};
-use super::{Position, SegmentError};
+use crate::segment::format::frame::{Frame, FrameHeader};
+use crate::segment::read::reader::{Seek, Source};
+use crate::segment::read::walker::{Met, Walked};
+use crate::segment::set::SegmentSet;
+use crate::segment::{Position, SegmentError};
 
 /// All stored entries of a range of a log. The range lies within one segment.
 #[derive(Clone, PartialEq, Eq, Debug)]

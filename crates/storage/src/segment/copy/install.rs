@@ -14,14 +14,14 @@ use std::rc::Rc;
 
 use ailurus_model::{Index, Offset};
 
-use super::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
-use super::copy::CopyFile;
-use super::index::CHECKPOINT_ROWS_MAX;
-use super::name::{CopiedName, Marker};
+use super::file::CopyFile;
 use super::piece::PieceRange;
-use super::set::SegmentSet;
-use super::state::{Growing, Segment};
-use super::{Position, SegmentError};
+use crate::segment::format::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
+use crate::segment::format::index::CHECKPOINT_ROWS_MAX;
+use crate::segment::format::name::{CopiedName, Marker};
+use crate::segment::set::SegmentSet;
+use crate::segment::state::{Growing, Segment};
+use crate::segment::{Position, SegmentError};
 
 /// A closed segment that a copy is to replace.
 pub(crate) struct Replaced {
@@ -197,7 +197,7 @@ impl SegmentSet {
     }
 
     /// Completes or removes a copy that was found when the log was opened.
-    pub(super) async fn recover_copy(&self, staged: CopiedName) -> Result<(), SegmentError> {
+    pub(crate) async fn recover_copy(&self, staged: CopiedName) -> Result<(), SegmentError> {
         if staged.valid_at <= self.end().index {
             // If only the process has ended, the name of the copy may not be durable yet.
             self.sync_dir().await?;

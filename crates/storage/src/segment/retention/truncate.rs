@@ -1,18 +1,18 @@
 //! Removes the oldest segments of a log, and deletes a log.
 //!
 //! A log start is durable in the journal before the segments before it are removed. So after a
-//! crash at any step they are removed again, because of the `start` of [`super::OpenAt`].
+//! crash at any step they are removed again, because of the `start` of [`crate::segment::OpenAt`].
 
 use std::rc::Rc;
 
 use ailurus_model::Offset;
 use ailurus_rt::fs;
 
-use super::retention::{RetentionFacts, RetentionLimits, RetentionPlan};
-use super::set::{SegmentSet, absent_is_fine};
-use super::state::{Growing, Segment};
-use super::summary::Summary;
-use super::{Position, SegmentError};
+use super::plan::{RetentionFacts, RetentionLimits, RetentionPlan};
+use crate::segment::format::summary::Summary;
+use crate::segment::set::{SegmentSet, absent_is_fine};
+use crate::segment::state::{Growing, Segment};
+use crate::segment::{Position, SegmentError};
 
 impl SegmentSet {
     /// Removes the segments that are completely before `to`. If `to` is at or after the end, all

@@ -19,8 +19,8 @@ use std::time::Duration;
 
 use ailurus_rt as rt;
 
+use super::drain::{drain_together, retire_files};
 use crate::Log;
-use crate::drain::{drain_together, retire_files};
 use crate::logs::Logs;
 use crate::recovery::collect::Journaled;
 

@@ -1,0 +1,13 @@
+//! The background tasks of a shard's storage. Each one decides when it works and on which logs. The
+//! operations on a single log are in [`crate::log`].
+//!
+//! Modules in reading order:
+//! - [`drain`]: moves entries from tails to segments, and frees journal files.
+//! - [`housekeeping`]: the check of free disk space, retention and compaction.
+//! - [`eraser`]: erases deleted records from the files that stay.
+//! - [`scrubber`]: reads all segments to find damage.
+
+pub(crate) mod drain;
+pub(crate) mod eraser;
+pub(crate) mod housekeeping;
+pub(crate) mod scrubber;

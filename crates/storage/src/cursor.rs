@@ -4,9 +4,9 @@
 use ailurus_model::Term;
 
 /// The bytes that have not been read yet.
-pub(crate) struct Cursor<'a>(pub(crate) &'a [u8]);
+pub(crate) struct ByteCursor<'a>(pub(crate) &'a [u8]);
 
-impl Cursor<'_> {
+impl ByteCursor<'_> {
     pub(crate) fn take<const N: usize>(&mut self) -> Option<[u8; N]> {
         let (head, rest) = self.0.split_first_chunk::<N>()?;
         self.0 = rest;

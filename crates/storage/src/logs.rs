@@ -6,16 +6,16 @@ use std::rc::Rc;
 
 use ailurus_model::ReplicaId;
 
-use crate::journal::format::Kind;
-use crate::shared::Shared;
+use crate::journal::format::EntryKind;
+use crate::shared::SharedStorage;
 use crate::{Log, StorageError};
 
 /// The logs of one shard, and the removed logs that still have data on the disk.
 ///
 /// Invariants: a log that was added is known until it is removed or released. The files of a
 /// removed log are deleted before the journal drops the entry that records the removal.
-pub(crate) struct Logs {
-    shared: Rc<Shared>,
+pub(crate) struct ShardLogs {
+    shared: Rc<SharedStorage>,
     known: RefCell<BTreeMap<ReplicaId, Rc<Log>>>,
     /// A log that has left for another shard, whose journal may not have it durably yet.
     departed: RefCell<Option<Rc<Log>>>,
@@ -26,10 +26,10 @@ pub(crate) struct Logs {
     removed: RefCell<BTreeMap<ReplicaId, u64>>,
 }
 
-impl Logs {
+impl ShardLogs {
     /// Creates an empty set of logs that share `shared`.
-    pub(crate) fn new(shared: Rc<Shared>) -> Rc<Self> {
-        Rc::new(Logs {
+    pub(crate) fn new(shared: Rc<SharedStorage>) -> Rc<Self> {
+        Rc::new(ShardLogs {
             shared,
             departed: RefCell::default(),
             known: RefCell::default(),
@@ -39,7 +39,7 @@ impl Logs {
     }
 
     /// Returns the state that these logs share.
-    pub(crate) fn shared(&self) -> &Rc<Shared> {
+    pub(crate) fn shared(&self) -> &Rc<SharedStorage> {
         &self.shared
     }
 
@@ -65,7 +65,8 @@ impl Logs {
         self.known.borrow_mut().remove(&replica);
     }
 
-    /// Removes a log that has left for another shard. The journal keeps it until [`Logs::release`].
+    /// Removes a log that has left for another shard. The journal keeps it until
+    /// [`ShardLogs::release`].
     pub(crate) fn note_departed(&self, log: &Rc<Log>) {
         self.forget(log.id().replica);
         assert!(self.departed.replace(Some(log.clone())).is_none(), "one log leaves at a time");
@@ -80,7 +81,7 @@ impl Logs {
     pub(crate) fn release(&self, log: &Rc<Log>) {
         self.forget(log.id().replica);
         self.departed.take();
-        log.end(Kind::LogReleased);
+        log.end(EntryKind::LogReleased);
     }
 
     /// Returns whether the log of `replica` was removed but may still have data on the disk. A new
@@ -97,7 +98,7 @@ impl Logs {
     /// Removes a log and its directory; see [`crate::Storage::remove_log`].
     pub(crate) async fn remove(&self, replica: ReplicaId) -> Result<(), StorageError> {
         let Some(log) = self.known.borrow_mut().remove(&replica) else { return Ok(()) };
-        log.end(Kind::LogRemoved);
+        log.end(EntryKind::LogRemoved);
         self.removing.borrow_mut().insert(replica, log.clone());
         self.clear_away(&log).await
     }
@@ -106,10 +107,10 @@ impl Logs {
     /// records the removal.
     async fn clear_away(&self, log: &Log) -> Result<(), StorageError> {
         self.shared.journal.flush_all().await;
-        // This must come first. Otherwise the task that holds `keeper` could wait for a compaction
-        // that itself waits for another task.
+        // This must come first. Otherwise the task that holds the maintenance lock could wait for a
+        // compaction that itself waits for another task.
         log.segments.end_compaction().await;
-        let _keeper = log.keeper.acquire(1).await;
+        let _maintenance = log.maintenance_lock.acquire(1).await;
         if self.removing.borrow().contains_key(&log.id().replica) {
             log.segments.remove().await?;
             self.removing.borrow_mut().remove(&log.id().replica);

@@ -18,11 +18,11 @@ const BUFFER_BYTES_MAX: usize = 1 << 20;
 /// The bytes for consecutive blocks of a file. All parts except the last consist of whole pages.
 #[derive(Default)]
 pub(crate) struct Pages {
-    parts: Vec<Part>,
+    parts: Vec<PagesPart>,
     len: usize,
 }
 
-enum Part {
+enum PagesPart {
     Copied(DmaBuf),
     Shared(Bytes),
 }
@@ -44,7 +44,7 @@ impl Pages {
         self.len += bytes.len();
         while !bytes.is_empty() {
             match self.parts.last_mut() {
-                Some(Part::Copied(buffer)) if buffer.len() < buffer.capacity() => {
+                Some(PagesPart::Copied(buffer)) if buffer.len() < buffer.capacity() => {
                     let (now, rest) = bytes.split_at(bytes.len().min(buffer.capacity() - buffer.len()));
                     buffer.extend_from_slice(now);
                     bytes = rest;
@@ -58,10 +58,10 @@ impl Pages {
     /// use little memory and large ones have few buffers.
     fn add_buffer(&mut self, needed: usize) {
         let doubled = match self.parts.last() {
-            Some(Part::Copied(full)) => 2 * full.capacity(),
+            Some(PagesPart::Copied(full)) => 2 * full.capacity(),
             _ => 0,
         };
-        self.parts.push(Part::Copied(DmaBuf::new(needed.max(doubled).clamp(BUFFER_BYTES_MIN, BUFFER_BYTES_MAX))));
+        self.parts.push(PagesPart::Copied(DmaBuf::new(needed.max(doubled).clamp(BUFFER_BYTES_MIN, BUFFER_BYTES_MAX))));
     }
 
     /// Appends `bytes`. Their whole pages are shared if they are aligned with the blocks of the
@@ -73,7 +73,7 @@ impl Pages {
         }
         let to = bytes.len() - (bytes.len() - from) % PAGE;
         self.copy(&bytes[..from], 0);
-        self.parts.push(Part::Shared(bytes.slice(from..to)));
+        self.parts.push(PagesPart::Shared(bytes.slice(from..to)));
         self.len += to - from;
         self.copy(&bytes[to..], 0);
     }
@@ -84,14 +84,14 @@ impl Pages {
     /// If the first bytes were not copied.
     pub(crate) fn front_mut(&mut self) -> &mut [u8] {
         match self.parts.first_mut() {
-            Some(Part::Copied(buffer)) => buffer,
+            Some(PagesPart::Copied(buffer)) => buffer,
             _ => panic!("space for the header was added first"),
         }
     }
 
     /// Removes the bytes after the last whole page, and returns them.
     pub(crate) fn take_partial_page(&mut self) -> Vec<u8> {
-        let Some(Part::Copied(buffer)) = self.parts.last_mut() else { return Vec::new() };
+        let Some(PagesPart::Copied(buffer)) = self.parts.last_mut() else { return Vec::new() };
         let whole = buffer.len() - buffer.len() % PAGE;
         let partial = buffer[whole..].to_vec();
         buffer.set_len(whole);
@@ -105,23 +105,23 @@ impl Pages {
     /// Writes the bytes to `file` at `at`, followed by zeros up to the end of the last page. After
     /// a success no bytes are left. After an error, the same write can be repeated.
     pub(crate) async fn write(&mut self, file: &File, class: IoClass, at: u64) -> io::Result<()> {
-        if let Some(Part::Copied(last)) = self.parts.last_mut() {
+        if let Some(PagesPart::Copied(last)) = self.parts.last_mut() {
             last.set_len(last.len().next_multiple_of(PAGE));
         }
         // Small writes are the most frequent ones, and need no list of parts.
         if self.parts.len() == 1
-            && let Some(Part::Copied(only)) = self.parts.pop_if(|part| matches!(part, Part::Copied(_)))
+            && let Some(PagesPart::Copied(only)) = self.parts.pop_if(|part| matches!(part, PagesPart::Copied(_)))
         {
             let (written, only) = file.write_at(class, at, only).await;
-            return written.inspect_err(|_| self.parts.push(Part::Copied(only)));
+            return written.inspect_err(|_| self.parts.push(PagesPart::Copied(only)));
         }
         let freeze = |part| match part {
-            Part::Copied(buffer) => buffer.freeze(),
-            Part::Shared(pages) => pages,
+            PagesPart::Copied(buffer) => buffer.freeze(),
+            PagesPart::Shared(pages) => pages,
         };
         let parts: Vec<Bytes> = self.parts.drain(..).map(freeze).collect();
         let written = file.write_pages_at(class, at, parts.clone()).await;
-        written.inspect_err(|_| self.parts.extend(parts.into_iter().map(Part::Shared)))
+        written.inspect_err(|_| self.parts.extend(parts.into_iter().map(PagesPart::Shared)))
     }
 }
 
@@ -133,8 +133,8 @@ mod tests {
 
     fn content(pages: &Pages) -> Vec<&[u8]> {
         let bytes = pages.parts.iter().map(|part| match part {
-            Part::Copied(buffer) => &buffer[..],
-            Part::Shared(pages) => &pages[..],
+            PagesPart::Copied(buffer) => &buffer[..],
+            PagesPart::Shared(pages) => &pages[..],
         });
         bytes.collect()
     }
@@ -154,7 +154,7 @@ mod tests {
         assert_eq!(content(&pages).iter().map(|part| part.len()).collect::<Vec<_>>(), [PAGE, 4 * PAGE, 100]);
         assert_eq!(content(&pages)[1].as_ptr(), batch[PAGE - 100..].as_ptr());
         pages.share(&placed(101, 5 * PAGE));
-        assert!(pages.parts[2..].iter().all(|part| matches!(part, Part::Copied(_))), "these were not aligned");
+        assert!(pages.parts[2..].iter().all(|part| matches!(part, PagesPart::Copied(_))), "these were not aligned");
     }
 
     proptest! {

@@ -19,16 +19,16 @@ use ailurus_model::Index;
 
 use crate::config::LogConfig;
 use crate::entry::LogId;
-use crate::logs::Logs;
+use crate::logs::ShardLogs;
 use crate::position::Position;
-use crate::recovery::collect::Found;
+use crate::recovery::collect::RecoveredLog;
 use crate::segment::{SegmentCheckpoint, SegmentSet};
 use crate::tasks::drain;
 use crate::{Log, Storage, StorageError, datadir};
 
 /// A log that is about to leave this shard. If this value is dropped, the log stays.
 pub struct Departure {
-    logs: Rc<Logs>,
+    logs: Rc<ShardLogs>,
     log: FrozenLog,
     frozen: FrozenSegments,
     _locks: [Units; 2],
@@ -48,13 +48,13 @@ pub struct FrozenSegments {
 
 /// The state of a log on its way between two shards.
 pub struct LogInTransit {
-    found: Found,
+    found: RecoveredLog,
     config: LogConfig,
     committed: Index,
 }
 
 /// A log that has left this shard, and whose entries the journal still keeps.
-pub struct Departed(Rc<Logs>, Rc<Log>);
+pub struct Departed(Rc<ShardLogs>, Rc<Log>);
 
 /// The open segments of a log that is about to arrive on this shard.
 pub struct Arrival(datadir::OpenedSegments);
@@ -69,7 +69,7 @@ impl Departure {
         log.segments.end_compaction().await;
         drain::drain_together(logs.shared(), std::slice::from_ref(&log)).await;
         log.is_frozen.set(true);
-        let locks = [log.keeper.acquire(1).await, log.segments.lock().await?];
+        let locks = [log.maintenance_lock.acquire(1).await, log.segments.lock().await?];
         if log.failed() {
             return Err(StorageError::Offline);
         }

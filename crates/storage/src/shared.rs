@@ -31,7 +31,7 @@ const _: () = assert!(STALLED_SHARE >= 2, "logs that make progress keep at least
 const FIRST_CLEAN_AFTER: Duration = Duration::from_secs(2);
 
 /// The state that all logs of a shard share.
-pub(crate) struct Shared {
+pub(crate) struct SharedStorage {
     /// Number of shards that share the disk.
     pub(crate) shards: u16,
     /// Whether the previous run ended with a clean stop, as the journal shows it.
@@ -43,7 +43,7 @@ pub(crate) struct Shared {
     tail_bytes: Cell<u64>,
     /// Uncommitted bytes of all stalled logs.
     stalled_bytes: Cell<u64>,
-    /// Bytes that can be drained from large tails; see [`Shared::has_full_round`].
+    /// Bytes that can be drained from large tails; see [`SharedStorage::has_full_round`].
     ready_bytes: Cell<u64>,
     /// Notified when a log should be compacted before the next round.
     pub(crate) compact: Notify,
@@ -86,7 +86,7 @@ pub struct DrainCounts {
     pub checkpoints: u64,
 }
 
-impl Shared {
+impl SharedStorage {
     /// Creates the shared state. The tails are still empty.
     pub(crate) fn new(
         shards: u16,
@@ -96,7 +96,7 @@ impl Shared {
         segments: Rc<SegmentShard>,
         volume: Option<rt::fs::Volume>,
     ) -> Rc<Self> {
-        Rc::new(Shared {
+        Rc::new(SharedStorage {
             shards,
             found_clean,
             clean_interval: Cell::new(config.clean_interval),
@@ -268,7 +268,7 @@ impl Shared {
                 // Only flushed entries can be drained, so the flush must not be delayed. This is
                 // needed on every turn, because logs with write caching may have filled the memory
                 // again.
-                self.journal.hasten();
+                self.journal.flush_now();
             }
             ready.then_some(())
         };

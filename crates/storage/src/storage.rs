@@ -14,16 +14,16 @@ use crate::config::{LogConfig, StorageConfig};
 use crate::datadir::{self, OpenedSegments};
 use crate::entry::LogId;
 use crate::journal::files::first_file;
-use crate::journal::format::Kind;
+use crate::journal::format::EntryKind;
 use crate::journal::{Journal, JournalStats};
 use crate::log::epochs::EpochTable;
-use crate::logs::Logs;
+use crate::logs::ShardLogs;
 use crate::offline::OfflineLog;
 use crate::recovery::checkpoint::{Checkpoint, CheckpointFile};
-use crate::recovery::collect::{Collector, Ended, Found, FoundLogs, Journaled};
+use crate::recovery::collect::{Collector, EndedLog, Journaled, RecoveredLog, RecoveredLogs};
 use crate::recovery::scan::scan;
 use crate::segment::{CacheStats, Damage, SegmentCheckpoint, SegmentSet, SegmentShard};
-use crate::shared::{DrainCounts, Shared};
+use crate::shared::{DrainCounts, SharedStorage};
 use crate::tasks::scrubber::{ScrubCounts, Scrubber};
 use crate::tasks::{drain, eraser, housekeeping};
 use crate::{Log, LogStart, StorageError};
@@ -33,17 +33,17 @@ const LAST_FLUSH_MAX: Duration = Duration::from_secs(5);
 
 /// The storage of one shard.
 pub struct Storage {
-    shared: Rc<Shared>,
-    pub(crate) logs: Rc<Logs>,
+    shared: Rc<SharedStorage>,
+    pub(crate) logs: Rc<ShardLogs>,
     scrubber: Rc<Scrubber>,
     writer: RefCell<Option<rt::Task<()>>>,
-    keepers: RefCell<Vec<rt::Task<()>>>,
+    tasks: RefCell<Vec<rt::Task<()>>>,
 }
 
 /// The storage of one shard after its journal was read, and before any segment is opened.
 pub struct ScannedJournal {
     storage: Rc<Storage>,
-    logs: FoundLogs,
+    logs: RecoveredLogs,
     /// The records in the journal; `None` if the journal is new.
     journaled: Option<Vec<Journaled>>,
 }
@@ -136,18 +136,18 @@ impl Storage {
         );
         let journal = Journal::new(config.clone(), dir, layout.salt, scanned.files, scanned.last);
         let (segments, volume) = (SegmentShard::new(&config), datadir::open_volume(&config.dir).await?);
-        let shared = Shared::new(layout.shards, scanned.clean, config.clone(), journal, segments, volume);
+        let shared = SharedStorage::new(layout.shards, scanned.clean, config.clone(), journal, segments, volume);
         let storage = Rc::new(Storage {
-            logs: Logs::new(shared.clone()),
+            logs: ShardLogs::new(shared.clone()),
             shared,
             scrubber: Rc::default(),
             writer: RefCell::new(None),
-            keepers: RefCell::default(),
+            tasks: RefCell::default(),
         });
         Ok(ScannedJournal { storage, logs, journaled })
     }
 
-    async fn open_logs(&self, logs: FoundLogs, outdated: &[(ReplicaId, OwnerEpoch)]) -> Result<(), StorageError> {
+    async fn open_logs(&self, logs: RecoveredLogs, outdated: &[(ReplicaId, OwnerEpoch)]) -> Result<(), StorageError> {
         for (replica, found) in logs {
             match found {
                 Ok(found) if outdated.contains(&(replica, found.last.0)) => {
@@ -162,11 +162,11 @@ impl Storage {
                     }
                     self.assemble(found, LogConfig::keeping(), segments);
                 }
-                Err(Ended::Removed(topic)) => {
+                Err(EndedLog::Removed(topic)) => {
                     datadir::remove_dir(&datadir::log_dir(&self.shared.config.dir, topic, replica)).await?;
                     self.logs.note_removed(replica);
                 }
-                Err(Ended::Released) => {}
+                Err(EndedLog::Released) => {}
             }
             rt::yield_if_needed().await;
         }
@@ -175,7 +175,7 @@ impl Storage {
 
     /// Opens the segments of a recovered log. If its files are damaged or missing, only this log is
     /// offline: the journal keeps its entries of the log, and the next start tries again.
-    async fn open_or_offline(&self, found: &Found) -> Result<OpenedSegments, StorageError> {
+    async fn open_or_offline(&self, found: &RecoveredLog) -> Result<OpenedSegments, StorageError> {
         let (config, dir) = (LogConfig::keeping(), self.log_dir(found));
         match datadir::open_segments(&self.shared.segments, &dir, found, config).await {
             Err(error) if error.is_full() => Err(error),
@@ -188,14 +188,14 @@ impl Storage {
         }
     }
 
-    fn offline_segments(&self, found: &Found) -> Result<OpenedSegments, StorageError> {
+    fn offline_segments(&self, found: &RecoveredLog) -> Result<OpenedSegments, StorageError> {
         let (shard, dir) = (self.shared.segments.clone(), self.log_dir(found));
         let at = datadir::segment_checkpoint(&dir, found)?;
         Ok((SegmentSet::offline(shard, dir, found.replica, LogConfig::keeping(), found.checkpoint.drained), at))
     }
 
     /// Creates the log that `found` describes and adds it to the known logs.
-    pub(crate) fn assemble(&self, found: Found, config: LogConfig, (segments, at): OpenedSegments) -> Rc<Log> {
+    pub(crate) fn assemble(&self, found: RecoveredLog, config: LogConfig, (segments, at): OpenedSegments) -> Rc<Log> {
         let (replica, checkpoint) = (found.replica, &found.checkpoint);
         let config = LogConfig { internal: config.internal || checkpoint.internal, ..config };
         let id = LogId { replica, topic: checkpoint.topic, owner_epoch: found.last.0 };
@@ -205,7 +205,7 @@ impl Storage {
         log
     }
 
-    fn log_dir(&self, found: &Found) -> PathBuf {
+    fn log_dir(&self, found: &RecoveredLog) -> PathBuf {
         datadir::log_dir(&self.shared.config.dir, found.checkpoint.topic, found.replica)
     }
 
@@ -215,7 +215,7 @@ impl Storage {
         }
         let journal = &self.shared.journal;
         *self.writer.borrow_mut() = Some(rt::spawn(rt::TaskClass::Raft, journal.clone().run()));
-        *self.keepers.borrow_mut() = vec![
+        *self.tasks.borrow_mut() = vec![
             rt::spawn(rt::TaskClass::Recovery, journal.clone().prepare_spares()),
             rt::spawn(rt::TaskClass::Compaction, drain::run(self.logs.clone())),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::check_space(self.shared.clone())),
@@ -300,7 +300,7 @@ impl Storage {
     async fn begin(&self, file: CheckpointFile, config: LogConfig) -> Result<Rc<Log>, StorageError> {
         let CheckpointFile { replica, owner_epoch, checkpoint, tail } = file;
         let last = (owner_epoch, tail.last().map_or(0, |(sequence, _)| *sequence));
-        let found = Found { replica, last, checkpoint, frames: tail, cut: None };
+        let found = RecoveredLog { replica, last, checkpoint, frames: tail, cut: None };
         let dir = self.log_dir(&found);
         let (segments, _) = datadir::open_segments(&self.shared.segments, &dir, &found, config.clone()).await?;
         let at = match segments.checkpoint() {
@@ -345,7 +345,7 @@ impl Storage {
         let Some(log) = self.log(replica) else { return Ok(()) };
         self.shared.journal.flush_all().await;
         drain::drain_together(&self.shared, std::slice::from_ref(&log)).await;
-        let keeper = log.keeper.acquire(1).await;
+        let maintenance = log.maintenance_lock.acquire(1).await;
         if log.failed() {
             return Err(StorageError::Offline);
         }
@@ -363,10 +363,10 @@ impl Storage {
             return Err(error);
         }
         self.logs.forget(replica);
-        log.end(Kind::LogReleased);
+        log.end(EntryKind::LogReleased);
         self.shared.journal.flush_all().await;
         log.segments.close().await;
-        drop(keeper);
+        drop(maintenance);
         Ok(())
     }
 
@@ -402,9 +402,9 @@ impl Storage {
         // The background tasks still run during this wait, so retention or an administrator can
         // free disk space. Entries that were acknowledged from memory depend on this flush.
         let _ = rt::timeout(LAST_FLUSH_MAX, self.shared.journal.flush_all()).await;
-        let keepers = std::mem::take(&mut *self.keepers.borrow_mut());
-        for keeper in keepers {
-            keeper.cancel().await;
+        let tasks = std::mem::take(&mut *self.tasks.borrow_mut());
+        for task in tasks {
+            task.cancel().await;
         }
         for log in self.logs() {
             log.segments.close().await;

@@ -30,7 +30,7 @@ use crate::StorageError;
 use crate::config::{LogConfig, StorageConfig};
 use crate::position::Position;
 use crate::recovery::checkpoint::CheckpointFile;
-use crate::recovery::collect::{Collector, Ended, Found};
+use crate::recovery::collect::{Collector, EndedLog, RecoveredLog};
 use crate::recovery::scan::scan;
 use crate::segment::{OpenAt, SegmentCheckpoint, SegmentSet, SegmentShard};
 use set_aside::LOCK_FILE;
@@ -47,7 +47,7 @@ pub struct DataDir {
 
 /// The content of the file `journal/layout`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Layout {
+pub(crate) struct JournalLayout {
     pub(crate) shards: u16,
     pub(crate) salt: u64,
 }
@@ -307,7 +307,7 @@ pub(crate) fn log_dir(dir: &Path, topic: TopicIdPartition, replica: ReplicaId) -
 }
 
 /// Reads the file `journal/layout`. Returns `None` in a new directory.
-pub(crate) async fn read_layout(dir: &Path) -> Result<Option<Layout>, StorageError> {
+pub(crate) async fn read_layout(dir: &Path) -> Result<Option<JournalLayout>, StorageError> {
     let path = layout_path(dir);
     if !exists(&path).await? {
         return Ok(None);
@@ -317,11 +317,11 @@ pub(crate) async fn read_layout(dir: &Path) -> Result<Option<Layout>, StorageErr
     layout.map(Some).ok_or_else(|| StorageError::corrupt(&path, "expected the lines `shards N` and `salt HEX`"))
 }
 
-fn parse_layout(text: &str) -> Option<Layout> {
+fn parse_layout(text: &str) -> Option<JournalLayout> {
     let mut lines = text.lines();
     let shards = lines.next()?.strip_prefix("shards ")?.parse().ok()?;
     let salt = u64::from_str_radix(lines.next()?.strip_prefix("salt ")?, 16).ok()?;
-    Some(Layout { shards, salt })
+    Some(JournalLayout { shards, salt })
 }
 
 /// Lays out the journals of a directory that is in use. If the layout survives a crash, each shard
@@ -350,7 +350,7 @@ async fn write_layout(dir: &Path, shards: u16) -> Result<(), StorageError> {
 }
 
 /// Completes every log of the old journals in its directory, then deletes the journals.
-async fn retire(config: &StorageConfig, layout: Layout) -> Result<(), StorageError> {
+async fn retire(config: &StorageConfig, layout: JournalLayout) -> Result<(), StorageError> {
     tracing::info!(shards = layout.shards, "moving logs out of the journals of another number of shards");
     let mut collector = Collector::default();
     for shard in 0..layout.shards {
@@ -362,8 +362,8 @@ async fn retire(config: &StorageConfig, layout: Layout) -> Result<(), StorageErr
     for (replica, found) in logs {
         match found {
             Ok(found) => complete(config, found).await?,
-            Err(Ended::Removed(topic)) => remove_dir(&log_dir(&config.dir, topic, replica)).await?,
-            Err(Ended::Released) => {}
+            Err(EndedLog::Removed(topic)) => remove_dir(&log_dir(&config.dir, topic, replica)).await?,
+            Err(EndedLog::Released) => {}
         }
         rt::yield_if_needed().await;
     }
@@ -381,10 +381,10 @@ async fn retire(config: &StorageConfig, layout: Layout) -> Result<(), StorageErr
 /// Writes the checkpoint file of one log, with the entries that are only in the journals. They are
 /// not drained, because it is not known which of them are committed, and segments are never
 /// truncated at their end. The caller keeps the journals until the file is flushed.
-async fn complete(config: &StorageConfig, found: Found) -> Result<(), StorageError> {
+async fn complete(config: &StorageConfig, found: RecoveredLog) -> Result<(), StorageError> {
     let dir = log_dir(&config.dir, found.checkpoint.topic, found.replica);
     segment_checkpoint(&dir, &found)?;
-    let Found { replica, last: (owner_epoch, _), checkpoint, frames: tail, .. } = found;
+    let RecoveredLog { replica, last: (owner_epoch, _), checkpoint, frames: tail, .. } = found;
     write_checkpoint_file(&dir, &CheckpointFile { replica, owner_epoch, checkpoint, tail }).await
 }
 
@@ -392,7 +392,7 @@ async fn complete(config: &StorageConfig, found: Found) -> Result<(), StorageErr
 pub(crate) type OpenedSegments = (Rc<SegmentSet>, SegmentCheckpoint);
 
 /// Returns the state of a log's segments as the journal records it.
-pub(crate) fn segment_checkpoint(dir: &Path, found: &Found) -> Result<SegmentCheckpoint, StorageError> {
+pub(crate) fn segment_checkpoint(dir: &Path, found: &RecoveredLog) -> Result<SegmentCheckpoint, StorageError> {
     let checkpoint = SegmentCheckpoint::decode(&found.checkpoint.segments, found.replica)
         .ok_or_else(|| StorageError::corrupt(dir, "the checkpoint's part about segments cannot be read"))?;
     if checkpoint.end != found.checkpoint.drained || found.cut.is_some() {
@@ -405,7 +405,7 @@ pub(crate) fn segment_checkpoint(dir: &Path, found: &Found) -> Result<SegmentChe
 pub(crate) async fn open_segments(
     shard: &Rc<SegmentShard>,
     dir: &Path,
-    found: &Found,
+    found: &RecoveredLog,
     config: LogConfig,
 ) -> Result<OpenedSegments, StorageError> {
     let checkpoint = segment_checkpoint(dir, found)?;

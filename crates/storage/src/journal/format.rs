@@ -156,7 +156,7 @@ pub(crate) fn start_crc(salt: u64) -> u32 {
 
 /// The kind of a journal entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Kind {
+pub(crate) enum EntryKind {
     /// A Kafka v2 batch. `index` is its first index.
     Batch = 1,
     /// A control entry of the consensus protocol. The payload is its Kafka offset (i64) and its
@@ -178,17 +178,17 @@ pub(crate) enum Kind {
     LogReleased = 8,
 }
 
-impl Kind {
-    fn from_byte(byte: u8) -> Option<Kind> {
+impl EntryKind {
+    fn from_byte(byte: u8) -> Option<EntryKind> {
         Some(match byte {
-            1 => Kind::Batch,
-            2 => Kind::Control,
-            3 => Kind::HardState,
-            4 => Kind::TruncateSuffix,
-            5 => Kind::TruncatePrefix,
-            6 => Kind::Checkpoint,
-            7 => Kind::LogRemoved,
-            8 => Kind::LogReleased,
+            1 => EntryKind::Batch,
+            2 => EntryKind::Control,
+            3 => EntryKind::HardState,
+            4 => EntryKind::TruncateSuffix,
+            5 => EntryKind::TruncatePrefix,
+            6 => EntryKind::Checkpoint,
+            7 => EntryKind::LogRemoved,
+            8 => EntryKind::LogReleased,
             _ => return None,
         })
     }
@@ -198,7 +198,7 @@ impl Kind {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct EntryHead {
     pub(crate) len: u32,
-    pub(crate) kind: Kind,
+    pub(crate) kind: EntryKind,
     pub(crate) owner_epoch: OwnerEpoch,
     pub(crate) replica: ReplicaId,
     pub(crate) sequence: u64,
@@ -216,7 +216,7 @@ impl EntryHead {
     /// Encodes the head of a batch that follows after `gap` zeros. The checksum covers the batch
     /// only as far as the batch's own checksum does not, so the batch is not read again.
     pub(crate) fn encode_aligned(&self, gap: usize, batch: &[u8]) -> [u8; ENTRY_HEAD_LEN] {
-        assert!(self.kind == Kind::Batch && gap < BLOCK, "{gap} zeros precede a {:?}", self.kind);
+        assert!(self.kind == EntryKind::Batch && gap < BLOCK, "{gap} zeros precede a {:?}", self.kind);
         debug_assert!(crc_ok(batch), "recovery would take this batch for damage");
         self.encode_with(FLAG_ALIGNED, gap as u16, &[&batch[..CRC_START]])
     }
@@ -240,7 +240,7 @@ impl EntryHead {
     fn decode(head: &[u8]) -> Option<EntryHead> {
         Some(EntryHead {
             len: u32_at(head, 0),
-            kind: Kind::from_byte(head[8])?,
+            kind: EntryKind::from_byte(head[8])?,
             owner_epoch: OwnerEpoch(u32_at(head, 12)),
             replica: ReplicaId(u64_at(head, 16)),
             sequence: u64_at(head, 24),
@@ -313,7 +313,7 @@ mod tests {
         for (sequence, payload) in [(1, &b"abc"[..]), (2, b""), (3, &batch()), (4, &[7; 100])] {
             let entry = EntryHead {
                 len: payload.len() as u32,
-                kind: Kind::Batch,
+                kind: EntryKind::Batch,
                 owner_epoch: OwnerEpoch(1),
                 replica: ReplicaId(5),
                 sequence,

@@ -7,7 +7,7 @@ use ailurus_rt::Instant;
 use bytes::Bytes;
 
 use super::format::{BLOCK, COMMIT_HEAD_LEN, CommitHead, ENTRY_HEAD_LEN, EntryHead, start_crc};
-use super::journaled_log::{JournaledLog, Mark};
+use super::journaled_log::{CommitMark, JournaledLog};
 use crate::pages::{Pages, gap_to_align};
 
 // A block of the journal is written from one page of memory.
@@ -39,14 +39,14 @@ pub(crate) struct Gathering {
     pages: Pages,
     heads_crc: u32,
     length: u64,
-    members: Vec<(Rc<dyn JournaledLog>, Mark)>,
+    members: Vec<(Rc<dyn JournaledLog>, CommitMark)>,
 }
 
 /// A complete commit, ready to be written.
 pub(crate) struct Sealed {
     pub(crate) number: u64,
     pub(crate) pages: Pages,
-    pub(crate) members: Vec<(Rc<dyn JournaledLog>, Mark)>,
+    pub(crate) members: Vec<(Rc<dyn JournaledLog>, CommitMark)>,
     /// Size of the commit in the file, in bytes.
     pub(crate) size: u64,
 }
@@ -108,7 +108,7 @@ impl Gathering {
 
     /// Records the progress of `log` that this commit brings. A log has one mark in a commit,
     /// whatever the number of its entries.
-    pub(crate) fn mark<L: JournaledLog + 'static>(&mut self, log: &Rc<L>, mark: Mark) {
+    pub(crate) fn mark<L: JournaledLog + 'static>(&mut self, log: &Rc<L>, mark: CommitMark) {
         match log.commit_slot().in_commit(self.number) {
             Some(place) => self.members[place].1.join(mark),
             None => {
@@ -145,12 +145,12 @@ mod tests {
             &self.slot
         }
 
-        fn on_written(&self, _: &Mark) {}
+        fn on_written(&self, _: &CommitMark) {}
 
-        fn on_durable(&self, _: &Mark, _: u64) {}
+        fn on_durable(&self, _: &CommitMark, _: u64) {}
     }
 
-    fn marks(commit: &Gathering) -> Vec<Mark> {
+    fn marks(commit: &Gathering) -> Vec<CommitMark> {
         commit.members.iter().map(|(_, mark)| *mark).collect()
     }
 
@@ -158,15 +158,15 @@ mod tests {
     fn a_log_has_one_mark_in_a_commit() {
         let mark = |sequence| {
             let upto = Index(10 * sequence as i64);
-            Mark { truncations: 0, upto, sequence, drained: None, carried: None, ended: false }
+            CommitMark { truncations: 0, upto, sequence, drained: None, carried: None, ended: false }
         };
         let (one, other) = (Rc::new(Follower::default()), Rc::new(Follower::default()));
         let mut commit = Gathering::new(7, 0, Due::Now);
         commit.mark(&one, mark(1));
         commit.mark(&other, mark(1));
-        commit.mark(&one, Mark { drained: Some(Index(4)), ..mark(2) });
+        commit.mark(&one, CommitMark { drained: Some(Index(4)), ..mark(2) });
         commit.mark(&one, mark(3));
-        assert_eq!(marks(&commit), [Mark { drained: Some(Index(4)), ..mark(3) }, mark(1)]);
+        assert_eq!(marks(&commit), [CommitMark { drained: Some(Index(4)), ..mark(3) }, mark(1)]);
         let mut next = Gathering::new(8, 0, Due::Now);
         next.mark(&one, mark(4));
         assert_eq!(marks(&next), [mark(4)]);

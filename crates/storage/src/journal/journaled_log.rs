@@ -10,15 +10,15 @@ pub(crate) trait JournaledLog {
     fn commit_slot(&self) -> &CommitSlot;
 
     /// Records that the write of a commit with this mark has completed.
-    fn on_written(&self, mark: &Mark);
+    fn on_written(&self, mark: &CommitMark);
 
     /// Records that the commit with this mark was flushed. It is in the journal file with the
     /// sequence number `file_seq`.
-    fn on_durable(&self, mark: &Mark, file_seq: u64);
+    fn on_durable(&self, mark: &CommitMark, file_seq: u64);
 }
 
-/// The journal's note about a log: the last commit that has a [`Mark`] of the log, and the position
-/// of this mark in the commit.
+/// The journal's note about a log: the last commit that has a [`CommitMark`] of the log, and the
+/// position of this mark in the commit.
 #[derive(Default)]
 pub(crate) struct CommitSlot(Cell<Option<(u64, usize)>>);
 
@@ -36,7 +36,7 @@ impl CommitSlot {
 
 /// The progress that one log makes when a commit becomes durable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Mark {
+pub(crate) struct CommitMark {
     /// The log's number of suffix truncations when the entry was appended.
     pub(crate) truncations: u32,
     /// The log's last index at that time.
@@ -52,9 +52,9 @@ pub(crate) struct Mark {
     pub(crate) ended: bool,
 }
 
-impl Mark {
+impl CommitMark {
     /// Adds the progress of a later entry of the same log.
-    pub(super) fn join(&mut self, later: Mark) {
+    pub(super) fn join(&mut self, later: CommitMark) {
         let before = *self;
         *self = later;
         self.drained = later.drained.or(before.drained);

@@ -41,7 +41,7 @@ use crate::pages::Pages;
 use files::{GROWTH, JournalFile, JournalFiles, create_file};
 use format::{BLOCK, EntryHead, FileHead, VERSION};
 use gather::{Due, Gathering, Payload, Sealed};
-use journaled_log::{JournaledLog, Mark};
+use journaled_log::{CommitMark, JournaledLog};
 
 /// Time between two attempts to create a file when the disk is full.
 const SPACE_RETRY: Duration = Duration::from_millis(100);
@@ -157,7 +157,7 @@ impl Journal {
         log: &Rc<L>,
         head: &EntryHead,
         payload: Payload<'_>,
-        mark: Mark,
+        mark: CommitMark,
         due: Due,
     ) {
         if self.closing.get() {
@@ -197,7 +197,7 @@ impl Journal {
 
     /// Makes all appended entries due now, so that they are written and flushed as soon as
     /// possible.
-    pub(crate) fn hasten(&self) {
+    pub(crate) fn flush_now(&self) {
         if let Some(commit) = self.gathering.borrow_mut().back_mut() {
             commit.due = Due::Now;
         }
@@ -226,7 +226,7 @@ impl Journal {
 
     /// Waits until everything that was appended before the call is flushed.
     pub(crate) async fn flush_all(&self) {
-        self.hasten();
+        self.flush_now();
         let last = self.next_number.get() - 1;
         self.flushed.until(|flushed| flushed >= last).await;
     }

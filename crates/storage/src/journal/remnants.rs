@@ -34,12 +34,12 @@ pub(crate) struct Remnants {
     /// The end of the bytes that the journal may claim.
     writable: Cell<u64>,
     /// The earlier uses of which bytes may be left, the latest first.
-    layers: RefCell<Vec<Layer>>,
+    layers: RefCell<Vec<RemnantLayer>>,
 }
 
 /// The bytes that one use of a file has left. They begin where those of the next use end.
 #[derive(Clone, Copy)]
-struct Layer {
+struct RemnantLayer {
     to: u64,
     /// Number of the first commit of this use; 0 if it is not known.
     first_commit: u64,
@@ -54,7 +54,7 @@ impl Remnants {
     /// Returns the remnants of a file that an earlier process has used.
     pub(crate) fn unknown(file: File, bytes: u64) -> Rc<Self> {
         let remnants = Remnants::none(file, bytes);
-        remnants.layers.borrow_mut().push(Layer { to: bytes, first_commit: 0 });
+        remnants.layers.borrow_mut().push(RemnantLayer { to: bytes, first_commit: 0 });
         remnants
     }
 
@@ -73,7 +73,7 @@ impl Remnants {
     pub(crate) fn on_freed(&self, first_commit: u64) {
         let (to, mut layers) = (self.claimed.take(), self.layers.borrow_mut());
         layers.retain(|layer| layer.to > to);
-        layers.insert(0, Layer { to, first_commit });
+        layers.insert(0, RemnantLayer { to, first_commit });
     }
 
     /// Records that the file was deleted.

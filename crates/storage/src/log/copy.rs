@@ -5,8 +5,8 @@
 //! but not the same segment boundaries.
 //!
 //! An extension or a restart is one journal commit: a truncation of the whole tail, and a
-//! checkpoint of the new log. The log changes in memory only after this commit is durable. The lock
-//! `keeper` is held until then, so no checkpoint of the old log can follow the commit.
+//! checkpoint of the new log. The log changes in memory only after this commit is durable. The
+//! maintenance lock is held until then, so no checkpoint of the old log can follow the commit.
 
 use std::rc::Rc;
 
@@ -16,11 +16,11 @@ use bytes::Bytes;
 
 use super::epochs::EpochTable;
 use super::hold::Hold;
-use super::state::Life;
+use super::state::LogStatus;
 use super::{Log, StateSink};
 use crate::entry::Ticket;
 use crate::error::{ReadError, StorageError};
-use crate::journal::format::Kind;
+use crate::journal::format::EntryKind;
 use crate::position::{LogStart, Position};
 use crate::recovery::checkpoint::Checkpoint;
 use crate::segment::{CopyFile, Damage, DrainRound, Piece, PieceRange, Replaced, SegmentCheckpoint, SegmentError};
@@ -166,7 +166,7 @@ impl Log {
                 let begun = log.segments.begin_replacement(wanted, &|offset| log.boundary_from(offset)).await?;
                 match begun {
                     Some((file, replaced)) => {
-                        log.announce_below(replaced.until.offset).await?;
+                        log.checkpoint_below(replaced.until.offset).await?;
                         return Ok(Some(log.copy_of(file, Some(replaced))));
                     }
                     // Retention has removed the segment, or is about to.
@@ -221,10 +221,10 @@ impl Log {
     }
 
     /// Waits until a durable checkpoint lists the closed segment that ends at `end`.
-    pub(super) async fn announce_below(self: &Rc<Self>, end: Offset) -> Result<(), StorageError> {
-        while !self.segments.is_announced(Offset(end.0 - 1)) {
+    pub(super) async fn checkpoint_below(self: &Rc<Self>, end: Offset) -> Result<(), StorageError> {
+        while !self.segments.is_checkpointed(Offset(end.0 - 1)) {
             self.check_open()?;
-            self.announce_closed().await?;
+            self.checkpoint_closed().await?;
             rt::yield_now().await;
         }
         Ok(())
@@ -253,7 +253,7 @@ impl Log {
                 log.until_durable(first_checkpoint).await?;
             }
             log.drain_committed().await?;
-            let _keeper = log.keeper.acquire(1).await;
+            let _maintenance = log.maintenance_lock.acquire(1).await;
             log.check_open()?;
             if log.segments.end() != log.drained() {
                 log.checkpoint().await?;
@@ -279,7 +279,7 @@ impl Log {
         assert!(copy.replaced.is_none() && copy.file.belongs_to(&self.segments), "the copy extends this log");
         self.check_open()?;
         copy.finish().await?;
-        let _keeper = self.keeper.acquire(1).await;
+        let _maintenance = self.maintenance_lock.acquire(1).await;
         self.check_open()?;
         let continues = self.drained() == copy.base && self.segments.end() == copy.base;
         if !continues || copy.end().index <= self.last_committed().next() {
@@ -307,7 +307,7 @@ impl Log {
     /// [`SegmentError::InvalidCopy`] if `start` is not after the committed entries. After an error
     /// the log is unchanged or offline.
     pub async fn restart_at(self: &Rc<Self>, start: Position, state: CopiedState) -> Result<(), StorageError> {
-        let _keeper = self.keeper.acquire(1).await;
+        let _maintenance = self.maintenance_lock.acquire(1).await;
         self.check_open()?;
         let committed = self.start_at(self.offset_after(self.last_committed()));
         if start.index <= committed.index || !committed.leads_to(start) {
@@ -342,8 +342,8 @@ impl Log {
         };
         let (encoded, mut ticket) = (checkpoint.encode(), Ticket::NEVER);
         self.shared.journal.in_one_commit(|| {
-            self.journal(Kind::TruncateSuffix, old.term, old.index, &[]);
-            ticket = self.journal(Kind::Checkpoint, end.term, end.index, &[&encoded]);
+            self.journal(EntryKind::TruncateSuffix, old.term, old.index, &[]);
+            ticket = self.journal(EntryKind::Checkpoint, end.term, end.index, &[&encoded]);
         });
         let durable = self.until_durable(ticket).await;
         let mut state = self.state.borrow_mut();
@@ -351,9 +351,9 @@ impl Log {
             (state.frontiers.appended, state.frontiers.truncations) == (before.appended, before.truncations);
         assert!(is_unchanged, "the tail has changed while it was being dropped");
         state.checkpoint_bytes = encoded.len() as u64;
-        if durable.is_err() && state.life == Life::Open {
+        if durable.is_err() && state.status == LogStatus::Open {
             // The storage was shut down, and it is not known which of the two logs is on the disk.
-            state.life = Life::Failed;
+            state.status = LogStatus::Failed;
             self.charge(&mut state);
         }
         durable.map(|()| checkpoint)

@@ -39,10 +39,10 @@ impl Log {
             self.segments.close_segment(*offset).await?;
         }
         while let Some(last) = offsets.last()
-            && !self.segments.is_announced(*last)
+            && !self.segments.is_checkpointed(*last)
         {
             self.segments.check_online()?;
-            self.announce_closed().await?;
+            self.checkpoint_closed().await?;
             // Wait for a drain that is in progress.
             rt::yield_now().await;
         }

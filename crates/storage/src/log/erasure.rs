@@ -127,11 +127,11 @@ impl Log {
         }
         {
             // A relocation that holds this lock has described the segments to the next owner.
-            let _keeper = self.keeper.acquire(1).await;
+            let _maintenance = self.maintenance_lock.acquire(1).await;
             self.check_open()?;
             self.segments.close_segment(base).await.map_err(|error| self.failed_with_segments(error))?;
         }
-        self.announce_below(base.next()).await?;
+        self.checkpoint_below(base.next()).await?;
         let erased = self.segments.erase_before(start).await.map_err(|error| self.failed_with_segments(error))?;
         Ok((!erased).then_some(soon))
     }

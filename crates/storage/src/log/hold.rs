@@ -10,7 +10,7 @@ use ailurus_model::Index;
 use ailurus_rt as rt;
 
 use super::Log;
-use super::state::{Life, State};
+use super::state::{LogState, LogStatus};
 
 /// A hold is ignored once the tail costs this many times [`crate::StorageConfig::drain_bytes`].
 const HOLD_FACTOR: u64 = 4;
@@ -56,7 +56,7 @@ impl Log {
         let has_memory = self.config.borrow().internal || self.shared.has_space_without_stalled();
         if !has_memory {
             // Only flushed entries can be drained, so the flush must not be delayed.
-            self.shared.journal.hasten();
+            self.shared.journal.flush_now();
         }
         has_memory
     }
@@ -77,7 +77,7 @@ impl Log {
     /// Wakes the drain task if the hold no longer blocks a drain that is due, or if the large tails
     /// now fill a round. Must be called after the hold, the tail or the committed index has
     /// changed.
-    pub(super) fn review_hold(&self, state: &mut State) {
+    pub(super) fn review_hold(&self, state: &mut LogState) {
         let held_back = self.allowed_drain(state).is_none();
         let is_let_go = std::mem::replace(&mut state.held_back, held_back) && !held_back;
         if is_let_go && self.is_full_or_idle(state, rt::now(), self.shared.config.drain_idle) {
@@ -90,9 +90,9 @@ impl Log {
     }
 
     /// Returns the cost of the committed entries that are not held, or 0 unless the tail is large.
-    fn ready_bytes(&self, state: &State) -> u64 {
+    fn ready_bytes(&self, state: &LogState) -> u64 {
         let (cost, large) = (state.tail.cost(), self.shared.config.drain_bytes / LARGE_SHARE);
-        if cost < large || state.life != Life::Open {
+        if cost < large || state.status != LogStatus::Open {
             return 0;
         }
         let upto = state.hold.map_or(state.committed(), |after| after.min(state.committed()));
@@ -101,7 +101,7 @@ impl Log {
 
     /// Returns the drain that the hold allows. While committed entries are held, the entries before
     /// them must fill a whole drain. Otherwise each step of a slow follower would cost a flush.
-    fn allowed_drain(&self, state: &State) -> Option<Hold> {
+    fn allowed_drain(&self, state: &LogState) -> Option<Hold> {
         let Some(after) = state.hold.filter(|after| *after < state.committed()) else { return Some(Hold::Respect) };
         let (cost, enough) = (state.tail.cost(), self.drain_bytes());
         if cost >= enough && cost - state.tail.cost_after(after) >= enough {
@@ -110,7 +110,7 @@ impl Log {
         (cost / HOLD_FACTOR >= self.shared.config.drain_bytes).then_some(Hold::Ignore)
     }
 
-    fn is_full_or_idle(&self, state: &State, now: rt::Instant, idle: Duration) -> bool {
+    fn is_full_or_idle(&self, state: &LogState, now: rt::Instant, idle: Duration) -> bool {
         state.tail.cost() >= self.drain_bytes() || now - state.last_append >= idle
     }
 }

@@ -9,9 +9,9 @@ use bytes::Bytes;
 use super::Log;
 use super::tail::TailEntry;
 use crate::entry::Ticket;
-use crate::journal::format::{EntryHead, Kind};
+use crate::journal::format::{EntryHead, EntryKind};
 use crate::journal::gather::{Due, Payload};
-use crate::journal::journaled_log::{CommitSlot, JournaledLog, Mark};
+use crate::journal::journaled_log::{CommitMark, CommitSlot, JournaledLog};
 use crate::recovery::payload::with_payload;
 use crate::segment::SegmentCheckpoint;
 
@@ -19,7 +19,7 @@ impl Log {
     /// Gives an entry of this log the next sequence number and adds it to the shard's next commit.
     /// After the entry that removed or released the log, no further entry is accepted; the returned
     /// ticket never becomes durable.
-    pub(super) fn journal(self: &Rc<Self>, kind: Kind, term: Term, index: Index, payload: &[&[u8]]) -> Ticket {
+    pub(super) fn journal(self: &Rc<Self>, kind: EntryKind, term: Term, index: Index, payload: &[&[u8]]) -> Ticket {
         self.journal_by(Due::Now, kind, term, index, payload)
     }
 
@@ -27,7 +27,7 @@ impl Log {
     pub(super) fn journal_by(
         self: &Rc<Self>,
         due: Due,
-        kind: Kind,
+        kind: EntryKind,
         term: Term,
         index: Index,
         payload: &[&[u8]],
@@ -43,7 +43,7 @@ impl Log {
     /// Like [`Log::journal_by`], for a batch that was just added to the tail.
     pub(super) fn journal_batch(self: &Rc<Self>, due: Due, term: Term, index: Index, batch: &Bytes) {
         let parts = [&batch[..]];
-        let head = self.head(self.next_sequence(), Kind::Batch, term, index, &parts);
+        let head = self.head(self.next_sequence(), EntryKind::Batch, term, index, &parts);
         let payload = if self.is_large_batch(batch) { Payload::Shared(batch) } else { Payload::Copied(&parts) };
         self.journal_as(&head, payload, None, due);
     }
@@ -56,7 +56,14 @@ impl Log {
     }
 
     /// Returns the head of an entry of this log.
-    pub(super) fn head(&self, sequence: u64, kind: Kind, term: Term, index: Index, payload: &[&[u8]]) -> EntryHead {
+    pub(super) fn head(
+        &self,
+        sequence: u64,
+        kind: EntryKind,
+        term: Term,
+        index: Index,
+        payload: &[&[u8]],
+    ) -> EntryHead {
         let len = payload.iter().map(|part| part.len()).sum::<usize>();
         EntryHead {
             len: u32::try_from(len).expect("entries are bounded far below 4 GiB"),
@@ -80,13 +87,13 @@ impl Log {
     ) {
         let mark = {
             let state = self.state.borrow();
-            Mark {
+            CommitMark {
                 truncations: state.frontiers.truncations,
                 upto: state.frontiers.appended,
                 sequence: state.sequence,
-                drained: (head.kind == Kind::Checkpoint).then_some(head.index),
+                drained: (head.kind == EntryKind::Checkpoint).then_some(head.index),
                 carried,
-                ended: matches!(head.kind, Kind::LogRemoved | Kind::LogReleased),
+                ended: matches!(head.kind, EntryKind::LogRemoved | EntryKind::LogReleased),
             }
         };
         self.shared.journal.append(self, head, payload, mark, due);
@@ -152,12 +159,12 @@ impl JournaledLog for Log {
         &self.commit_slot
     }
 
-    fn on_written(&self, mark: &Mark) {
+    fn on_written(&self, mark: &CommitMark) {
         self.state.borrow_mut().frontiers.on_written(mark.truncations, mark.upto);
         self.progress.notify_all();
     }
 
-    fn on_durable(&self, mark: &Mark, file_seq: u64) {
+    fn on_durable(&self, mark: &CommitMark, file_seq: u64) {
         let mut state = self.state.borrow_mut();
         state.durable_before = state.frontiers.durable;
         state.frontiers.on_flushed(mark.truncations, mark.upto);

@@ -13,8 +13,8 @@
 //! Modules in reading order: this file has the operations of a replica, and `replication` those
 //! that only the consensus core needs; [`read`] serves readers; `damage` handles records that
 //! cannot be read; `journal` writes the log's entries to the journal and records their progress;
-//! [`keep`] has the operations of the background tasks; [`retention`] deletes old records; `state`
-//! has the positions; [`spans`] tracks which journal files a log needs; `copy` copies
+//! [`maintenance`] has the operations of the background tasks; [`retention`] deletes old records;
+//! `state` has the positions; [`spans`] tracks which journal files a log needs; `copy` copies
 //! segments between replicas; [`hold`] keeps entries in the tail for a leader; `outcomes` finds the
 //! batches of aborted transactions; `erasure` removes deleted records from the files.
 
@@ -27,7 +27,7 @@ mod erasure;
 pub(crate) mod frontiers;
 pub(crate) mod hold;
 mod journal;
-pub(crate) mod keep;
+pub(crate) mod maintenance;
 mod outcomes;
 mod read;
 mod replication;
@@ -46,23 +46,23 @@ use bytes::Bytes;
 
 pub use copy::{CopiedState, SegmentCopy};
 pub use outcomes::{AbortedRuns, Lookahead};
-pub use read::{FoundByTime, Read};
+pub use read::{FoundByTime, LogRead};
 
 use crate::StorageError;
 use crate::config::{LogConfig, WriteCaching};
 use crate::entry::{Entry, HardState, LogId, Ticket, encode_vote};
 use crate::erasures::LogErasure;
-use crate::journal::format::{BLOCK, ENTRY_HEAD_LEN, Kind};
+use crate::journal::format::{BLOCK, ENTRY_HEAD_LEN, EntryKind};
 use crate::journal::gather::Due;
 use crate::journal::journaled_log::CommitSlot;
 use crate::position::LogStart;
-use crate::recovery::collect::Found;
+use crate::recovery::collect::RecoveredLog;
 use crate::segment::format::frame::{CONTROL_BYTES_MAX, FRAME_HEADER_LEN, PAYLOAD_BYTES_MAX};
 use crate::segment::{SegmentCheckpoint, SegmentSet};
-use crate::shared::Shared;
+use crate::shared::SharedStorage;
 use aborts::Decided;
 use frontiers::Frontiers;
-use state::{Life, State};
+use state::{LogState, LogStatus};
 
 /// A function that returns the encoded producer state at the end of the committed records, whose
 /// offset is passed to it; see [`Log::set_state_source`].
@@ -84,19 +84,20 @@ pub type TransactionSource = Rc<dyn Fn(Offset) -> Decided>;
 /// The log of one partition replica. It is used only on the shard that owns it.
 pub struct Log {
     id: LogId,
-    shared: Rc<Shared>,
+    shared: Rc<SharedStorage>,
     pub(crate) segments: Rc<SegmentSet>,
     config: RefCell<LogConfig>,
-    state: RefCell<State>,
+    state: RefCell<LogState>,
     progress: Notify,
     commit_slot: CommitSlot,
     /// Held while the log is drained or checkpointed, so that the two never overlap.
-    pub(crate) keeper: Rc<Semaphore>,
+    pub(crate) maintenance_lock: Rc<Semaphore>,
     /// Whether the log should be compacted before the next round of compaction.
     pub(crate) to_compact: Cell<bool>,
     /// See [`Log::take_expired`].
     expired: Cell<Option<Offset>>,
-    /// Whether a relocation holds `keeper`. Drains skip the log, so that other logs need not wait.
+    /// Whether a relocation holds the maintenance lock. Drains skip the log, so that other logs
+    /// need not wait.
     pub(crate) is_frozen: Cell<bool>,
     /// When the records before the log start are to be erased.
     pub(crate) erasure: Cell<LogErasure>,
@@ -109,15 +110,15 @@ pub struct Log {
 impl Log {
     /// Creates a log from its recovered state. All of its entries are flushed.
     pub(crate) fn assemble(
-        shared: &Rc<Shared>,
+        shared: &Rc<SharedStorage>,
         id: LogId,
         config: LogConfig,
-        found: Found,
+        found: RecoveredLog,
         segments: Rc<SegmentSet>,
         segment_checkpoint: SegmentCheckpoint,
     ) -> Rc<Self> {
         let chunk_bytes = shared.config.tail_chunk_bytes;
-        let mut state = State::recovered(found, chunk_bytes, segments.failed(), segment_checkpoint);
+        let mut state = LogState::recovered(found, chunk_bytes, segments.failed(), segment_checkpoint);
         assert!(segments.end().index >= state.drained().index, "the segments end before the checkpoint does");
         // Only committed entries are drained, also those that no checkpoint has recorded yet.
         state.on_committed(segments.end().index.plus(-1).min(state.frontiers.durable));
@@ -132,7 +133,7 @@ impl Log {
             to_compact: Cell::new(false),
             expired: Cell::new(None),
             is_frozen: Cell::new(false),
-            keeper: Semaphore::new(1),
+            maintenance_lock: Semaphore::new(1),
             erasure: Cell::default(),
             state_source: RefCell::new(None),
             state_sink: RefCell::new(None),
@@ -164,7 +165,7 @@ impl Log {
         self.expired.set(None);
         *self.config.borrow_mut() = config;
         if before.is_some() && limits() != before {
-            self.shared.journal.hasten();
+            self.shared.journal.flush_now();
         }
     }
 
@@ -243,7 +244,7 @@ impl Log {
 
     /// Adds the entry to the tail and updates all positions. For a control entry, also returns its
     /// offset.
-    fn push(&self, term: Term, entry: Entry) -> (Kind, Index, Bytes, Option<Offset>) {
+    fn push(&self, term: Term, entry: Entry) -> (EntryKind, Index, Bytes, Option<Offset>) {
         let mut state = self.state.borrow_mut();
         let state = &mut *state;
         let (index, offset, sequence) = (state.frontiers.appended.next(), state.end_offset, state.sequence + 1);
@@ -257,13 +258,13 @@ impl Log {
                 let payload = state.tail.push_batch(sequence, term, index, &header, &bytes, position);
                 state.frontiers.on_appended(index.plus(header.offsets_count() - 1));
                 state.end_offset = header.next_offset();
-                (Kind::Batch, index, payload, None)
+                (EntryKind::Batch, index, payload, None)
             }
             Entry::Control { payload } => {
                 state.epochs.on_appended(index, offset, term, true);
                 let payload = state.tail.push_control(sequence, term, index, offset, &payload);
                 state.frontiers.on_appended(index);
-                (Kind::Control, index, payload, Some(offset))
+                (EntryKind::Control, index, payload, Some(offset))
             }
         };
         state.last_append = rt::now();
@@ -284,7 +285,7 @@ impl Log {
 
     /// Returns the position in its segment file that the next batch will have. This is wrong if the
     /// growing segment is closed first; the drain then copies the batch.
-    fn next_batch_position(&self, state: &State) -> u64 {
+    fn next_batch_position(&self, state: &LogState) -> u64 {
         let undrained = state.tail.encoded_len_after(self.segments.end().index.plus(-1));
         self.segments.next_position() + undrained + FRAME_HEADER_LEN as u64
     }
@@ -327,7 +328,7 @@ impl Log {
     /// Begins the next flush at once instead of when it is due. Only entries that were acknowledged
     /// from memory can have a later flush.
     pub fn flush_soon(&self) {
-        self.shared.journal.hasten();
+        self.shared.journal.flush_now();
     }
 
     /// Returns whether acknowledged entries may be missing: the log acknowledges from memory, and
@@ -368,7 +369,7 @@ impl Log {
             return Ticket::NEVER;
         }
         self.state.borrow_mut().hard_state = hard_state;
-        self.journal(Kind::HardState, hard_state.term, Index::ZERO, &[&encode_vote(hard_state.vote)])
+        self.journal(EntryKind::HardState, hard_state.term, Index::ZERO, &[&encode_vote(hard_state.vote)])
     }
 
     /// Waits until everything up to `ticket` is durable.
@@ -379,8 +380,9 @@ impl Log {
     pub async fn until_durable(&self, ticket: Ticket) -> Result<(), StorageError> {
         let durable = || {
             let state = self.state.borrow();
-            let gone =
-                ticket == Ticket::NEVER || matches!(state.life, Life::Gone(_)) || self.shared.journal.is_closed();
+            let gone = ticket == Ticket::NEVER
+                || matches!(state.status, LogStatus::Gone(_))
+                || self.shared.journal.is_closed();
             (state.durable_sequence >= ticket.0).then_some(Ok(())).or(gone.then_some(Err(StorageError::Offline)))
         };
         self.progress.until(durable).await
@@ -428,7 +430,7 @@ impl Log {
             }
             state.move_start(start);
         }
-        let ticket = self.journal(Kind::TruncatePrefix, start.term, start.index, &[&start.offset.0.to_le_bytes()]);
+        let ticket = self.journal(EntryKind::TruncatePrefix, start.term, start.index, &[&start.offset.0.to_le_bytes()]);
         self.state.borrow_mut().on_start_journaled(ticket.0);
         if self.config.borrow().shares_start {
             self.shared.start_moved.set(true);
@@ -579,22 +581,22 @@ impl Log {
     /// Returns whether the log's files failed, or the log was removed or released. Such a log
     /// accepts and serves nothing until it is opened again.
     pub fn failed(&self) -> bool {
-        self.state.borrow().life != Life::Open
+        self.state.borrow().status != LogStatus::Open
     }
 
     /// Updates the shard's memory budget after the tail has changed. The tail of a failed log
     /// cannot be drained until the next start, so it does not count. Otherwise one failed log would
     /// make the producers of all other logs wait forever.
-    fn charge(&self, state: &mut State) {
-        let memory = if state.life == Life::Open { state.tail.memory() } else { 0 };
+    fn charge(&self, state: &mut LogState) {
+        let memory = if state.status == LogStatus::Open { state.tail.memory() } else { 0 };
         self.shared.tail_changed(state.charged, memory);
         state.charged = memory;
-        let is_stalled = state.life == Life::Open && state.committed() < state.durable_before;
+        let is_stalled = state.status == LogStatus::Open && state.committed() < state.durable_before;
         let stalled = if is_stalled { state.tail.cost_after(state.committed()) } else { 0 };
         self.shared.stalled_changed(state.stalled, stalled);
         state.stalled = stalled;
         self.review_hold(state);
-        let cost = if state.life == Life::Open { state.tail.cost() } else { 0 };
+        let cost = if state.status == LogStatus::Open { state.tail.cost() } else { 0 };
         let before = std::mem::replace(&mut state.cost, cost);
         if self.is_loaded_whole() && (before..cost).contains(&(self.drain_bytes() - 1)) {
             self.shared.wake_drain();
@@ -602,7 +604,7 @@ impl Log {
     }
 
     fn is_gone(&self) -> bool {
-        matches!(self.state.borrow().life, Life::Gone(_))
+        matches!(self.state.borrow().status, LogStatus::Gone(_))
     }
 
     fn check_open(&self) -> Result<(), StorageError> {

@@ -17,7 +17,7 @@ use super::Log;
 use super::aborts::{Abort, AbortIndex};
 use crate::error::ReadError;
 use crate::segment::SegmentError;
-use crate::segment::compaction::Outcomes;
+use crate::segment::compaction::TransactionOutcomes;
 
 /// Size in bytes of the batches that a search holds in memory at a time.
 const STEP_BYTES: usize = 256 << 10;
@@ -99,7 +99,7 @@ pub(super) struct LogOutcomes {
     lookahead: Cell<Lookahead>,
 }
 
-impl Outcomes for LogOutcomes {
+impl TransactionOutcomes for LogOutcomes {
     fn is_aborted(&self, batch: BatchHeader) -> Pin<Box<dyn Future<Output = Result<bool, SegmentError>> + '_>> {
         Box::pin(self.look_up(batch))
     }

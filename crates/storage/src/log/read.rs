@@ -7,14 +7,14 @@ use ailurus_record::{BatchHeader, Limits, RecordTime, record};
 use bytes::Bytes;
 
 use super::Log;
-use super::state::State;
+use super::state::LogState;
 use crate::Background;
 use crate::error::ReadError;
 use crate::segment::{SegmentError, or_start};
 
 /// The result of a read: batches as they are stored.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Read {
+pub struct LogRead {
     /// Whole batches in order. The first one contains the requested offset, or follows it if
     /// compaction left a gap.
     pub batches: Vec<Bytes>,
@@ -41,8 +41,8 @@ impl Log {
         below: Offset,
         max_bytes: usize,
         at_least_one: bool,
-    ) -> Result<Read, ReadError> {
-        let mut read = Read { batches: Vec::new(), next: from };
+    ) -> Result<LogRead, ReadError> {
+        let mut read = LogRead { batches: Vec::new(), next: from };
         let mut bytes = 0;
         self.check_range(from)?;
         while read.next < below {
@@ -225,9 +225,9 @@ impl Log {
     }
 }
 
-impl State {
+impl LogState {
     /// Reads batches of the tail from `read.next` on, up to `max_bytes`.
-    fn read_tail(&self, below: Offset, max_bytes: usize, at_least_one: bool, read: &mut Read) {
+    fn read_tail(&self, below: Offset, max_bytes: usize, at_least_one: bool, read: &mut LogRead) {
         let mut bytes = 0;
         for entry in self.tail.entries().iter().skip(self.tail.place_of(read.next)) {
             let Some(batch) = entry.batch() else { continue };

@@ -8,7 +8,7 @@ use ailurus_record::BatchHeader;
 use super::Log;
 use crate::StorageError;
 use crate::entry::{Entry, Ticket};
-use crate::journal::format::Kind;
+use crate::journal::format::EntryKind;
 use crate::position::LogStart;
 use crate::segment::{Body, Frame};
 
@@ -109,7 +109,7 @@ impl Log {
         if self.end_offset() < end {
             self.erase_from_journal_soon();
         }
-        let ticket = self.journal(Kind::TruncateSuffix, self.last_term(), to, &[]);
+        let ticket = self.journal(EntryKind::TruncateSuffix, self.last_term(), to, &[]);
         self.progress.notify_all();
         Ok(ticket)
     }

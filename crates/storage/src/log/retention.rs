@@ -9,7 +9,7 @@ use std::rc::Rc;
 use ailurus_model::{Index, Offset};
 
 use super::Log;
-use super::state::State;
+use super::state::LogState;
 use super::tail::TailEntry;
 use crate::config::LogConfig;
 use crate::position::{LogStart, Position};
@@ -93,7 +93,7 @@ impl Log {
         if self.failed() || !(in_segments || self.state.borrow().tail_end_before_start().is_some()) {
             return Ok(());
         }
-        let _keeper = self.keeper.acquire(1).await;
+        let _maintenance = self.maintenance_lock.acquire(1).await;
         // These positions must be read after the lock is acquired: a drain that was in progress has
         // moved the end.
         let (start, end) = (self.state.borrow().durable_start(), self.segments.end());
@@ -105,7 +105,7 @@ impl Log {
     }
 }
 
-impl State {
+impl LogState {
     fn is_expired(&self, entry: &TailEntry, config: &LogConfig, now_ms: i64) -> bool {
         // For a batch without timestamps the time of the append counts.
         let youngest_ms = if entry.max_timestamp >= 0 { entry.max_timestamp } else { self.tail_since_ms };

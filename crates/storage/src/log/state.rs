@@ -12,31 +12,31 @@ use super::frontiers::Frontiers;
 use super::spans::Spans;
 use super::tail::Tail;
 use crate::entry::HardState;
-use crate::journal::format::Kind;
+use crate::journal::format::EntryKind;
 use crate::position::{LogStart, Position};
 use crate::recovery::checkpoint::Checkpoint;
-use crate::recovery::collect::Found;
+use crate::recovery::collect::RecoveredLog;
 use crate::segment::format::frame::FrameHeader;
 use crate::segment::{Body, SegmentCheckpoint};
 
 /// Whether a log accepts and serves entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Life {
+pub(super) enum LogStatus {
     Open,
     /// The log's files failed. Its entries stay in the journal and are read again at the next
     /// start.
     Failed,
     /// The log was removed, or released to another shard. The kind is that of the journal entry
     /// that recorded it.
-    Gone(Kind),
+    Gone(EntryKind),
 }
 
 /// The state of a log in memory.
 ///
 /// Invariants: `drained <= committed + 1`, `committed <= durable`, and `durable_start <= start <=
 /// committed + 1`. None of these positions decreases.
-pub(super) struct State {
-    pub(super) life: Life,
+pub(super) struct LogState {
+    pub(super) status: LogStatus,
     /// The log's state is being written to a file for the next owner, so nothing more is accepted.
     pub(super) leaving: bool,
     pub(super) frontiers: Frontiers,
@@ -94,11 +94,11 @@ pub(super) struct State {
     pub(super) last_append: rt::Instant,
 }
 
-impl State {
+impl LogState {
     /// Returns the state of a log that recovery has found. All of its entries are flushed. `failed`
     /// is true if its segments could not be opened.
     pub(super) fn recovered(
-        found: Found,
+        found: RecoveredLog,
         chunk_bytes: (usize, usize),
         failed: bool,
         segment_checkpoint: SegmentCheckpoint,
@@ -120,8 +120,8 @@ impl State {
         // entries.
         let committed = Index(checkpoint.drained.index.max(checkpoint.start.index).0 - 1);
         assert!(committed <= last, "a log ends at {last}, but entries up to {committed} were committed");
-        State {
-            life: if failed { Life::Failed } else { Life::Open },
+        LogState {
+            status: if failed { LogStatus::Failed } else { LogStatus::Open },
             leaving: false,
             frontiers: Frontiers::all_at(last),
             committed,
@@ -172,7 +172,7 @@ impl State {
     }
 
     /// Moves the log start forward. The caller writes it to the journal and then calls
-    /// [`State::on_start_journaled`].
+    /// [`LogState::on_start_journaled`].
     pub(super) fn move_start(&mut self, start: LogStart) {
         assert!(
             start.index > self.start.index && start.offset > self.start.offset,

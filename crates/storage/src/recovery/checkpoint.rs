@@ -18,7 +18,7 @@ use ailurus_model::{Index, Offset, OwnerEpoch, PartitionId, ReplicaId, TopicId, 
 use bytes::Bytes;
 
 use super::payload::{Frames, frame, with_payload};
-use crate::cursor::Cursor;
+use crate::cursor::ByteCursor;
 use crate::entry::{HardState, VOTE_LEN, decode_vote, encode_vote};
 use crate::journal::format::{EntryHead, decode_entries};
 use crate::log::controls::KeptControls;
@@ -102,13 +102,13 @@ impl Checkpoint {
     /// Decodes a checkpoint of the log `replica`. Returns `None` if the bytes are too short, too
     /// long, invalid or of an unknown version.
     pub(crate) fn decode(bytes: &[u8], replica: ReplicaId) -> Option<Self> {
-        let mut cursor = Cursor(bytes);
+        let mut cursor = ByteCursor(bytes);
         let checkpoint = Checkpoint::read(&mut cursor, replica)?;
         cursor.0.is_empty().then_some(checkpoint)
     }
 
     /// Reads a checkpoint. More bytes may follow it.
-    fn read(cursor: &mut Cursor<'_>, replica: ReplicaId) -> Option<Self> {
+    fn read(cursor: &mut ByteCursor<'_>, replica: ReplicaId) -> Option<Self> {
         let [version] = cursor.take()?;
         let vote_len = match version {
             1 => 4,
@@ -184,7 +184,7 @@ impl CheckpointFile {
     /// Decodes a checkpoint file. Returns `None` if the bytes are not a checkpoint file, are
     /// damaged, or are of another version.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut cursor = Cursor(bytes);
+        let mut cursor = ByteCursor(bytes);
         if cursor.take::<8>()? != FILE_MAGIC || cursor.number()? as u32 != crc::crc32c(&bytes[12..]) {
             return None;
         }
@@ -209,7 +209,7 @@ pub(crate) fn encode_names(topic: TopicIdPartition) -> [u8; 20] {
 
 /// Decodes the result of [`encode_names`].
 pub(crate) fn decode_names(bytes: &[u8]) -> Option<TopicIdPartition> {
-    let mut cursor = Cursor(bytes);
+    let mut cursor = ByteCursor(bytes);
     Some(TopicIdPartition { topic: TopicId::from_bytes(cursor.take()?), partition: PartitionId(cursor.number()?) })
 }
 
@@ -224,7 +224,7 @@ fn put_len(out: &mut Vec<u8>, len: usize) {
     out.extend_from_slice(&len.to_le_bytes());
 }
 
-impl Cursor<'_> {
+impl ByteCursor<'_> {
     /// Reads a count or a length. It must not be larger than the number of bytes left, so that a
     /// damaged length never causes a large allocation.
     fn len(&mut self) -> Option<usize> {

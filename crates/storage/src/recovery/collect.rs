@@ -15,31 +15,31 @@ use ailurus_model::{Index, Offset, OwnerEpoch, ReplicaId, TopicIdPartition};
 use super::checkpoint::{Checkpoint, decode_names};
 use super::payload::{Frames, frame};
 use crate::entry::{HardState, decode_vote};
-use crate::journal::format::{EntryHead, Kind, u64_at};
+use crate::journal::format::{EntryHead, EntryKind, u64_at};
 use crate::position::LogStart;
 use crate::segment::Frame;
 
 /// The position of an entry in the order of the log's entries, over all shards that ever owned the
 /// log.
-pub(crate) type Key = (OwnerEpoch, u64);
+pub(crate) type EntryKey = (OwnerEpoch, u64);
 
 /// The state of each log, ordered by replica id.
-pub(crate) type FoundLogs = Vec<(ReplicaId, Result<Found, Ended>)>;
+pub(crate) type RecoveredLogs = Vec<(ReplicaId, Result<RecoveredLog, EndedLog>)>;
 
 /// Collects the entries of all logs from the journals.
 #[derive(Default)]
 pub(crate) struct Collector {
-    logs: HashMap<ReplicaId, History>,
+    logs: HashMap<ReplicaId, LogHistory>,
 }
 
 #[derive(Default)]
-struct History {
-    checkpoint: Option<(Key, Checkpoint)>,
-    hard_state: Option<(Key, HardState)>,
-    start: Option<(Key, LogStart)>,
-    end: Option<(Key, Ended)>,
-    last: Key,
-    steps: BTreeMap<Key, Step>,
+struct LogHistory {
+    checkpoint: Option<(EntryKey, Checkpoint)>,
+    hard_state: Option<(EntryKey, HardState)>,
+    start: Option<(EntryKey, LogStart)>,
+    end: Option<(EntryKey, EndedLog)>,
+    last: EntryKey,
+    steps: BTreeMap<EntryKey, ReplayStep>,
     /// The lowest base offset of all batches, needed or not.
     first_batch: Option<Offset>,
     was_truncated: bool,
@@ -57,7 +57,7 @@ pub(crate) struct Journaled {
 
 /// The way in which a log left the journal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Ended {
+pub(crate) enum EndedLog {
     /// The topic was deleted or the replica was moved to another broker. The log's directory may
     /// still exist.
     Removed(TopicIdPartition),
@@ -66,7 +66,7 @@ pub(crate) enum Ended {
 }
 
 #[derive(Clone)]
-enum Step {
+enum ReplayStep {
     Append { frame: Frame, last: Index },
     Cut { to: Index },
 }
@@ -83,10 +83,10 @@ pub(crate) struct Senseless {
 
 /// The recovered state of one log.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Found {
+pub(crate) struct RecoveredLog {
     pub(crate) replica: ReplicaId,
     /// The largest key found. The next entry gets a larger one.
-    pub(crate) last: Key,
+    pub(crate) last: EntryKey,
     /// The latest checkpoint, updated with later hard states and log starts.
     pub(crate) checkpoint: Checkpoint,
     /// All entries from `checkpoint.drained` (or `cut`) on, in order, without gaps, each with its
@@ -103,8 +103,8 @@ impl Collector {
         let key = (head.owner_epoch, head.sequence);
         let log = self.logs.entry(head.replica).or_default();
         log.last = log.last.max(key);
-        log.was_truncated |= head.kind == Kind::TruncateSuffix;
-        if let Some(base) = payload.first_chunk().filter(|_| head.kind == Kind::Batch) {
+        log.was_truncated |= head.kind == EntryKind::TruncateSuffix;
+        if let Some(base) = payload.first_chunk().filter(|_| head.kind == EntryKind::Batch) {
             let base = Offset(i64::from_be_bytes(*base));
             log.first_batch = Some(log.first_batch.map_or(base, |first| first.min(base)));
         }
@@ -113,45 +113,45 @@ impl Collector {
         }
         let senseless = |what| Senseless { replica: head.replica, sequence: head.sequence, what };
         match head.kind {
-            Kind::Batch | Kind::Control => {
+            EntryKind::Batch | EntryKind::Control => {
                 if !log.is_drained(key, head.index) {
                     let (frame, last) =
                         frame(head, payload).ok_or_else(|| senseless("the payload is not an entry of a log"))?;
                     if !log.is_drained(key, last) {
-                        log.steps.insert(key, Step::Append { frame, last });
+                        log.steps.insert(key, ReplayStep::Append { frame, last });
                     }
                 }
             }
-            Kind::HardState => {
+            EntryKind::HardState => {
                 let vote = decode_vote(payload, head.replica).ok_or_else(|| senseless("not a vote"))?;
                 newest(&mut log.hard_state, key, HardState { term: head.term, vote });
             }
-            Kind::TruncateSuffix => {
-                log.steps.insert(key, Step::Cut { to: head.index });
+            EntryKind::TruncateSuffix => {
+                log.steps.insert(key, ReplayStep::Cut { to: head.index });
             }
-            Kind::TruncatePrefix => {
+            EntryKind::TruncatePrefix => {
                 let offset = (payload.len() == 8).then(|| Offset(u64_at(payload, 0) as i64));
                 let offset = offset.ok_or_else(|| senseless("the offset does not have eight bytes"))?;
                 newest(&mut log.start, key, LogStart { index: head.index, offset, term: head.term });
             }
-            Kind::Checkpoint => {
+            EntryKind::Checkpoint => {
                 let checkpoint = Checkpoint::decode(payload, head.replica)
                     .ok_or_else(|| senseless("the version of the checkpoint is unknown"))?;
                 log.on_checkpoint(key, checkpoint);
             }
-            Kind::LogRemoved => {
+            EntryKind::LogRemoved => {
                 let topic =
                     decode_names(payload).ok_or_else(|| senseless("the topic and partition of the log are missing"))?;
-                log.on_end(key, Ended::Removed(topic));
+                log.on_end(key, EndedLog::Removed(topic));
             }
-            Kind::LogReleased => log.on_end(key, Ended::Released),
+            EntryKind::LogReleased => log.on_end(key, EndedLog::Released),
         }
         Ok(())
     }
 
     /// Returns the logs of which batches were added, ordered by replica id.
     pub(crate) fn journaled(&self) -> Vec<Journaled> {
-        let of = |(replica, log): (&ReplicaId, &History)| {
+        let of = |(replica, log): (&ReplicaId, &LogHistory)| {
             let has_dropped = log.was_truncated || log.end.is_some();
             Some(Journaled { replica: *replica, from: log.first_batch?, has_dropped })
         };
@@ -161,32 +161,32 @@ impl Collector {
     }
 
     /// Returns the state of every log, ordered by replica id.
-    pub(crate) fn finish(self) -> Result<FoundLogs, Senseless> {
+    pub(crate) fn finish(self) -> Result<RecoveredLogs, Senseless> {
         let mut logs: Vec<_> = self.logs.into_iter().collect();
         logs.sort_unstable_by_key(|(id, _)| *id);
         logs.into_iter().map(|(id, log)| Ok((id, log.finish(id)?))).collect()
     }
 }
 
-impl History {
+impl LogHistory {
     /// Returns whether the latest checkpoint replaces an entry with this last index.
-    fn is_drained(&self, key: Key, last: Index) -> bool {
+    fn is_drained(&self, key: EntryKey, last: Index) -> bool {
         self.checkpoint.as_ref().is_some_and(|(newest, checkpoint)| key < *newest && last < checkpoint.drained.index)
     }
 
-    fn on_checkpoint(&mut self, key: Key, checkpoint: Checkpoint) {
+    fn on_checkpoint(&mut self, key: EntryKey, checkpoint: Checkpoint) {
         newest(&mut self.checkpoint, key, checkpoint);
         let (newest, checkpoint) = self.checkpoint.as_ref().expect("it was just set");
         let (newest, drained) = (*newest, checkpoint.drained.index);
         // Truncations are kept even if they are older than the checkpoint, because an older copy of
         // a truncated entry may still be read.
         self.steps.retain(|key, step| match step {
-            Step::Append { last, .. } => *key > newest || *last >= drained,
-            Step::Cut { .. } => true,
+            ReplayStep::Append { last, .. } => *key > newest || *last >= drained,
+            ReplayStep::Cut { .. } => true,
         });
     }
 
-    fn on_end(&mut self, key: Key, ended: Ended) {
+    fn on_end(&mut self, key: EntryKey, ended: EndedLog) {
         newest(&mut self.end, key, ended);
         let end = self.end.as_ref().map_or(key, |(end, _)| *end);
         self.steps.retain(|key, _| *key > end);
@@ -195,8 +195,8 @@ impl History {
         drop_older(&mut self.start, end);
     }
 
-    fn finish(mut self, id: ReplicaId) -> Result<Result<Found, Ended>, Senseless> {
-        let senseless = |key: Key, what| Senseless { replica: id, sequence: key.1, what };
+    fn finish(mut self, id: ReplicaId) -> Result<Result<RecoveredLog, EndedLog>, Senseless> {
+        let senseless = |key: EntryKey, what| Senseless { replica: id, sequence: key.1, what };
         let Some((key, mut checkpoint)) = self.checkpoint else {
             return match self.end {
                 Some((_, ended)) if self.steps.is_empty() => Ok(Err(ended)),
@@ -218,7 +218,7 @@ impl History {
             checkpoint.state = None;
         }
         let drained = checkpoint.drained.index;
-        Ok(Ok(Found { replica: id, last: self.last, checkpoint, frames, cut: cut.filter(|cut| *cut < drained) }))
+        Ok(Ok(RecoveredLog { replica: id, last: self.last, checkpoint, frames, cut: cut.filter(|cut| *cut < drained) }))
     }
 }
 
@@ -230,17 +230,17 @@ impl History {
 /// so it is never recycled before the entry.
 fn replay(
     checkpoint: &Checkpoint,
-    at: Key,
-    steps: BTreeMap<Key, Step>,
-) -> Result<(Frames, Option<Index>), (Key, &'static str)> {
+    at: EntryKey,
+    steps: BTreeMap<EntryKey, ReplayStep>,
+) -> Result<(Frames, Option<Index>), (EntryKey, &'static str)> {
     // The segments end at `drained`. The frames must continue there without a gap.
     let mut drained = checkpoint.drained.index;
-    let mut frames: Vec<(Key, Frame, Index)> = Vec::new();
-    let mut gap: Option<(Key, Index)> = None;
+    let mut frames: Vec<(EntryKey, Frame, Index)> = Vec::new();
+    let mut gap: Option<(EntryKey, Index)> = None;
     let mut cut: Option<Index> = None;
     for (key, step) in steps {
         match step {
-            Step::Cut { to } => {
+            ReplayStep::Cut { to } => {
                 let kept = frames.partition_point(|(_, frame, _)| frame.index < to);
                 frames.truncate(kept);
                 gap = gap.filter(|(_, at)| *at < to);
@@ -249,7 +249,7 @@ fn replay(
                     cut = Some(cut.map_or(to, |cut| cut.min(to)));
                 }
             }
-            Step::Append { frame, last } => {
+            ReplayStep::Append { frame, last } => {
                 let end = frames.last().map_or(drained, |(_, _, last)| last.next());
                 if frame.index == end && gap.is_none() {
                     frames.push((key, frame, last));
@@ -269,13 +269,13 @@ fn replay(
     }
 }
 
-fn newest<T>(slot: &mut Option<(Key, T)>, key: Key, value: T) {
+fn newest<T>(slot: &mut Option<(EntryKey, T)>, key: EntryKey, value: T) {
     if slot.as_ref().is_none_or(|(held, _)| *held <= key) {
         *slot = Some((key, value));
     }
 }
 
-fn drop_older<T>(slot: &mut Option<(Key, T)>, end: Key) {
+fn drop_older<T>(slot: &mut Option<(EntryKey, T)>, end: EntryKey) {
     if slot.as_ref().is_some_and(|(held, _)| *held < end) {
         *slot = None;
     }
@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[derive(Default)]
-    struct History {
+    struct LogHistory {
         journal: Vec<(EntryHead, Vec<u8>)>,
         sequence: u64,
         term: i32,
@@ -329,8 +329,8 @@ mod tests {
         vote: Option<HardState>,
     }
 
-    impl History {
-        fn write(&mut self, kind: Kind, index: Index, payload: Vec<u8>) {
+    impl LogHistory {
+        fn write(&mut self, kind: EntryKind, index: Index, payload: Vec<u8>) {
             self.sequence += 1;
             let head = EntryHead {
                 len: payload.len() as u32,
@@ -349,7 +349,7 @@ mod tests {
             let drained = LogStart { index, offset: Offset(0), term: Term(self.term) };
             let hard_state = self.vote.unwrap_or_default();
             let checkpoint = Checkpoint { drained, hard_state, ..Checkpoint::genesis(TOPIC, false, Bytes::new()) };
-            self.write(Kind::Checkpoint, index, checkpoint.encode());
+            self.write(EntryKind::Checkpoint, index, checkpoint.encode());
         }
 
         fn act(&mut self, act: &Act) {
@@ -359,14 +359,14 @@ mod tests {
                     self.log.push(self.sequence);
                     let mut payload = 0i64.to_le_bytes().to_vec();
                     payload.extend_from_slice(&self.sequence.to_le_bytes());
-                    self.write(Kind::Control, index, payload);
+                    self.write(EntryKind::Control, index, payload);
                 }
                 Act::Cut(count) => {
                     let to = self.log.len().saturating_sub(*count);
                     self.log.truncate(to);
                     self.drained = self.drained.min(to);
                     self.term += 1;
-                    self.write(Kind::TruncateSuffix, Index(to as i64), Vec::new());
+                    self.write(EntryKind::TruncateSuffix, Index(to as i64), Vec::new());
                 }
                 Act::Drain(count) => {
                     self.drained = (self.drained + count).min(self.log.len());
@@ -375,7 +375,7 @@ mod tests {
                 Act::Vote(node) => {
                     let vote = Some(Voter { node: NodeId(*node), replica: ReplicaId(8) });
                     self.vote = Some(HardState { term: Term(self.term), vote });
-                    self.write(Kind::HardState, Index(0), encode_vote(vote).to_vec());
+                    self.write(EntryKind::HardState, Index(0), encode_vote(vote).to_vec());
                 }
                 Act::Recycle(count) => self.recycle(*count),
             }
@@ -399,8 +399,8 @@ mod tests {
             sorted.sort_by_key(|(head, _)| head.sequence);
             for (head, _) in sorted {
                 match head.kind {
-                    Kind::Control => live.push((head.index, head.sequence)),
-                    Kind::TruncateSuffix => live.retain(|(index, _)| *index < head.index),
+                    EntryKind::Control => live.push((head.index, head.sequence)),
+                    EntryKind::TruncateSuffix => live.retain(|(index, _)| *index < head.index),
                     _ => {}
                 }
             }
@@ -408,7 +408,7 @@ mod tests {
             live.into_iter().map(|(_, sequence)| sequence).collect()
         }
 
-        fn collect(&self, order: &[usize]) -> Result<Found, Ended> {
+        fn collect(&self, order: &[usize]) -> Result<RecoveredLog, EndedLog> {
             let mut collector = Collector::default();
             for place in order {
                 let (head, payload) = &self.journal[place % self.journal.len()];
@@ -429,7 +429,7 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
         #[test]
         fn entries_are_collected_in_any_order(acts in proptest::collection::vec(act(), 1..60), seed in any::<u64>()) {
-            let mut history = History::default();
+            let mut history = LogHistory::default();
             history.checkpoint();
             acts.iter().for_each(|act| history.act(act));
             let mut order: Vec<usize> = (0..history.journal.len()).collect();
@@ -451,17 +451,17 @@ mod tests {
 
     #[test]
     fn a_removed_log_stays_removed() {
-        let mut history = History::default();
+        let mut history = LogHistory::default();
         history.checkpoint();
         history.act(&Act::Append);
-        history.write(Kind::LogRemoved, Index(0), super::super::checkpoint::encode_names(TOPIC).to_vec());
-        assert_eq!(history.collect(&[0, 1, 2]), Err(Ended::Removed(TOPIC)));
-        assert_eq!(history.collect(&[2, 1, 0]), Err(Ended::Removed(TOPIC)));
+        history.write(EntryKind::LogRemoved, Index(0), super::super::checkpoint::encode_names(TOPIC).to_vec());
+        assert_eq!(history.collect(&[0, 1, 2]), Err(EndedLog::Removed(TOPIC)));
+        assert_eq!(history.collect(&[2, 1, 0]), Err(EndedLog::Removed(TOPIC)));
     }
 
     #[test]
     fn a_missing_entry_is_an_error() {
-        let mut history = History::default();
+        let mut history = LogHistory::default();
         history.checkpoint();
         (0..3).for_each(|_| history.act(&Act::Append));
         history.journal.remove(2);

@@ -4,7 +4,7 @@ use ailurus_model::{Index, Offset};
 use ailurus_record::BatchHeader;
 use bytes::Bytes;
 
-use crate::journal::format::{EntryHead, Kind};
+use crate::journal::format::{EntryHead, EntryKind};
 use crate::segment::{Body, Frame};
 
 /// Entries in order, each with its sequence number.
@@ -12,10 +12,10 @@ pub(crate) type Frames = Vec<(u64, Frame)>;
 
 /// Calls `write` with the kind and the payload of the journal entry that stores `frame`. This is
 /// the inverse of [`frame`].
-pub(crate) fn with_payload<T>(frame: &Frame, write: impl FnOnce(Kind, &[&[u8]]) -> T) -> T {
+pub(crate) fn with_payload<T>(frame: &Frame, write: impl FnOnce(EntryKind, &[&[u8]]) -> T) -> T {
     match &frame.body {
-        Body::Batch(batch) => write(Kind::Batch, &[batch]),
-        Body::Control { offset, payload } => write(Kind::Control, &[&offset.0.to_le_bytes(), payload]),
+        Body::Batch(batch) => write(EntryKind::Batch, &[batch]),
+        Body::Control { offset, payload } => write(EntryKind::Control, &[&offset.0.to_le_bytes(), payload]),
     }
 }
 
@@ -23,7 +23,7 @@ pub(crate) fn with_payload<T>(frame: &Frame, write: impl FnOnce(Kind, &[&[u8]]) 
 /// if the payload is not valid.
 pub(crate) fn frame(head: &EntryHead, payload: &[u8]) -> Option<(Frame, Index)> {
     let (body, width) = match head.kind {
-        Kind::Batch => {
+        EntryKind::Batch => {
             let header = BatchHeader::parse(payload).ok()?;
             (header.size_in_bytes() == payload.len()).then_some(())?;
             (Body::Batch(Bytes::copy_from_slice(payload)), header.offsets_count())

@@ -97,7 +97,7 @@ struct Headed {
     head: FileHead,
 }
 
-struct Files {
+struct FilesToScan {
     /// Files with a valid head, ordered by sequence number.
     headed: Vec<Headed>,
     /// Files with some content, but without a valid head.
@@ -107,8 +107,8 @@ struct Files {
     next_file: u64,
 }
 
-async fn open_files(config: &StorageConfig, dir: &Path, salt: u64) -> Result<Files, StorageError> {
-    let mut files = Files { headed: Vec::new(), headless: Vec::new(), blank: Vec::new(), next_file: 1 };
+async fn open_files(config: &StorageConfig, dir: &Path, salt: u64) -> Result<FilesToScan, StorageError> {
+    let mut files = FilesToScan { headed: Vec::new(), headless: Vec::new(), blank: Vec::new(), next_file: 1 };
     let mut numbers: Vec<(u64, u64)> = rt::fs::read_dir(dir)
         .await
         .map_err(StorageError::io("a listing", dir))?
@@ -200,7 +200,7 @@ impl Chain {
     /// Passes the entries of the file's commits to `visit`, up to the first commit that is not
     /// valid. Returns the end of the last valid one.
     async fn walk(&mut self, file: &Headed, mut visit: impl FnMut(&EntryHead, &[u8])) -> io::Result<u64> {
-        let mut window = Window::new(&file.inner.file, file.inner.bytes);
+        let mut window = ScanWindow::new(&file.inner.file, file.inner.bytes);
         let mut at = BLOCK as u64;
         while let Some((head, bytes)) = window.commit(at).await? {
             if head.file_seq != file.head.file_seq || head.number != self.expected {
@@ -230,7 +230,7 @@ impl Chain {
     /// Searches every block from `at` on for valid commits, to learn which commits had been
     /// flushed.
     async fn look_for_later(&mut self, file: &JournalFile, of: Option<&FileHead>, mut at: u64) -> io::Result<()> {
-        let mut window = Window::new(&file.file, file.bytes);
+        let mut window = ScanWindow::new(&file.file, file.bytes);
         while at < file.bytes {
             // The header is checked first, because it needs only one block: bytes of clients may
             // look like commits, and each of them may claim to cover a large part of the file.
@@ -249,16 +249,16 @@ impl Chain {
 }
 
 /// A part of a file in memory.
-struct Window<'a> {
+struct ScanWindow<'a> {
     file: &'a File,
     end: u64,
     at: u64,
     bytes: DmaBuf,
 }
 
-impl<'a> Window<'a> {
+impl<'a> ScanWindow<'a> {
     fn new(file: &'a File, end: u64) -> Self {
-        Window { file, end, at: 0, bytes: DmaBuf::new(BLOCK) }
+        ScanWindow { file, end, at: 0, bytes: DmaBuf::new(BLOCK) }
     }
 
     /// Returns the header at `at`, if it looks like that of a commit that ends in the file.

@@ -19,7 +19,7 @@
 //! Modules in reading order:
 //! - [`mod@format`], [`damage`], [`error`]: the file formats, damaged ranges, and errors.
 //! - `shard`: the state that all logs of a shard share.
-//! - `state`: the list of a log's segments; `set`: their files; `open`: opening them after a
+//! - `list`: the list of a log's segments; `set`: their files; `open`: opening them after a
 //!   restart.
 //! - `write`, [`read`]: appending and reading.
 //! - [`retention`], `markers`, [`compaction`], `rewrite`: deleting records.
@@ -30,6 +30,7 @@ mod copy;
 pub mod damage;
 pub mod error;
 pub mod format;
+mod list;
 mod markers;
 mod open;
 pub mod read;
@@ -38,7 +39,6 @@ mod rewrite;
 mod scrub;
 mod set;
 mod shard;
-mod state;
 mod write;
 
 pub use crate::position::Position;
@@ -51,6 +51,7 @@ pub use damage::{Damage, Damages};
 pub use error::SegmentError;
 pub use format::checkpoint::SegmentCheckpoint;
 pub use format::frame::{Body, Frame};
+pub use list::PendingFlush;
 pub use open::OpenAt;
 pub use read::cache::{BatchCache, CacheStats, CachedBatch};
 pub use read::reader::SegmentRead;
@@ -59,7 +60,6 @@ pub(crate) use read::time::or_start;
 pub(crate) use scrub::ListedSegment;
 pub use set::SegmentSet;
 pub use shard::{BLOCK, SegmentLimits, SegmentShard};
-pub use state::PendingFlush;
 pub(crate) use write::append::{DrainRound, TailFacts};
 
 #[cfg(test)]

@@ -15,10 +15,10 @@ use super::format::header::{FILE_HEADER_LEN, FileHeader};
 use super::format::index::{INDEX_ROWS_MAX, SparseIndex};
 use super::format::name::{FileName, SegmentName};
 use super::format::summary::Summary;
-use super::read::walker::{Span, Step, Walk, Walker, read_head};
+use super::list::{Growing, Segment, SegmentList};
+use super::read::walker::{OffsetSpan, Walk, WalkStep, Walker, read_head};
 use super::set::SegmentSet;
 use super::shard::{BLOCK, SegmentShard};
-use super::state::{Growing, Segment, State};
 use super::{Position, SegmentError};
 use crate::config::LogConfig;
 
@@ -50,7 +50,7 @@ impl SegmentSet {
         let start = at.checkpoint.map_or(at.start, |checkpoint| checkpoint.end);
         let dir_exists = fs::exists(&dir).await.map_err(SegmentError::io("open", &dir))?;
         let closed_below = at.checkpoint.map_or(Offset(0), SegmentCheckpoint::closed_below);
-        let state = State::new(config, start, closed_below, dir_exists);
+        let state = SegmentList::new(config, start, closed_below, dir_exists);
         let set = SegmentSet::assemble(shard, dir, replica, state);
         if dir_exists {
             set.open_files(at).await?;
@@ -70,7 +70,7 @@ impl SegmentSet {
         (checkpoint, start): (&SegmentCheckpoint, Position),
     ) -> Result<Rc<SegmentSet>, SegmentError> {
         let dir_exists = fs::exists(&dir).await.map_err(SegmentError::io("open", &dir))?;
-        let state = State::new(config, checkpoint.end, checkpoint.closed_below(), dir_exists);
+        let state = SegmentList::new(config, checkpoint.end, checkpoint.closed_below(), dir_exists);
         let set = SegmentSet::assemble(shard, dir, replica, state);
         if dir_exists {
             set.finish_merges().await?;
@@ -89,18 +89,18 @@ impl SegmentSet {
         config: LogConfig,
         end: Position,
     ) -> Rc<SegmentSet> {
-        let mut state = State::new(config, end, Offset(0), true);
+        let mut state = SegmentList::new(config, end, Offset(0), true);
         state.fail();
         SegmentSet::assemble(shard, dir, replica, state)
     }
 
     async fn open_files(&self, at: OpenAt<'_>) -> Result<(), SegmentError> {
         self.finish_merges().await?;
-        let (mut files, sidecars) = self.list().await?;
+        let (mut files, index_files) = self.list().await?;
         // A segment that the journal does not list as closed may get other entries than the ones in
         // its index file.
         let closed = self.state.borrow().checkpointed();
-        for name in sidecars {
+        for name in index_files {
             if name.base >= closed || files.binary_search_by_key(&name, |file| file.0).is_err() {
                 self.remove_file(&name.index()).await?;
             }
@@ -161,8 +161,8 @@ impl SegmentSet {
         self.sync_dir().await?;
         for (name, _) in entries {
             let (FileName::Log(old) | FileName::Index(old)) = FileName::parse(name) else { continue };
-            let sidecar = old == merged && name.ends_with(".index");
-            if (old.base >= merged.base && old.base < end && old != merged) || sidecar {
+            let index_file = old == merged && name.ends_with(".index");
+            if (old.base >= merged.base && old.base < end && old != merged) || index_file {
                 self.remove_file(name).await?;
             }
         }
@@ -182,11 +182,11 @@ impl SegmentSet {
 
     /// Returns the segment files in ascending order of base offset, and the index files.
     async fn list(&self) -> Result<(Vec<(SegmentName, u64)>, Vec<SegmentName>), SegmentError> {
-        let (mut files, mut sidecars, mut double) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut files, mut index_files, mut double) = (Vec::new(), Vec::new(), Vec::new());
         for (name, bytes) in self.names().await? {
             match FileName::parse(&name) {
                 FileName::Log(name) => files.push((name, bytes)),
-                FileName::Index(name) => sidecars.push(name),
+                FileName::Index(name) => index_files.push(name),
                 FileName::Merged(..)
                 | FileName::Copied(_)
                 | FileName::Marker(..)
@@ -208,7 +208,7 @@ impl SegmentSet {
         for name in double {
             self.remove_file(&name.log()).await?;
         }
-        Ok((files, sidecars))
+        Ok((files, index_files))
     }
 
     fn closed_segment(&self, name: SegmentName, bytes: u64) -> Rc<Segment> {
@@ -308,14 +308,14 @@ impl SegmentSet {
             position: summary.bytes,
             limit: allocated,
             from: Some(from),
-            span: Span::from(from.offset),
+            span: OffsetSpan::from(from.offset),
             gaps: false,
             class: IoClass::Raft,
             // Most logs have no frames after their checkpoint, and reading one block is enough to
             // see that.
             pieces: (BLOCK as usize, self.shard.limits.read_bytes.1),
         });
-        while let Step::Frame(walked) = walker.step().await? {
+        while let WalkStep::Frame(walked) = walker.step().await? {
             if !walked.header.payload_ok(&walked.payload) {
                 break;
             }

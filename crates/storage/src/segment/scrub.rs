@@ -8,8 +8,8 @@ use ailurus_rt::IoClass;
 
 use super::SegmentError;
 use super::format::header::{FILE_HEADER_LEN, FileHeader};
-use super::read::reader::{Seek, Source};
-use super::read::walker::{Met, read_head};
+use super::read::reader::{Seek, SegmentLocation};
+use super::read::walker::{FrameOrDamage, read_head};
 use super::set::SegmentSet;
 
 /// A segment file that belonged to a log when it was listed.
@@ -52,7 +52,7 @@ impl SegmentSet {
         if self.still_has(segment) { checked } else { Ok(()) }
     }
 
-    async fn scrub_header(&self, source: &Source) -> Result<(), SegmentError> {
+    async fn scrub_header(&self, source: &SegmentLocation) -> Result<(), SegmentError> {
         let path = &source.path;
         let file = match &source.pinned {
             Some(file) => file.clone(),
@@ -65,7 +65,7 @@ impl SegmentSet {
     async fn scrub_frames(
         &self,
         segment: ListedSegment,
-        source: Source,
+        source: SegmentLocation,
         mut pace: impl AsyncFnMut(u64),
     ) -> Result<(), SegmentError> {
         // Small reads keep the disk free for commits.
@@ -75,11 +75,11 @@ impl SegmentSet {
             && self.still_has(segment)
         {
             match met {
-                Met::Frame(_) => {}
-                Met::Damage(damage) if damage.from == damage.to => {
+                FrameOrDamage::Frame(_) => {}
+                FrameOrDamage::Damage(damage) if damage.from == damage.to => {
                     checked = Err(SegmentError::corrupt(&damage.path, damage.position, damage.what));
                 }
-                Met::Damage(damage) => self.shard.damages.note(self.replica, &damage),
+                FrameOrDamage::Damage(damage) => self.shard.damages.note(self.replica, &damage),
             }
             pace(walker.position() - paced).await;
             paced = walker.position();

@@ -1,8 +1,8 @@
 //! The segments of one log: opening, flushing and closing their files.
 //!
 //! Invariants:
-//! - The list of files and all positions change only through the methods of [`State`], which keep
-//!   its invariants.
+//! - The list of files and all positions change only through the methods of [`SegmentList`], which
+//!   keep its invariants.
 //! - Only the task that holds the writer lock changes files. Readers take no lock. They try again
 //!   if segments were removed or compacted while they waited for the disk. The only file that a
 //!   reader writes is a lost index file.
@@ -24,10 +24,10 @@ use super::format::header::{FILE_HEADER_LEN, FileHeader};
 use super::format::index::{INDEX_ROWS_MAX, SparseIndex};
 use super::format::name::SegmentName;
 use super::format::summary::{self, Summary};
+use super::list::{PendingFlush, Segment, SegmentList, Unflushed};
 use super::read::readers::Readers;
-use super::read::walker::{Met, Span, Walk, Walker, read_head};
+use super::read::walker::{FrameOrDamage, OffsetSpan, Walk, Walker, read_head};
 use super::shard::SegmentShard;
-use super::state::{PendingFlush, Segment, State, Unflushed};
 use super::{Position, SegmentError};
 use crate::config::LogConfig;
 use crate::disk_error::is_out_of_handles;
@@ -37,7 +37,7 @@ pub struct SegmentSet {
     pub(super) shard: Rc<SegmentShard>,
     pub(super) dir: PathBuf,
     pub(super) replica: ReplicaId,
-    pub(super) state: RefCell<State>,
+    pub(super) state: RefCell<SegmentList>,
     pub(super) readers: Readers,
     /// Held by the task that changes files.
     pub(super) writer: Rc<Semaphore>,
@@ -51,7 +51,7 @@ pub struct SegmentSet {
 }
 
 /// The result of reading the index file of a closed segment.
-enum Sidecar {
+enum IndexFile {
     /// The index file is valid and belongs to this segment file.
     Sound(Summary, SparseIndex),
     /// The index file is missing, damaged, or belongs to another segment file. It may be written
@@ -62,7 +62,7 @@ enum Sidecar {
 }
 
 impl SegmentSet {
-    pub(crate) fn assemble(shard: Rc<SegmentShard>, dir: PathBuf, replica: ReplicaId, state: State) -> Rc<Self> {
+    pub(crate) fn assemble(shard: Rc<SegmentShard>, dir: PathBuf, replica: ReplicaId, state: SegmentList) -> Rc<Self> {
         Rc::new_cyclic(|me| SegmentSet {
             shard,
             dir,
@@ -292,25 +292,25 @@ impl SegmentSet {
             base if base == segment.name.base => Ok(header),
             base => Err(format!("begins at offset {base}, which is not the offset in its name")),
         });
-        let sidecar = self.read_sidecar(segment, header.as_ref().ok().map(|header| header.seal)).await?;
-        let lost = matches!(sidecar, Sidecar::Lost);
-        let (summary, index, sound) = match (sidecar, header) {
-            (Sidecar::Sound(summary, index), header) => {
+        let index_file = self.read_index_file(segment, header.as_ref().ok().map(|header| header.seal)).await?;
+        let lost = matches!(index_file, IndexFile::Lost);
+        let (summary, index, sound) = match (index_file, header) {
+            (IndexFile::Sound(summary, index), header) => {
                 // If the header is damaged, assume gaps: it is not known whether the file was
                 // compacted.
                 let gaps = header.map_or(true, |header| header.end.is_some());
                 (Summary { gaps, ..summary }, index, true)
             }
-            (Sidecar::Lost | Sidecar::Unreadable, Ok(header)) => {
+            (IndexFile::Lost | IndexFile::Unreadable, Ok(header)) => {
                 self.rebuild(&file, &path, header, segment.bytes).await?
             }
-            (Sidecar::Lost | Sidecar::Unreadable, Err(what)) => return Err(SegmentError::corrupt(&path, 0, what)),
+            (IndexFile::Lost | IndexFile::Unreadable, Err(what)) => return Err(SegmentError::corrupt(&path, 0, what)),
         };
         let index = Rc::new(index);
         segment.on_loaded(summary);
         self.shard.indexes.borrow_mut().put(segment.id, index.clone(), index.memory() as u64);
         if lost && sound {
-            self.restore_sidecar(segment, &summary, &index).await;
+            self.restore_index_file(segment, &summary, &index).await;
         }
         Ok((summary, index))
     }
@@ -318,7 +318,7 @@ impl SegmentSet {
     /// Reads the index file of a closed segment. It is valid if it has the seal of the segment
     /// file. If the header of the segment file is damaged, only the index file has the seal, and is
     /// trusted. If there is no free file handle, the shard closes one of its open files.
-    async fn read_sidecar(&self, segment: &Segment, seal: Option<Seal>) -> Result<Sidecar, SegmentError> {
+    async fn read_index_file(&self, segment: &Segment, seal: Option<Seal>) -> Result<IndexFile, SegmentError> {
         let path = self.path_of(&segment.name.index());
         let mut read = fs::read(&path).await;
         if read.as_ref().is_err_and(is_out_of_handles) {
@@ -333,12 +333,12 @@ impl SegmentSet {
                         && summary.seal.replica == self.replica
                         && seal.is_none_or(|seal| summary.seal == seal)
                 };
-                let found = summary::decode_sidecar(&bytes).filter(|(summary, _)| is_of_file(summary));
-                Ok(found.map_or(Sidecar::Lost, |(summary, index)| Sidecar::Sound(summary, index)))
+                let found = summary::decode_index_file(&bytes).filter(|(summary, _)| is_of_file(summary));
+                Ok(found.map_or(IndexFile::Lost, |(summary, index)| IndexFile::Sound(summary, index)))
             }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Sidecar::Lost),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(IndexFile::Lost),
             Err(error) if is_out_of_handles(&error) => Err(SegmentError::NoHandles { path }),
-            Err(_) => Ok(Sidecar::Unreadable),
+            Err(_) => Ok(IndexFile::Unreadable),
         }
     }
 
@@ -377,20 +377,20 @@ impl SegmentSet {
             position: summary.bytes,
             limit: bytes,
             from: Some(header.base),
-            span: Span::from(header.base.offset),
+            span: OffsetSpan::from(header.base.offset),
             gaps: header.end.is_some(),
             class: IoClass::Fetch,
             pieces: self.shard.limits.read_bytes,
         });
         while let Some(met) = walker.meet(|_| true).await? {
             match met {
-                Met::Frame(walked) => {
+                FrameOrDamage::Frame(walked) => {
                     index.note(&walked.header, walked.position, summary.max_timestamp);
                     summary.push(&walked.header);
                 }
                 // The damage is not recorded here: a reader of this range finds it again and
                 // records it.
-                Met::Damage(_) => sound = false,
+                FrameOrDamage::Damage(_) => sound = false,
             }
             summary.bytes = walker.position();
             ailurus_rt::yield_if_needed().await;
@@ -401,13 +401,13 @@ impl SegmentSet {
 
     /// Writes the lost index file of a segment again, unless the segment or the log is being
     /// removed.
-    async fn restore_sidecar(&self, segment: &Rc<Segment>, summary: &Summary, index: &SparseIndex) {
+    async fn restore_index_file(&self, segment: &Rc<Segment>, summary: &Summary, index: &SparseIndex) {
         let Ok(_inside) = self.gate.enter() else { return };
         let is_there = || self.state.borrow().closed().iter().any(|closed| Rc::ptr_eq(closed, segment));
         if !is_there() || self.failed() {
             return;
         }
-        self.write_sidecar(segment.name, summary, index).await;
+        self.write_index_file(segment.name, summary, index).await;
         // The segment was removed or compacted during the write. The new index file belongs to no
         // segment, or will be written again.
         if !is_there() {
@@ -417,9 +417,9 @@ impl SegmentSet {
 
     /// Writes the index file of a segment. The file only makes reads faster, so it is not flushed,
     /// and a failure is only logged.
-    pub(crate) async fn write_sidecar(&self, name: SegmentName, summary: &Summary, index: &SparseIndex) {
+    pub(crate) async fn write_index_file(&self, name: SegmentName, summary: &Summary, index: &SparseIndex) {
         let path = self.path_of(&name.index());
-        if let Err(error) = fs::write(&path, &summary::encode_sidecar(summary, index)).await {
+        if let Err(error) = fs::write(&path, &summary::encode_index_file(summary, index)).await {
             ailurus_rt::rare!("storage: an index file cannot be written");
             tracing::warn!(path = %path.display(), %error, "an index file could not be written; it is created again when it is needed");
         }

@@ -13,10 +13,10 @@ use ailurus_rt as rt;
 use crate::Log;
 use crate::disk_error::disk_failed;
 use crate::log::hold::Hold;
-use crate::log::keep::Drained;
-use crate::logs::Logs;
+use crate::log::maintenance::Drained;
+use crate::logs::ShardLogs;
 use crate::segment::{DrainRound, PendingFlush};
-use crate::shared::Shared;
+use crate::shared::SharedStorage;
 
 /// Maximum number of files that are flushed one by one. For more files, one flush of the file
 /// system is cheaper.
@@ -44,7 +44,7 @@ const CROWD: usize = 1024;
 const SMALL_IDLE_FACTOR: u32 = 6;
 
 /// Runs the drain task until it is dropped. There is one such task per shard.
-pub(crate) async fn run(logs: Rc<Logs>) {
+pub(crate) async fn run(logs: Rc<ShardLogs>) {
     let shared = logs.shared().clone();
     loop {
         let turned = shared.journal.turned().notified();
@@ -67,7 +67,7 @@ pub(crate) async fn run(logs: Rc<Logs>) {
 
 /// Returns the logs to drain: those whose tail is full or has been idle for long enough, the large
 /// ones if they fill a round, and the largest ones while all tails together are too large.
-fn due(shared: &Shared, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
+fn due(shared: &SharedStorage, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     let mut logs: Vec<(u64, &Rc<Log>)> =
         logs.iter().filter(|log| log.is_drainable()).map(|log| (log.tail_cost(), log)).collect();
     let (now, is_crowded) = (rt::now(), logs.len() > CROWD);
@@ -91,7 +91,7 @@ fn due(shared: &Shared, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
 }
 
 /// Returns the time without appends after which a tail of `cost` bytes is drained; see [`CROWD`].
-fn idle_max(shared: &Shared, log: &Log, cost: u64, is_crowded: bool) -> Duration {
+fn idle_max(shared: &SharedStorage, log: &Log, cost: u64, is_crowded: bool) -> Duration {
     if !is_crowded || cost > shared.config.carry_bytes_max {
         return shared.config.drain_idle;
     }
@@ -101,12 +101,12 @@ fn idle_max(shared: &Shared, log: &Log, cost: u64, is_crowded: bool) -> Duration
 
 /// Drains these logs with as few flushes as possible, whatever their holds. Returns false if
 /// nothing could be drained.
-pub(crate) async fn drain_together(shared: &Rc<Shared>, logs: &[Rc<Log>]) -> bool {
+pub(crate) async fn drain_together(shared: &Rc<SharedStorage>, logs: &[Rc<Log>]) -> bool {
     let logs: Vec<_> = logs.iter().map(|log| (log.clone(), Hold::Ignore)).collect();
     drain_round(shared, &logs).await
 }
 
-async fn drain_round(shared: &Rc<Shared>, logs: &[(Rc<Log>, Hold)]) -> bool {
+async fn drain_round(shared: &Rc<SharedStorage>, logs: &[(Rc<Log>, Hold)]) -> bool {
     let _turn = shared.drains.acquire(1).await;
     let is_behind = shared.tail_bytes() > BEHIND_FACTOR * shared.config.drain_bytes;
     let (mut drained, mut round, mut finished) = (Vec::new(), DrainRound::new(is_behind), false);
@@ -151,7 +151,7 @@ async fn drain_round(shared: &Rc<Shared>, logs: &[(Rc<Log>, Hold)]) -> bool {
     finished || flushed
 }
 
-async fn flush_each(shared: &Shared, drained: Vec<(PendingFlush, Drained)>) -> bool {
+async fn flush_each(shared: &SharedStorage, drained: Vec<(PendingFlush, Drained)>) -> bool {
     let mut finished = false;
     for (_, one) in drained {
         shared.count(|counts| counts.flushes += 1);
@@ -160,7 +160,7 @@ async fn flush_each(shared: &Shared, drained: Vec<(PendingFlush, Drained)>) -> b
     finished
 }
 
-async fn flush_at_once(shared: &Shared, drained: Vec<(PendingFlush, Drained)>) -> bool {
+async fn flush_at_once(shared: &SharedStorage, drained: Vec<(PendingFlush, Drained)>) -> bool {
     shared.count(|counts| counts.flushes += drained.len() as u64);
     let flushes: Vec<_> =
         drained.into_iter().map(|(_, one)| rt::spawn(rt::TaskClass::Compaction, flush_one(one))).collect();
@@ -176,7 +176,11 @@ async fn flush_one(one: Drained) -> bool {
     one.log.flush_segments().await.map(|checkpoint| one.log.finish_drain(checkpoint)).is_ok()
 }
 
-async fn flush_file_system(shared: &Shared, volume: &rt::fs::Volume, drained: Vec<(PendingFlush, Drained)>) -> bool {
+async fn flush_file_system(
+    shared: &SharedStorage,
+    volume: &rt::fs::Volume,
+    drained: Vec<(PendingFlush, Drained)>,
+) -> bool {
     if let Err(error) = volume.flush().await {
         // The error does not show which bytes are lost, and bytes of the journal may be among them.
         // Later flushes might skip these bytes and report success.
@@ -195,7 +199,7 @@ async fn flush_file_system(shared: &Shared, volume: &rt::fs::Volume, drained: Ve
 }
 
 /// Frees the journal's oldest file if the journal needs the space.
-async fn make_space(logs: &Logs) -> bool {
+async fn make_space(logs: &ShardLogs) -> bool {
     let shared = logs.shared();
     if shared.journal.wants_space().is_none() {
         return false;
@@ -212,8 +216,8 @@ async fn make_space(logs: &Logs) -> bool {
 /// Frees the journal files up to the sequence number `last`, which is not the head: the entries in
 /// them that are still needed are drained or written again at the head. Returns false if an entry
 /// changed meanwhile or the disk is full; the caller tries again later. `_turn` is that of
-/// [`Shared::retiring`].
-pub(crate) async fn retire_files(logs: &Logs, last: u64, _turn: Units) -> bool {
+/// [`SharedStorage::retiring`].
+pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> bool {
     let shared = logs.shared();
     assert!(last < shared.journal.newest_file(), "the head of the journal may get further entries");
     let mut needing = logs.all();
@@ -241,11 +245,11 @@ pub(crate) async fn retire_files(logs: &Logs, last: u64, _turn: Units) -> bool {
 /// Writes the data again that `log` still needs from journal files up to `oldest`: its checkpoint,
 /// and entries that are few or cannot be drained. For a removed log, writes the entry again that
 /// records the removal. The journal keeps that entry as long as the log's directory may exist.
-async fn renew(shared: &Shared, log: &Rc<Log>, oldest: u64) {
+async fn renew(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) {
     if log.repeat_end() {
         return;
     }
-    let _keeper = log.keeper.acquire(1).await;
+    let _maintenance = log.maintenance_lock.acquire(1).await;
     let carried = log.carry_forward(oldest);
     match log.checkpoint().await {
         Ok(()) => {}
@@ -258,7 +262,7 @@ async fn renew(shared: &Shared, log: &Rc<Log>, oldest: u64) {
     });
 }
 
-fn is_small(shared: &Shared, log: &Log, oldest: u64) -> bool {
+fn is_small(shared: &SharedStorage, log: &Log, oldest: u64) -> bool {
     let reach = log.reach(oldest);
     !log.is_drainable() || reach.is_none_or(|reach| log.tail_cost_until(reach) <= shared.config.carry_bytes_max)
 }

@@ -21,7 +21,7 @@ use ailurus_rt as rt;
 
 use super::drain::{drain_together, retire_files};
 use crate::Log;
-use crate::logs::Logs;
+use crate::logs::ShardLogs;
 use crate::recovery::collect::Journaled;
 
 /// Maximum number of logs that are drained together. They share a flush, for which the drains of
@@ -35,7 +35,7 @@ const RETRY_FACTOR: u32 = 2;
 const PAUSE_SHARE: u32 = 8;
 
 /// Takes the first step for all logs of the shard, until the task is dropped.
-pub(crate) async fn erase_in_logs(logs: Rc<Logs>) {
+pub(crate) async fn erase_in_logs(logs: Rc<ShardLogs>) {
     let shared = logs.shared().clone();
     loop {
         shared.erasures.until_logs_are_due().await;
@@ -63,7 +63,7 @@ pub(crate) async fn erase_in_logs(logs: Rc<Logs>) {
 
 /// Takes the second step, until the task is dropped. `journaled` has the records that the start
 /// found in the journal, unless the journal is new.
-pub(crate) async fn erase_in_journal(logs: Rc<Logs>, journaled: Option<Vec<Journaled>>) {
+pub(crate) async fn erase_in_journal(logs: Rc<ShardLogs>, journaled: Option<Vec<Journaled>>) {
     let shared = logs.shared().clone();
     if let Some(journaled) = journaled {
         let first_new = shared.journal.next_commit_number();
@@ -90,7 +90,7 @@ pub(crate) async fn erase_in_journal(logs: Rc<Logs>, journaled: Option<Vec<Journ
 }
 
 /// Returns whether some of the records in the journal may have been deleted.
-async fn has_deleted(logs: &Logs, journaled: Vec<Journaled>) -> bool {
+async fn has_deleted(logs: &ShardLogs, journaled: Vec<Journaled>) -> bool {
     for Journaled { replica, from, has_dropped } in journaled {
         let Some(log) = logs.get(replica).filter(|_| !has_dropped) else { return true };
         if from < log.log_start().offset || log.segments.is_rewritten_from(from).await {
@@ -103,7 +103,7 @@ async fn has_deleted(logs: &Logs, journaled: Vec<Journaled>) -> bool {
 
 /// Erases the commits before `commit` from all journal files. Returns false if a log still needs
 /// some of them.
-async fn erase_commits(logs: &Logs, mut commit: u64) -> io::Result<bool> {
+async fn erase_commits(logs: &ShardLogs, mut commit: u64) -> io::Result<bool> {
     let (shared, journal) = (logs.shared(), &logs.shared().journal);
     journal.flush_all().await;
     if let Some(last) = journal.last_file_before(commit) {

@@ -7,8 +7,8 @@ use ailurus_rt as rt;
 
 use super::drain::drain_together;
 use crate::Log;
-use crate::logs::Logs;
-use crate::shared::Shared;
+use crate::logs::ShardLogs;
+use crate::shared::SharedStorage;
 
 /// Maximum number of overdue logs that are drained together. They share a flush. Until it has
 /// ended, no other log of the shard is drained, although producers may wait for that.
@@ -28,7 +28,7 @@ const CACHE_IDLE_INTERVALS: u32 = 2;
 ///
 /// This task also removes unused batches from the cache, so that an idle shard does not wake up for
 /// that.
-pub(crate) async fn check_space(shared: Rc<Shared>) {
+pub(crate) async fn check_space(shared: Rc<SharedStorage>) {
     let mut expired = rt::now();
     loop {
         if expired.elapsed() >= CACHE_IDLE_INTERVALS * shared.config.housekeeping_interval {
@@ -51,14 +51,14 @@ pub(crate) async fn check_space(shared: Rc<Shared>) {
     }
 }
 
-fn is_short(shared: &Shared, free: u64) -> bool {
+fn is_short(shared: &SharedStorage, free: u64) -> bool {
     let Some(left) = free.checked_sub(shared.config.min_free_bytes) else { return true };
     left / u64::from(shared.shards) < shared.tail_bytes() + shared.journal.unprepared_bytes()
 }
 
 /// Applies retention, closes overdue segments, and deletes directories that a removal left behind.
 /// All logs share the flushes of a round.
-pub(crate) async fn clean(logs: Rc<Logs>) {
+pub(crate) async fn clean(logs: Rc<ShardLogs>) {
     loop {
         logs.shared().until_clean_is_due().await;
         logs.clear_away_all().await;
@@ -69,7 +69,7 @@ pub(crate) async fn clean(logs: Rc<Logs>) {
 
 /// Closes the growing segments of overdue logs after draining their tails, because compaction and
 /// retention process only closed segments.
-async fn close_overdue(logs: &Logs) {
+async fn close_overdue(logs: &ShardLogs) {
     let mut overdue = logs.all();
     overdue.retain(|log| log.is_overdue(rt::unix_ms()));
     for part in overdue.chunks(OVERDUE_MAX) {
@@ -82,10 +82,10 @@ async fn close_overdue(logs: &Logs) {
 
 /// Applies retention: moves the log starts, then removes the records before them. Also removes the
 /// files of copies that were dropped.
-async fn retain(logs: &Logs) {
+async fn retain(logs: &ShardLogs) {
     let mut moved = false;
     for log in logs.all() {
-        if told(&log, log.retain(rt::unix_ms()).await).unwrap_or(false) {
+        if or_warn(&log, log.retain(rt::unix_ms()).await).unwrap_or(false) {
             tracing::debug!(partition = %log.id().topic, start = %log.log_start().offset, "retention deletes records");
             moved = true;
         }
@@ -95,15 +95,15 @@ async fn retain(logs: &Logs) {
         logs.shared().journal.flush_all().await;
     }
     for log in logs.all() {
-        told(&log, log.drop_before_start().await);
-        told(&log, log.segments.remove_abandoned().await);
+        or_warn(&log, log.drop_before_start().await);
+        or_warn(&log, log.segments.remove_abandoned().await);
         rt::yield_if_needed().await;
     }
 }
 
 /// Removes the records before a shared log start soon after it has moved. The replicas agree on
 /// the start after the round of retention, and the next round may be minutes away.
-pub(crate) async fn follow_shared_starts(logs: Rc<Logs>) {
+pub(crate) async fn follow_shared_starts(logs: Rc<ShardLogs>) {
     let shared = logs.shared().clone();
     loop {
         shared.start_moved.until(|has_moved| has_moved).await;
@@ -112,7 +112,7 @@ pub(crate) async fn follow_shared_starts(logs: Rc<Logs>) {
         shared.start_moved.set(false);
         shared.journal.flush_all().await;
         for log in logs.all() {
-            told(&log, log.drop_before_start().await);
+            or_warn(&log, log.drop_before_start().await);
             rt::yield_if_needed().await;
         }
     }
@@ -121,7 +121,7 @@ pub(crate) async fn follow_shared_starts(logs: Rc<Logs>) {
 /// Compacts logs, beginning with the log that has the largest share of uncompacted bytes. Each log
 /// gets one pass per round, so that no log waits until a large one is completely compacted. This is
 /// a separate task, so that compaction never delays retention.
-pub(crate) async fn compact(logs: Rc<Logs>) {
+pub(crate) async fn compact(logs: Rc<ShardLogs>) {
     let mut worked = false;
     loop {
         if !worked {
@@ -133,7 +133,7 @@ pub(crate) async fn compact(logs: Rc<Logs>) {
         dirty.retain(|(dirty, _)| dirty.0 > 0);
         dirty.sort_by_key(|(dirty, _)| *dirty);
         for (_, log) in dirty {
-            if told(&log, log.compact().await).unwrap_or(false) {
+            if or_warn(&log, log.compact().await).unwrap_or(false) {
                 tracing::debug!(partition = %log.id().topic, "log compacted");
                 worked = true;
             }
@@ -146,14 +146,14 @@ pub(crate) async fn compact(logs: Rc<Logs>) {
 /// a coordinator loads completely: they must stay small, so that loading is fast. Otherwise these
 /// are the logs whose segments have just been closed because of their age. Each kind has its own
 /// task, so that a coordinator's log does not wait for a large topic.
-pub(crate) async fn compact_at_once(logs: Rc<Logs>, loaded_whole: bool) {
+pub(crate) async fn compact_at_once(logs: Rc<ShardLogs>, loaded_whole: bool) {
     let shared = logs.shared().clone();
     loop {
         let notified = shared.compact.notified();
         let candidates = logs.all().into_iter().filter(|log| log.is_loaded_whole() == loaded_whole);
         let wanted: Vec<_> = candidates.filter(|log| log.to_compact.take()).collect();
         for log in &wanted {
-            while told(log, log.compact_if_it_pays(rt::unix_ms()).await).unwrap_or(false) {
+            while or_warn(log, log.compact_if_it_pays(rt::unix_ms()).await).unwrap_or(false) {
                 tracing::debug!(partition = %log.id().topic, "log compacted");
                 rt::yield_if_needed().await;
             }
@@ -165,7 +165,7 @@ pub(crate) async fn compact_at_once(logs: Rc<Logs>, loaded_whole: bool) {
 }
 
 /// Logs the error of one log, so that the caller can continue with the other logs.
-fn told<T>(log: &Log, result: Result<T, crate::SegmentError>) -> Option<T> {
+fn or_warn<T>(log: &Log, result: Result<T, crate::SegmentError>) -> Option<T> {
     result
         .inspect_err(|error| {
             tracing::warn!(replica = %log.id().replica, topic = %log.id().topic, %error, "a log could not be cleaned");

@@ -12,7 +12,7 @@ use std::time::Duration;
 use ailurus_model::ReplicaId;
 use ailurus_rt as rt;
 
-use crate::logs::Logs;
+use crate::logs::ShardLogs;
 use crate::segment::ListedSegment;
 
 /// Minimum time before each pass, unless the interval is shorter. After a start, the disk is needed
@@ -47,7 +47,7 @@ impl Scrubber {
     }
 
     /// Runs passes until it is dropped. Returns at once if scrubbing is turned off.
-    pub(crate) async fn run(self: Rc<Self>, logs: Rc<Logs>) {
+    pub(crate) async fn run(self: Rc<Self>, logs: Rc<ShardLogs>) {
         let Some(interval) = logs.shared().config.scrub_interval else { return };
         let rest = REST.min(interval);
         rt::sleep(rest).await;
@@ -58,8 +58,8 @@ impl Scrubber {
         }
     }
 
-    async fn pass(&self, logs: &Logs) {
-        let mut throttle = Throttle::new(logs.shared().config.scrub_bytes_per_second);
+    async fn pass(&self, logs: &ShardLogs) {
+        let mut throttle = ScrubThrottle::new(logs.shared().config.scrub_bytes_per_second);
         for (replica, segment) in segments_from_random_place(logs).await {
             throttle.spend(OPEN_BYTES).await;
             let Some(log) = logs.get(replica) else { continue };
@@ -78,7 +78,7 @@ impl Scrubber {
 
 /// Returns all segments of the shard. The chance of a segment to be the first is in proportion to
 /// the time that its check takes, so that short runs cover all bytes about equally often.
-async fn segments_from_random_place(logs: &Logs) -> Vec<(ReplicaId, ListedSegment)> {
+async fn segments_from_random_place(logs: &ShardLogs) -> Vec<(ReplicaId, ListedSegment)> {
     let (mut segments, mut ends, mut total) = (Vec::new(), Vec::new(), 0);
     for log in logs.all() {
         for segment in log.segments.list_for_scrub() {
@@ -95,16 +95,16 @@ async fn segments_from_random_place(logs: &Logs) -> Vec<(ReplicaId, ListedSegmen
 
 /// A limit on bytes per second. The time of the reads is added to the pauses, so a busy disk slows
 /// the scrubber down, and no burst follows.
-struct Throttle {
+struct ScrubThrottle {
     bytes_per_second: u64,
     /// Bytes since the last pause.
     spent: u64,
 }
 
-impl Throttle {
+impl ScrubThrottle {
     fn new(bytes_per_second: u64) -> Self {
         assert!(bytes_per_second > 0, "the scrubber's rate is positive");
-        Throttle { bytes_per_second, spent: 0 }
+        ScrubThrottle { bytes_per_second, spent: 0 }
     }
 
     async fn spend(&mut self, bytes: u64) {

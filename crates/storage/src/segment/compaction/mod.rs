@@ -30,4 +30,4 @@ pub use pass::CompactionReport;
 #[cfg(test)]
 pub(crate) use pass::HANDLE_RETRY;
 pub(crate) use pass::Rewritten;
-pub use sieve::Outcomes;
+pub use sieve::TransactionOutcomes;

@@ -20,7 +20,7 @@ use ailurus_rt::{File, IoClass, fs};
 
 use super::keys::KeyMap;
 use super::plan::{self, CompactionFacts, CompactionPlan};
-use super::sieve::{Outcomes, Sieve, Sieved, Unread};
+use super::sieve::{Sieve, Sieved, TransactionOutcomes, Unread};
 use crate::Background;
 use crate::config::LogConfig;
 use crate::segment::SegmentError;
@@ -29,10 +29,10 @@ use crate::segment::format::header::FileHeader;
 use crate::segment::format::index::SparseIndex;
 use crate::segment::format::name::SegmentName;
 use crate::segment::format::summary::Summary;
+use crate::segment::list::Segment;
 use crate::segment::read::reader::{Seek, bad_payload};
-use crate::segment::read::walker::Walked;
+use crate::segment::read::walker::StoredFrame;
 use crate::segment::set::{SegmentSet, remove_file};
-use crate::segment::state::Segment;
 use crate::segment::write::blocks::BlockWriter;
 
 /// Time to wait for a free file handle in a step that must be completed.
@@ -77,7 +77,7 @@ impl SegmentSet {
         &self,
         below: Offset,
         live: &dyn Fn(i64) -> Option<Offset>,
-        outcomes: &dyn Outcomes,
+        outcomes: &dyn TransactionOutcomes,
     ) -> Result<Option<CompactionReport>, SegmentError> {
         // Acquire the semaphore before entering the gate: while this task waits for the pass of
         // another log, this log can be removed.
@@ -87,10 +87,10 @@ impl SegmentSet {
         self.check_online()?;
         let outcome = loop {
             match self.try_compact(below, live, outcomes, map_bytes).await {
-                Err(SegmentError::Corrupt { path, .. }) if self.leave_alone(&path).await? => {}
+                Err(SegmentError::Corrupt { path, .. }) if self.exclude_damaged(&path).await? => {}
                 // The header and the index file were lost after the pass began, or after the
                 // summary was read.
-                Err(SegmentError::Damaged(damage)) if self.leave_alone(&damage.path).await? => {}
+                Err(SegmentError::Damaged(damage)) if self.exclude_damaged(&damage.path).await? => {}
                 other => break other,
             }
         };
@@ -107,7 +107,7 @@ impl SegmentSet {
         &self,
         below: Offset,
         live: &dyn Fn(i64) -> Option<Offset>,
-        outcomes: &dyn Outcomes,
+        outcomes: &dyn TransactionOutcomes,
         map_bytes: u64,
     ) -> Result<Option<CompactionReport>, SegmentError> {
         let (config, closed, checkpointed) = {
@@ -167,7 +167,7 @@ impl SegmentSet {
 
     /// Marks the closed segment at `path` as damaged, so that compaction skips it, and records the
     /// damage. Returns false if it was marked already, or if `path` is not a closed segment.
-    async fn leave_alone(&self, path: &Path) -> Result<bool, SegmentError> {
+    async fn exclude_damaged(&self, path: &Path) -> Result<bool, SegmentError> {
         let closed = self.state.borrow().closed().to_vec();
         let Some(segment) = closed.iter().find(|segment| segment.path() == path) else { return Ok(false) };
         let known = segment.mark_damaged();
@@ -210,7 +210,7 @@ impl SegmentSet {
         closed: &[Rc<Segment>],
         facts: &[CompactionFacts],
         plan: &CompactionPlan,
-        outcomes: &dyn Outcomes,
+        outcomes: &dyn TransactionOutcomes,
         map_bytes: u64,
     ) -> Result<(KeyMap, Offset), SegmentError> {
         let offsets = facts[plan.dirty.end - 1].end.0 - plan.dirty_from.0;
@@ -372,7 +372,7 @@ impl SegmentSet {
         writer.finish(&file).await.map_err(io("write"))?;
         file.set_len(summary.bytes).await.map_err(io("cut"))?;
         file.sync_data(IoClass::Background).await.map_err(io("flush"))?;
-        self.announce_expiry(sieve.expired_below.take()).await?;
+        self.record_expiry(sieve.expired_below.take()).await?;
         summary.end = end;
         Ok(Rewritten { temporary: temporary.to_owned(), file, name: group[0].name, end: end.offset, summary, index })
     }
@@ -424,7 +424,7 @@ impl SegmentSet {
         rename(&merged, &path).await?;
         segment.renamed(path);
         self.sync_names().await?;
-        self.write_sidecar(new.name, &new.summary, &new.index).await;
+        self.write_index_file(new.name, &new.summary, &new.index).await;
         Ok(true)
     }
 
@@ -464,7 +464,7 @@ async fn rename(from: &Path, to: &Path) -> Result<(), SegmentError> {
 
 /// Adds the keys of a batch from offset `from` on. Returns the offset of the first record for which
 /// the map is full.
-async fn note_keys(newest: &mut KeyMap, walked: &Walked, from: Offset) -> Result<Option<Offset>, RecordError> {
+async fn note_keys(newest: &mut KeyMap, walked: &StoredFrame, from: Offset) -> Result<Option<Offset>, RecordError> {
     let Some(batch) = walked.header.batch.filter(|batch| !batch.is_control()) else {
         return Ok(None);
     };
@@ -480,15 +480,15 @@ async fn note_keys(newest: &mut KeyMap, walked: &Walked, from: Offset) -> Result
     Ok(None)
 }
 
-async fn sift(sieve: &Sieve<'_>, walked: &Walked) -> Result<Sieved, SegmentError> {
+async fn sift(sieve: &Sieve<'_>, walked: &StoredFrame) -> Result<Sieved, SegmentError> {
     match &walked.header.batch {
         Some(batch) => sieve.sift(batch, &walked.payload).await,
         None => Ok(Sieved::Whole),
     }
 }
 
-fn frame_of(walked: Walked, sieved: Sieved) -> Option<Frame> {
-    let Walked { header, payload, .. } = walked;
+fn frame_of(walked: StoredFrame, sieved: Sieved) -> Option<Frame> {
+    let StoredFrame { header, payload, .. } = walked;
     let body = match sieved {
         Sieved::Whole => header.body(payload),
         Sieved::Part(part) => Body::Batch(part),

@@ -14,7 +14,7 @@ use crate::segment::SegmentError;
 
 /// The outcomes of the transactions in a log. The segments alone do not know them, because a marker
 /// may still be in the tail.
-pub trait Outcomes {
+pub trait TransactionOutcomes {
     /// Returns whether a transactional batch was aborted. May read the log.
     fn is_aborted(&self, batch: BatchHeader) -> Pin<Box<dyn Future<Output = Result<bool, SegmentError>> + '_>>;
 }
@@ -24,7 +24,7 @@ pub trait Outcomes {
 pub(crate) struct Aborting(pub(crate) i64);
 
 #[cfg(test)]
-impl Outcomes for Aborting {
+impl TransactionOutcomes for Aborting {
     fn is_aborted(&self, batch: BatchHeader) -> Pin<Box<dyn Future<Output = Result<bool, SegmentError>> + '_>> {
         Box::pin(async move { Ok(batch.producer_id == self.0) })
     }
@@ -53,7 +53,7 @@ pub struct Sieve<'a> {
     /// Returns the last offset of the last batch of an active producer.
     pub live: &'a dyn Fn(i64) -> Option<Offset>,
     /// Tells which batches were aborted.
-    pub outcomes: &'a dyn Outcomes,
+    pub outcomes: &'a dyn TransactionOutcomes,
     /// The producers of which a transactional batch was kept since their last marker.
     pub awaiting_marker: RefCell<BTreeSet<i64>>,
     /// Batches that were copied unchanged because their records could not be read or rewritten.

@@ -18,9 +18,9 @@ use super::file::CopyFile;
 use super::piece::PieceRange;
 use crate::segment::format::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
 use crate::segment::format::index::CHECKPOINT_ROWS_MAX;
-use crate::segment::format::name::{CopiedName, Marker};
+use crate::segment::format::name::{CopiedName, MarkerKind};
+use crate::segment::list::{Growing, Segment};
 use crate::segment::set::SegmentSet;
-use crate::segment::state::{Growing, Segment};
 use crate::segment::{Position, SegmentError};
 
 /// A closed segment that a copy is to replace.
@@ -47,7 +47,8 @@ impl SegmentSet {
         copy.name_term = taken_over.map(|(_, term)| term);
         while copy.end().index < until.index {
             let range = PieceRange { from: copy.end(), until, stored_from: copy.end().index };
-            let piece = self.steadily(async || self.try_piece(range, self.shard.limits.read_bytes.1).await).await?;
+            let piece =
+                self.retry_if_changed(async || self.try_piece(range, self.shard.limits.read_bytes.1).await).await?;
             copy.append(&piece).await?;
         }
         Ok(copy)
@@ -80,7 +81,7 @@ impl SegmentSet {
         self.fail_on_any(self.complete_copy(staged_name(copy, copy.end().index)).await)?;
         let (id, name, summary) = (self.shard.new_id(), copy.name(), copy.summary);
         if copy.has_records() {
-            self.write_sidecar(name, &summary, &copy.index).await;
+            self.write_index_file(name, &summary, &copy.index).await;
         }
         let last = Growing::reopen(id, name, self.path_of(&name.log()), summary, copy.index.clone(), summary.bytes);
         let taken_over = self.state.borrow_mut().extend(last);
@@ -110,7 +111,7 @@ impl SegmentSet {
             // Otherwise the segment lies before the log start, and is about to be removed.
             Ok((from.offset < end && until.offset == end).then_some((from, Replaced { segment, until })))
         };
-        let Some((from, replaced)) = self.steadily(find).await? else { return Ok(None) };
+        let Some((from, replaced)) = self.retry_if_changed(find).await? else { return Ok(None) };
         let name = replaced.segment.name;
         let base = Position { index: from.index.plus(name.base.0 - from.offset.0), offset: name.base, ..from };
         let mut copy = self.create_copy(base).await?;
@@ -152,8 +153,8 @@ impl SegmentSet {
         let places = self.state.borrow().places_of(std::slice::from_ref(&old.segment));
         let Some(places) = places.filter(|_| self.tombstones_removed_below() <= expiry_max) else { return Ok(false) };
         if self.closed_at(end).is_some() {
-            let dirty = self.marker(Marker::Dirty).map_or(end, |dirty| dirty.min(end));
-            self.fail_on_error(self.set_marker(Marker::Dirty, dirty).await)?;
+            let dirty = self.marker(MarkerKind::Dirty).map_or(end, |dirty| dirty.min(end));
+            self.fail_on_error(self.set_marker(MarkerKind::Dirty, dirty).await)?;
             self.fail_on_error(self.sync_dir().await)?;
         }
         let staged = self.stage(copy, Index::ZERO).await?;
@@ -166,7 +167,7 @@ impl SegmentSet {
         self.readers.forget_cursors();
         self.fail_on_any(self.complete_copy(staged).await)?;
         segment.renamed(self.path_of(&name.log()));
-        self.write_sidecar(name, &copy.summary, &copy.index).await;
+        self.write_index_file(name, &copy.summary, &copy.index).await;
         self.shard.forget(old.segment.id);
         self.shard.damages.forget(self.replica, name.base, end);
         Ok(true)
@@ -180,7 +181,7 @@ impl SegmentSet {
         let staged = staged_name(copy, valid_at);
         if staged.tombstones_removed_below > Offset::ZERO {
             // The marker file is created now, so that no step after the commit needs disk space.
-            self.fail_on_error(self.set_marker(Marker::Tombstones, self.tombstones_removed_below()).await)?;
+            self.fail_on_error(self.set_marker(MarkerKind::Tombstones, self.tombstones_removed_below()).await)?;
         }
         self.fail_on_any(self.rename(&copy.temporary.name, &staged.file()).await)?;
         self.fail_on_any(self.sync_names().await)?;

@@ -4,8 +4,8 @@ use ailurus_model::{Index, Offset};
 use ailurus_rt::IoClass;
 
 use crate::segment::format::frame::{Frame, FrameHeader};
-use crate::segment::read::reader::{Seek, Source};
-use crate::segment::read::walker::{Met, Walked};
+use crate::segment::read::reader::{Seek, SegmentLocation};
+use crate::segment::read::walker::{FrameOrDamage, StoredFrame};
 use crate::segment::set::SegmentSet;
 use crate::segment::{Position, SegmentError};
 
@@ -79,7 +79,7 @@ impl SegmentSet {
 
     /// Returns the segment with the entry after `from`. Also returns its end, unless it is growing
     /// or its last records are damaged.
-    async fn source_after(&self, from: Position) -> Result<Option<(Source, Option<Position>)>, SegmentError> {
+    async fn source_after(&self, from: Position) -> Result<Option<(SegmentLocation, Option<Position>)>, SegmentError> {
         let seek = Seek::Index(from.index);
         // The segment that ends at this offset may end with control entries after `from`.
         for offset in [Offset(from.offset.0 - 1), from.offset] {
@@ -97,7 +97,7 @@ impl SegmentSet {
     /// are complete.
     async fn frames_between(
         &self,
-        source: Source,
+        source: SegmentLocation,
         from: Position,
         until: Position,
         max_bytes: usize,
@@ -108,16 +108,18 @@ impl SegmentSet {
         let (mut frames, mut end, mut left) = (Vec::new(), from, max_bytes);
         while let Some(met) = walker.meet(wanted).await? {
             ailurus_rt::yield_if_needed().await;
-            let Walked { header, payload, .. } = match met {
-                Met::Frame(walked) if wanted(&walked.header) => walked,
-                Met::Frame(walked) if walked.header.index >= until.index => break,
-                Met::Frame(_) => continue,
-                Met::Damage(damage) if damage.from >= until.offset => break,
+            let StoredFrame { header, payload, .. } = match met {
+                FrameOrDamage::Frame(walked) if wanted(&walked.header) => walked,
+                FrameOrDamage::Frame(walked) if walked.header.index >= until.index => break,
+                FrameOrDamage::Frame(_) => continue,
+                FrameOrDamage::Damage(damage) if damage.from >= until.offset => break,
                 // The damage is before the range, or only in control entries. Those have no records
                 // that could be lost, so they become a gap.
-                Met::Damage(damage) if damage.to <= from.offset.max(damage.from) => continue,
-                Met::Damage(damage) if frames.is_empty() => return Err(SegmentError::Damaged(Box::new(damage))),
-                Met::Damage(_) => return Ok((frames, end)),
+                FrameOrDamage::Damage(damage) if damage.to <= from.offset.max(damage.from) => continue,
+                FrameOrDamage::Damage(damage) if frames.is_empty() => {
+                    return Err(SegmentError::Damaged(Box::new(damage)));
+                }
+                FrameOrDamage::Damage(_) => return Ok((frames, end)),
             };
             if header.index < from.index || header.end().index > until.index {
                 return Err(self.out_of_range(from));

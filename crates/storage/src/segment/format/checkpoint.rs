@@ -10,7 +10,7 @@
 
 use ailurus_model::{Index, Offset, ReplicaId};
 
-use crate::cursor::Cursor;
+use crate::cursor::ByteCursor;
 
 use super::frame::Seal;
 use super::index::{IndexRow, ROW_LEN};
@@ -80,7 +80,7 @@ impl SegmentCheckpoint {
     /// Decodes the checkpoint of `replica`; `None` if it is too short, too long, of another
     /// version, or if its positions contradict each other.
     pub fn decode(bytes: &[u8], replica: ReplicaId) -> Option<Self> {
-        let mut bytes = Cursor(bytes);
+        let mut bytes = ByteCursor(bytes);
         if bytes.take::<1>()? != [CHECKPOINT_VERSION] {
             return None;
         }
@@ -100,7 +100,7 @@ fn put_position(out: &mut Vec<u8>, position: &Position) {
     out.extend_from_slice(&position.term.0.to_le_bytes());
 }
 
-impl Cursor<'_> {
+impl ByteCursor<'_> {
     fn position(&mut self) -> Option<Position> {
         Some(Position { index: Index(self.word()?), offset: Offset(self.word()?), term: self.term()? })
     }

@@ -28,7 +28,7 @@ pub struct CopiedName {
     pub segment: SegmentName,
     /// The copy is a part of the log if the checkpoint ends at this index or later.
     pub valid_at: Index,
-    /// The lowest value that [`Marker::Tombstones`] may have in a log with this copy.
+    /// The lowest value that [`MarkerKind::Tombstones`] may have in a log with this copy.
     pub tombstones_removed_below: Offset,
 }
 
@@ -52,19 +52,19 @@ impl CopiedName {
 
 /// An offset of a log that is stored as the name of an empty file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Marker {
+pub enum MarkerKind {
     /// No tombstone at or after the offset has expired.
     Tombstones,
     /// Records from the offset on are dirty, whatever the headers of their segments say.
     Dirty,
 }
 
-impl Marker {
+impl MarkerKind {
     /// Returns the name of the file that sets this marker to `offset`.
     pub fn name(self, offset: Offset) -> String {
         match self {
-            Marker::Tombstones => format!("{offset:020}.tombstones"),
-            Marker::Dirty => format!("{offset:020}.dirty"),
+            MarkerKind::Tombstones => format!("{offset:020}.tombstones"),
+            MarkerKind::Dirty => format!("{offset:020}.dirty"),
         }
     }
 
@@ -86,7 +86,7 @@ pub enum FileName {
     /// A copy that is about to become a segment.
     Copied(CopiedName),
     /// A marker and its value.
-    Marker(Marker, Offset),
+    Marker(MarkerKind, Offset),
     /// A file of an operation that did not finish.
     Temporary,
     /// A file that the storage layer did not create.
@@ -135,8 +135,8 @@ impl FileName {
             "log" => SegmentName::parse(stem).map(FileName::Log),
             "index" => SegmentName::parse(stem).map(FileName::Index),
             "copied" => CopiedName::parse(stem).map(FileName::Copied),
-            "tombstones" => Marker::Tombstones.parse(stem),
-            "dirty" => Marker::Dirty.parse(stem),
+            "tombstones" => MarkerKind::Tombstones.parse(stem),
+            "dirty" => MarkerKind::Dirty.parse(stem),
             "merged" => {
                 let (stem, end) = stem.split_once('.')?;
                 Some(FileName::Merged(SegmentName::parse(stem)?, Offset(end.parse().ok()?)))

@@ -20,7 +20,7 @@ use super::index::{INDEX_ROWS_MAX, IndexRow, ROW_LEN, SparseIndex};
 use crate::segment::Position;
 
 /// The version of the index file format that this code writes.
-pub const SIDECAR_VERSION: u16 = 1;
+pub const INDEX_FILE_VERSION: u16 = 1;
 
 const MAGIC: &[u8; 8] = b"AilurIdx";
 const ROWS_AT: usize = 116;
@@ -88,10 +88,10 @@ fn put_position(out: &mut Vec<u8>, position: &Position) {
 }
 
 /// Encodes an index file.
-pub fn encode_sidecar(summary: &Summary, index: &SparseIndex) -> Vec<u8> {
+pub fn encode_index_file(summary: &Summary, index: &SparseIndex) -> Vec<u8> {
     let mut out = Vec::with_capacity(ROWS_AT + index.rows().len() * ROW_LEN);
     out.extend_from_slice(MAGIC);
-    out.extend_from_slice(&SIDECAR_VERSION.to_le_bytes());
+    out.extend_from_slice(&INDEX_FILE_VERSION.to_le_bytes());
     out.extend_from_slice(&[0; 6]);
     out.extend_from_slice(&summary.seal.replica.0.to_le_bytes());
     out.extend_from_slice(&summary.seal.salt.to_le_bytes());
@@ -114,8 +114,8 @@ pub fn encode_sidecar(summary: &Summary, index: &SparseIndex) -> Vec<u8> {
 
 /// Decodes an index file; `None` if it is damaged or of another version. The caller checks whether
 /// it belongs to the segment file.
-pub fn decode_sidecar(bytes: &[u8]) -> Option<(Summary, SparseIndex)> {
-    if bytes.len() < ROWS_AT || &bytes[0..8] != MAGIC || bytes[8..10] != SIDECAR_VERSION.to_le_bytes() {
+pub fn decode_index_file(bytes: &[u8]) -> Option<(Summary, SparseIndex)> {
+    if bytes.len() < ROWS_AT || &bytes[0..8] != MAGIC || bytes[8..10] != INDEX_FILE_VERSION.to_le_bytes() {
         return None;
     }
     if crc::crc32c(&bytes[16..]) != u32::from_le_bytes(bytes[12..16].try_into().ok()?) {
@@ -153,7 +153,7 @@ fn decode_summary(bytes: &[u8]) -> Option<Summary> {
 mod tests {
     use super::*;
 
-    fn sidecar() -> (Summary, SparseIndex) {
+    fn index_file() -> (Summary, SparseIndex) {
         let summary = Summary {
             seal: Seal { replica: ReplicaId(9), salt: 1 << 63 },
             base: Position { index: Index(5), offset: Offset(3), term: Term(1) },
@@ -174,24 +174,24 @@ mod tests {
     }
 
     #[test]
-    fn a_sidecar_is_decoded_unchanged() {
-        let (summary, index) = sidecar();
-        let bytes = encode_sidecar(&summary, &index);
-        let (read, rows) = decode_sidecar(&bytes).expect("whole");
+    fn a_index_file_is_decoded_unchanged() {
+        let (summary, index) = index_file();
+        let bytes = encode_index_file(&summary, &index);
+        let (read, rows) = decode_index_file(&bytes).expect("whole");
         assert_eq!((read, rows.rows()), (summary, index.rows()));
     }
 
     #[test]
-    fn a_damaged_sidecar_is_ignored() {
-        let (summary, index) = sidecar();
-        let bytes = encode_sidecar(&summary, &index);
-        assert!(decode_sidecar(&bytes[..bytes.len() - 1]).is_none());
+    fn a_damaged_index_file_is_ignored() {
+        let (summary, index) = index_file();
+        let bytes = encode_index_file(&summary, &index);
+        assert!(decode_index_file(&bytes[..bytes.len() - 1]).is_none());
         for at in 0..bytes.len() {
             let mut bad = bytes.clone();
             bad[at] ^= 0x10;
             // No check covers the two reserved bytes after the version, so that a later version may
             // use them.
-            assert!(decode_sidecar(&bad).is_none() || (10..12).contains(&at), "byte {at}");
+            assert!(decode_index_file(&bad).is_none() || (10..12).contains(&at), "byte {at}");
         }
     }
 }

@@ -54,7 +54,7 @@ pub struct CacheStats {
 /// The batch cache of one shard.
 pub struct BatchCache {
     budget: u64,
-    runs: BTreeMap<(ReplicaId, Offset), Run>,
+    runs: BTreeMap<(ReplicaId, Offset), CachedRun>,
     /// Runs by time of last use, oldest first.
     recency: BTreeMap<u64, (ReplicaId, Offset)>,
     clock: u64,
@@ -63,7 +63,7 @@ pub struct BatchCache {
     stats: CacheStats,
 }
 
-struct Run {
+struct CachedRun {
     batches: Vec<CachedBatch>,
     end: Offset,
     cost: u64,
@@ -104,7 +104,7 @@ impl BatchCache {
         }
         self.clock += 1;
         self.recency.insert(self.clock, (replica, start));
-        self.runs.insert((replica, start), Run { batches, end, cost, used: self.clock });
+        self.runs.insert((replica, start), CachedRun { batches, end, cost, used: self.clock });
         self.stats.bytes += cost;
         self.evict();
     }

@@ -11,12 +11,12 @@ pub struct Lru<V> {
     budget: u64,
     used: u64,
     clock: u64,
-    slots: HashMap<u64, Slot<V>>,
+    slots: HashMap<u64, LruSlot<V>>,
     /// Segment ids by time of last use, oldest first.
     recency: BTreeMap<u64, u64>,
 }
 
-struct Slot<V> {
+struct LruSlot<V> {
     value: V,
     cost: u64,
     used_at: u64,
@@ -43,7 +43,7 @@ impl<V: Clone> Lru<V> {
     pub fn put(&mut self, id: u64, value: V, cost: u64) {
         self.remove(id);
         self.clock += 1;
-        self.slots.insert(id, Slot { value, cost, used_at: self.clock });
+        self.slots.insert(id, LruSlot { value, cost, used_at: self.clock });
         self.recency.insert(self.clock, id);
         self.used += cost;
         while self.used > self.budget && self.slots.len() > 1 {

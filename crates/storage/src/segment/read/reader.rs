@@ -13,14 +13,14 @@ use ailurus_rt::{File, IoClass, TaskClass};
 use bytes::Bytes;
 
 use super::cache::CachedBatch;
-use super::readers::Cursor;
-use super::walker::{Met, Span, Walk, Walked, Walker};
+use super::readers::ReadCursor;
+use super::walker::{FrameOrDamage, OffsetSpan, StoredFrame, Walk, Walker};
 use crate::segment::damage::Damage;
 use crate::segment::format::frame::{FRAME_HEADER_LEN, Frame, FrameHeader, Seal};
 use crate::segment::format::header::FILE_HEADER_LEN;
 use crate::segment::format::index::SparseIndex;
+use crate::segment::list::Segment;
 use crate::segment::set::SegmentSet;
-use crate::segment::state::Segment;
 use crate::segment::{Position, SegmentError};
 
 /// The result of [`SegmentSet::read`].
@@ -34,7 +34,7 @@ pub struct SegmentRead {
 }
 
 /// A segment and the position in it from which it is to be read.
-pub(crate) struct Source {
+pub(crate) struct SegmentLocation {
     pub(crate) id: u64,
     pub(crate) path: PathBuf,
     pub(crate) pinned: Option<File>,
@@ -49,7 +49,7 @@ pub(crate) struct Source {
     pub(crate) max_timestamp: i64,
     /// File position at which to start, found in the index.
     pub(crate) position: u64,
-    pub(crate) span: Span,
+    pub(crate) span: OffsetSpan,
 }
 
 /// The key of a lookup in the index of a segment.
@@ -63,7 +63,7 @@ pub(crate) enum Seek {
 }
 
 /// The batches of one read from the disk.
-struct Piece {
+struct ReadChunk {
     start: Offset,
     batches: Vec<CachedBatch>,
 }
@@ -132,7 +132,7 @@ impl SegmentSet {
 
     /// Repeats an operation until no segments are removed or compacted while it runs, because the
     /// files that it used may be among them.
-    pub(crate) async fn steadily<T>(
+    pub(crate) async fn retry_if_changed<T>(
         &self,
         mut ask: impl AsyncFnMut() -> Result<T, SegmentError>,
     ) -> Result<T, SegmentError> {
@@ -171,11 +171,11 @@ impl SegmentSet {
 
     /// Reads one chunk of batches into the cache, starting with the first batch that ends after
     /// `from`. Returns an empty chunk if there is no such batch.
-    async fn read_piece(&self, from: Offset, bytes: usize) -> Result<Piece, SegmentError> {
+    async fn read_piece(&self, from: Offset, bytes: usize) -> Result<ReadChunk, SegmentError> {
         let mut at = from;
         loop {
             let Some(mut source) = self.source(at, Seek::Offset(from)).await? else {
-                return Ok(Piece { start: from, batches: Vec::new() });
+                return Ok(ReadChunk { start: from, batches: Vec::new() });
             };
             let streak = self.resume(from, &mut source);
             let (least, most) = self.shard.limits.read_bytes;
@@ -184,12 +184,12 @@ impl SegmentSet {
             let mut walker = self.walk(source, IoClass::Fetch, piece).await?;
             let (batches, position) = self.gather(id, &mut walker, from).await?;
             if let Some(last) = batches.last() {
-                let cursor = Cursor { offset: last.end, segment: id, position, streak };
+                let cursor = ReadCursor { offset: last.end, segment: id, position, streak };
                 self.readers.remember(from, cursor);
-                return Ok(Piece { start: from, batches });
+                return Ok(ReadChunk { start: from, batches });
             }
             if last {
-                return Ok(Piece { start: from, batches });
+                return Ok(ReadChunk { start: from, batches });
             }
             // Compaction removed all records from `at` to the end of this segment, so continue with
             // the next one.
@@ -211,8 +211,8 @@ impl SegmentSet {
         let wanted = |header: &FrameHeader| header.batch.is_some() && header.end().offset > from;
         while batches.is_empty() || walker.next_is_here() {
             let walked = match walker.meet(wanted).await? {
-                Some(Met::Frame(walked)) => walked,
-                Some(Met::Damage(damage)) => {
+                Some(FrameOrDamage::Frame(walked)) => walked,
+                Some(FrameOrDamage::Damage(damage)) => {
                     let is_before = damage.to <= from.max(damage.from);
                     match self.damaged(damage) {
                         _ if is_before => continue,
@@ -239,7 +239,7 @@ impl SegmentSet {
     }
 
     /// Adds a frame to the index of the growing segment, which has only a few rows after a restart.
-    fn learn(&self, id: u64, walked: &Walked) {
+    fn learn(&self, id: u64, walked: &StoredFrame) {
         let mut state = self.state.borrow_mut();
         if let Some(growing) = state.growing_mut().filter(|growing| growing.id() == id) {
             growing.learn(&walked.header, walked.position);
@@ -248,7 +248,7 @@ impl SegmentSet {
 
     /// Sets the start of `source` to the position at which an earlier read ended at `from`. Returns
     /// the number of consecutive sequential reads.
-    fn resume(&self, from: Offset, source: &mut Source) -> u32 {
+    fn resume(&self, from: Offset, source: &mut SegmentLocation) -> u32 {
         let Some(cursor) = self.readers.cursor(from) else { return 0 };
         if cursor.segment == source.id && cursor.position < source.limit {
             source.position = cursor.position;
@@ -283,7 +283,7 @@ impl SegmentSet {
     /// # Errors
     /// As [`SegmentSet::read`].
     pub async fn read_entries(&self, from: Index, below: Index, max_bytes: usize) -> Result<Vec<Frame>, SegmentError> {
-        self.steadily(async || self.try_read_entries(from, below, max_bytes).await).await
+        self.retry_if_changed(async || self.try_read_entries(from, below, max_bytes).await).await
     }
 
     async fn try_read_entries(&self, from: Index, below: Index, max_bytes: usize) -> Result<Vec<Frame>, SegmentError> {
@@ -311,7 +311,7 @@ impl SegmentSet {
                     return if found.is_empty() { Err(bad_payload(&walker, &walked)) } else { Ok(found) };
                 }
                 left = left.saturating_sub(size);
-                let Walked { header, payload, .. } = walked;
+                let StoredFrame { header, payload, .. } = walked;
                 found.push(Frame { term: header.term, index: header.index, body: header.body(payload) });
                 ailurus_rt::yield_if_needed().await;
             }
@@ -343,7 +343,7 @@ impl SegmentSet {
 
     /// Returns the segment that contains `offset`, or would contain it if compaction had not
     /// removed it; `None` after the end of the log.
-    pub(crate) async fn source(&self, offset: Offset, seek: Seek) -> Result<Option<Source>, SegmentError> {
+    pub(crate) async fn source(&self, offset: Offset, seek: Seek) -> Result<Option<SegmentLocation>, SegmentError> {
         if offset >= self.end().offset && !self.has_trailing_controls(offset) {
             return Ok(None);
         }
@@ -372,7 +372,7 @@ impl SegmentSet {
         segment: &Rc<Segment>,
         end: Offset,
         seek: Seek,
-    ) -> Result<Source, SegmentError> {
+    ) -> Result<SegmentLocation, SegmentError> {
         let (summary, index) = match self.load(segment).await {
             // Without a header and an index file the whole segment is unreadable.
             Err(SegmentError::Corrupt { path, position, what }) => {
@@ -382,7 +382,7 @@ impl SegmentSet {
         };
         let (position, from) = seek.place(&index, summary.base.offset);
         let (path, pinned) = segment.file();
-        Ok(Source {
+        Ok(SegmentLocation {
             id: segment.id,
             path,
             pinned,
@@ -394,16 +394,16 @@ impl SegmentSet {
             last: false,
             max_timestamp: summary.max_timestamp,
             position,
-            span: Span { from, to: summary.end.offset, next: end },
+            span: OffsetSpan { from, to: summary.end.offset, next: end },
         })
     }
 
-    pub(crate) fn growing_source(&self, offset: Offset, seek: Seek) -> Option<Source> {
+    pub(crate) fn growing_source(&self, offset: Offset, seek: Seek) -> Option<SegmentLocation> {
         let state = self.state.borrow();
         let growing = state.growing().filter(|growing| growing.name().base <= offset)?;
         let (summary, end) = (growing.summary(), state.end().offset);
         let (position, from) = seek.place(growing.index(), growing.name().base);
-        Some(Source {
+        Some(SegmentLocation {
             id: growing.id(),
             path: growing.path().to_owned(),
             pinned: None,
@@ -415,13 +415,18 @@ impl SegmentSet {
             last: true,
             max_timestamp: summary.max_timestamp,
             position,
-            span: Span { from, to: end, next: end },
+            span: OffsetSpan { from, to: end, next: end },
         })
     }
 
     /// Returns a walker that starts at the position of `source` and reads `piece` bytes at a time.
-    pub(crate) async fn walk(&self, source: Source, class: IoClass, piece: usize) -> Result<Walker, SegmentError> {
-        let Source { id, path, pinned, seal, base, limit, gaps, position, span, .. } = source;
+    pub(crate) async fn walk(
+        &self,
+        source: SegmentLocation,
+        class: IoClass,
+        piece: usize,
+    ) -> Result<Walker, SegmentError> {
+        let SegmentLocation { id, path, pinned, seal, base, limit, gaps, position, span, .. } = source;
         let file = match pinned {
             Some(file) => file,
             None => self.shard.file(id, &path).await.map_err(SegmentError::io("open", &path))?,
@@ -459,7 +464,7 @@ impl Seek {
 }
 
 /// Returns the batches of a chunk that the reader requested.
-fn choose(piece: Piece, below: Offset, max_bytes: usize) -> Vec<CachedBatch> {
+fn choose(piece: ReadChunk, below: Offset, max_bytes: usize) -> Vec<CachedBatch> {
     let mut left = max_bytes;
     let mut wanted = Vec::new();
     for batch in piece.batches {
@@ -473,7 +478,7 @@ fn choose(piece: Piece, below: Offset, max_bytes: usize) -> Vec<CachedBatch> {
     wanted
 }
 
-pub(crate) fn bad_payload(walker: &Walker, walked: &Walked) -> SegmentError {
+pub(crate) fn bad_payload(walker: &Walker, walked: &StoredFrame) -> SegmentError {
     let what = format!("the batch at offset {} does not match its crc", walked.header.offset);
     SegmentError::corrupt(walker.path(), walked.position + FRAME_HEADER_LEN as u64, what)
 }

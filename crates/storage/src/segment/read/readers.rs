@@ -17,14 +17,14 @@ const CURSORS_MAX: usize = 8;
 pub(crate) struct Readers {
     /// The positions of all consumers, including those that read the tail.
     pub(crate) consumers: RefCell<Consumers>,
-    cursors: RefCell<Vec<Cursor>>,
+    cursors: RefCell<Vec<ReadCursor>>,
     /// The offsets at which a chunk is being read ahead.
     loading: RefCell<Vec<(Offset, Rc<Notify>)>>,
 }
 
 /// The position at which a read ended.
 #[derive(Clone, Copy)]
-pub(crate) struct Cursor {
+pub(crate) struct ReadCursor {
     pub(crate) offset: Offset,
     pub(crate) segment: u64,
     pub(crate) position: u64,
@@ -34,12 +34,12 @@ pub(crate) struct Cursor {
 
 impl Readers {
     /// Returns the cursor of the reader that continues at `offset`.
-    pub(crate) fn cursor(&self, offset: Offset) -> Option<Cursor> {
+    pub(crate) fn cursor(&self, offset: Offset) -> Option<ReadCursor> {
         self.cursors.borrow().iter().find(|cursor| cursor.offset == offset).copied()
     }
 
     /// Records that the reader that was at `from` is now at `cursor`.
-    pub(crate) fn remember(&self, from: Offset, cursor: Cursor) {
+    pub(crate) fn remember(&self, from: Offset, cursor: ReadCursor) {
         let mut cursors = self.cursors.borrow_mut();
         cursors.retain(|known| known.offset != from && known.offset != cursor.offset);
         if cursors.len() == CURSORS_MAX {

@@ -6,8 +6,8 @@ use ailurus_record::{BatchHeader, Limits, RecordError, RecordTime};
 use ailurus_rt::{IoClass, Limit};
 use bytes::Bytes;
 
-use super::reader::{Seek, Source};
-use super::walker::{Met, Walked};
+use super::reader::{Seek, SegmentLocation};
+use super::walker::{FrameOrDamage, StoredFrame};
 use crate::Background;
 use crate::segment::SegmentError;
 use crate::segment::format::frame::FrameHeader;
@@ -36,7 +36,7 @@ impl SegmentSet {
         from: Offset,
         below: Offset,
     ) -> Result<Option<TimeFound>, SegmentError> {
-        self.steadily(async || self.try_find_by_time(time, from, below).await).await
+        self.retry_if_changed(async || self.try_find_by_time(time, from, below).await).await
     }
 
     async fn try_find_by_time(
@@ -92,7 +92,7 @@ impl SegmentSet {
     /// # Errors
     /// As [`SegmentSet::read`].
     pub async fn find_max_timestamp(&self, from: Offset, below: Offset) -> Result<Option<TimeFound>, SegmentError> {
-        let bound = self.steadily(async || self.max_timestamp_bound(from, below).await).await?;
+        let bound = self.retry_if_changed(async || self.max_timestamp_bound(from, below).await).await?;
         if bound < 0 {
             return Ok(None);
         }
@@ -100,7 +100,7 @@ impl SegmentSet {
             return Ok(Some(found));
         }
         // The largest timestamps of the segments belong to records outside the range.
-        let exact = self.steadily(async || self.max_timestamp_exact(from, below).await).await?;
+        let exact = self.retry_if_changed(async || self.max_timestamp_exact(from, below).await).await?;
         if exact < 0 { Ok(None) } else { self.find_by_time(exact, from, below).await }
     }
 
@@ -110,7 +110,7 @@ impl SegmentSet {
         &self,
         offset: Offset,
         seek: Seek,
-    ) -> Result<Option<Result<Source, Offset>>, SegmentError> {
+    ) -> Result<Option<Result<SegmentLocation, Offset>>, SegmentError> {
         match self.source(offset, seek).await {
             Err(SegmentError::Damaged(damage)) => Ok(Some(Err(damage.to))),
             other => Ok(other?.map(Ok)),
@@ -118,10 +118,10 @@ impl SegmentSet {
     }
 
     /// Returns the frame, or records the damage and returns `None`.
-    pub(crate) fn sound(&self, met: Met) -> Option<Walked> {
+    pub(crate) fn sound(&self, met: FrameOrDamage) -> Option<StoredFrame> {
         match met {
-            Met::Frame(walked) => Some(walked),
-            Met::Damage(damage) => {
+            FrameOrDamage::Frame(walked) => Some(walked),
+            FrameOrDamage::Damage(damage) => {
                 self.shard.damages.note(self.replica, &damage);
                 None
             }

@@ -23,7 +23,7 @@ pub(crate) struct Walk {
     pub(crate) limit: u64,
     /// The log position before the first frame, if it is known.
     pub(crate) from: Option<Position>,
-    pub(crate) span: Span,
+    pub(crate) span: OffsetSpan,
     /// Whether frames may be missing between other frames, as after a compaction.
     pub(crate) gaps: bool,
     pub(crate) class: IoClass,
@@ -34,7 +34,7 @@ pub(crate) struct Walk {
 
 /// The range of offsets that a walker covers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Span {
+pub(crate) struct OffsetSpan {
     /// Lower bound for the offsets of the frames that follow the walker's position.
     pub(crate) from: Offset,
     /// The offset after the last frame of the file.
@@ -44,24 +44,24 @@ pub(crate) struct Span {
     pub(crate) next: Offset,
 }
 
-impl Span {
+impl OffsetSpan {
     /// Returns the span from an offset to an unknown end.
     pub(crate) fn from(from: Offset) -> Self {
-        Span { from, to: Offset(i64::MAX), next: Offset(i64::MAX) }
+        OffsetSpan { from, to: Offset(i64::MAX), next: Offset(i64::MAX) }
     }
 }
 
 /// A frame that the walker read.
 #[derive(Clone)]
-pub(crate) struct Walked {
+pub(crate) struct StoredFrame {
     pub(crate) header: FrameHeader,
     pub(crate) position: u64,
     pub(crate) payload: Bytes,
 }
 
 /// The result of reading the next frame.
-pub(crate) enum Step {
-    Frame(Walked),
+pub(crate) enum WalkStep {
+    Frame(StoredFrame),
     /// The walker has reached its limit.
     End,
     /// The bytes at this position are not a frame of this file that follows the previous frame.
@@ -69,8 +69,8 @@ pub(crate) enum Step {
 }
 
 /// The next item for a reader that continues after damage.
-pub(crate) enum Met {
-    Frame(Walked),
+pub(crate) enum FrameOrDamage {
+    Frame(StoredFrame),
     Damage(Damage),
 }
 
@@ -78,7 +78,7 @@ pub(crate) struct Walker {
     walk: Walk,
     /// The last returned frame, if its payload was not checked against its CRC. Its end is
     /// therefore uncertain.
-    last: Option<Walked>,
+    last: Option<StoredFrame>,
     piece: Bytes,
     piece_at: u64,
     /// Size in bytes of the memory that the current chunk occupies.
@@ -112,26 +112,29 @@ impl Walker {
     }
 
     /// Returns the next frame, or an error if there is no valid frame at the position.
-    pub(crate) async fn next(&mut self) -> Result<Option<Walked>, SegmentError> {
+    pub(crate) async fn next(&mut self) -> Result<Option<StoredFrame>, SegmentError> {
         match self.step().await? {
-            Step::Frame(walked) => Ok(Some(walked)),
-            Step::End => Ok(None),
-            Step::Fault(what) => Err(SegmentError::corrupt(&self.walk.path, self.walk.position, what)),
+            WalkStep::Frame(walked) => Ok(Some(walked)),
+            WalkStep::End => Ok(None),
+            WalkStep::Fault(what) => Err(SegmentError::corrupt(&self.walk.path, self.walk.position, what)),
         }
     }
 
     /// Returns the next frame or the next damaged range, and moves the walker after it. Batches for
     /// which `wanted` returns true are checked against their CRC.
-    pub(crate) async fn meet(&mut self, wanted: impl Fn(&FrameHeader) -> bool) -> Result<Option<Met>, SegmentError> {
+    pub(crate) async fn meet(
+        &mut self,
+        wanted: impl Fn(&FrameHeader) -> bool,
+    ) -> Result<Option<FrameOrDamage>, SegmentError> {
         let position = self.walk.position;
         let skipped = self.last.take();
         let step = self.step().await?;
         if let Some(skipped) = skipped {
             let end = skipped.header.end().offset;
             let adjoins = match &step {
-                Step::Frame(walked) => end == walked.header.offset,
-                Step::End => end == self.walk.span.to,
-                Step::Fault(_) => false,
+                WalkStep::Frame(walked) => end == walked.header.offset,
+                WalkStep::End => end == self.walk.span.to,
+                WalkStep::Fault(_) => false,
             };
             if !adjoins && !skipped.header.payload_ok(&skipped.payload) {
                 // The last frame does not end where the next one begins, and its payload is
@@ -142,37 +145,42 @@ impl Walker {
             self.walk.span.from = self.walk.span.from.max(end);
         }
         match step {
-            Step::Frame(walked) if !wanted(&walked.header) => Ok(Some(Met::Frame(walked))),
-            Step::Frame(walked) if walked.header.payload_ok(&walked.payload) => {
+            WalkStep::Frame(walked) if !wanted(&walked.header) => Ok(Some(FrameOrDamage::Frame(walked))),
+            WalkStep::Frame(walked) if walked.header.payload_ok(&walked.payload) => {
                 self.last = None;
                 self.walk.span.from = walked.header.end().offset;
-                Ok(Some(Met::Frame(walked)))
+                Ok(Some(FrameOrDamage::Frame(walked)))
             }
-            Step::Frame(walked) => self.damaged_batch(&walked).await,
-            Step::End => Ok(self.missing_end()),
-            Step::Fault(what) => {
+            WalkStep::Frame(walked) => self.damaged_batch(&walked).await,
+            WalkStep::End => Ok(self.missing_end()),
+            WalkStep::Fault(what) => {
                 self.walk.position += 1;
                 self.damaged(self.walk.span.from, position, what).await
             }
         }
     }
 
-    async fn damaged_batch(&mut self, walked: &Walked) -> Result<Option<Met>, SegmentError> {
+    async fn damaged_batch(&mut self, walked: &StoredFrame) -> Result<Option<FrameOrDamage>, SegmentError> {
         let position = walked.position + FRAME_HEADER_LEN as u64;
         self.damaged(walked.header.offset, position, "the batch does not match its crc").await
     }
 
     /// Returns the damaged range from `from` to the next frame.
-    async fn damaged(&mut self, from: Offset, position: u64, what: &str) -> Result<Option<Met>, SegmentError> {
+    async fn damaged(
+        &mut self,
+        from: Offset,
+        position: u64,
+        what: &str,
+    ) -> Result<Option<FrameOrDamage>, SegmentError> {
         let to = self.find_frame().await?.max(from);
         let path = self.walk.path.clone();
-        Ok(Some(Met::Damage(Damage { from, to, path, position, what: what.to_owned() })))
+        Ok(Some(FrameOrDamage::Damage(Damage { from, to, path, position, what: what.to_owned() })))
     }
 
     /// Returns the offsets between the end of this file and the next file as damage, if there are
     /// any.
-    fn missing_end(&mut self) -> Option<Met> {
-        let Span { to, next, .. } = self.walk.span;
+    fn missing_end(&mut self) -> Option<FrameOrDamage> {
+        let OffsetSpan { to, next, .. } = self.walk.span;
         self.walk.span.to = next;
         let damage = || Damage {
             from: to,
@@ -181,7 +189,7 @@ impl Walker {
             position: self.walk.limit,
             what: format!("the file ends at offset {to}, the next one begins at {next}"),
         };
-        (to < next).then(|| Met::Damage(damage()))
+        (to < next).then(|| FrameOrDamage::Damage(damage()))
     }
 
     /// Searches for the next frame header from the current position on, moves there, and returns
@@ -219,7 +227,7 @@ impl Walker {
                 parsed => break parsed,
             }
         };
-        let Span { from, next, .. } = self.walk.span;
+        let OffsetSpan { from, next, .. } = self.walk.span;
         let fits = |header: &FrameHeader| {
             (from..=next).contains(&header.offset) && self.walk.position + header.frame_len() <= self.walk.limit
         };
@@ -227,39 +235,39 @@ impl Walker {
     }
 
     /// Returns the next frame, or the reason why there is none.
-    pub(crate) async fn step(&mut self) -> Result<Step, SegmentError> {
+    pub(crate) async fn step(&mut self) -> Result<WalkStep, SegmentError> {
         if self.walk.position >= self.walk.limit {
-            return Ok(Step::End);
+            return Ok(WalkStep::End);
         }
         let header = loop {
             match FrameHeader::parse(self.here(), self.walk.seal) {
                 Ok(header) => break header,
                 Err(FrameFault::Short(needed)) => {
                     if !self.fetch(needed as u64).await? {
-                        return Ok(Step::Fault("the file ends inside a frame"));
+                        return Ok(WalkStep::Fault("the file ends inside a frame"));
                     }
                 }
-                Err(FrameFault::Empty) => return Ok(Step::Fault("nothing was written here")),
-                Err(FrameFault::Bad(what)) => return Ok(Step::Fault(what)),
+                Err(FrameFault::Empty) => return Ok(WalkStep::Fault("nothing was written here")),
+                Err(FrameFault::Bad(what)) => return Ok(WalkStep::Fault(what)),
             }
         };
         if !self.follows(&header) {
-            return Ok(Step::Fault("the frame does not follow the one before it"));
+            return Ok(WalkStep::Fault("the frame does not follow the one before it"));
         }
         if (self.here().len() as u64) < header.frame_len() && !self.fetch(header.frame_len()).await? {
-            return Ok(Step::Fault("the file ends inside a frame"));
+            return Ok(WalkStep::Fault("the file ends inside a frame"));
         }
-        Ok(Step::Frame(self.take(header)))
+        Ok(WalkStep::Frame(self.take(header)))
     }
 
-    fn take(&mut self, header: FrameHeader) -> Walked {
+    fn take(&mut self, header: FrameHeader) -> StoredFrame {
         let position = self.walk.position;
         let start = (position - self.piece_at) as usize;
         let payload = self.piece.slice(start + FRAME_HEADER_LEN..start + header.frame_len() as usize);
         self.walk.position += header.frame_len();
         self.walk.from = Some(header.end());
         self.walk.span.from = header.offset;
-        let walked = Walked { header, position, payload };
+        let walked = StoredFrame { header, position, payload };
         self.last = Some(walked.clone());
         walked
     }

@@ -10,8 +10,8 @@ use ailurus_rt::fs;
 
 use super::plan::{RetentionFacts, RetentionLimits, RetentionPlan};
 use crate::segment::format::summary::Summary;
+use crate::segment::list::{Growing, Segment};
 use crate::segment::set::{SegmentSet, absent_is_fine};
-use crate::segment::state::{Growing, Segment};
 use crate::segment::{Position, SegmentError};
 
 impl SegmentSet {
@@ -75,7 +75,7 @@ impl SegmentSet {
         high_watermark: Offset,
         tail_bytes: &dyn Fn() -> u64,
     ) -> Result<Option<Position>, SegmentError> {
-        self.steadily(async || self.try_retention(now_ms, high_watermark, tail_bytes).await).await
+        self.retry_if_changed(async || self.try_retention(now_ms, high_watermark, tail_bytes).await).await
     }
 
     async fn try_retention(

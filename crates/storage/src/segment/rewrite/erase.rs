@@ -16,10 +16,10 @@ use crate::segment::compaction::Rewritten;
 use crate::segment::compaction::sieve::Sieved;
 use crate::segment::format::frame::{Body, Frame};
 use crate::segment::format::summary::Summary;
+use crate::segment::list::Segment;
 use crate::segment::read::reader::Seek;
-use crate::segment::read::walker::{Met, Walked};
+use crate::segment::read::walker::{FrameOrDamage, StoredFrame};
 use crate::segment::set::SegmentSet;
-use crate::segment::state::Segment;
 use crate::segment::write::blocks::BlockWriter;
 use crate::segment::{Position, SegmentError};
 
@@ -27,7 +27,7 @@ impl SegmentSet {
     /// Returns about how many bytes [`SegmentSet::erase_before`] would copy, or `None` if no
     /// segment has records before `start`.
     pub(crate) async fn bytes_to_erase_before(&self, start: Position) -> Result<Option<u64>, SegmentError> {
-        self.steadily(async || {
+        self.retry_if_changed(async || {
             let base = self.start_offset();
             if base >= start.offset.min(self.end().offset) || !self.begins_with_deleted(base, start).await? {
                 return Ok(None);
@@ -44,9 +44,11 @@ impl SegmentSet {
         let mut walker = self.walk(source, IoClass::Background, self.shard.limits.read_bytes.0).await?;
         loop {
             match walker.meet(|_| true).await? {
-                Some(Met::Frame(walked)) if walked.header.batch.is_none() => rt::yield_if_needed().await,
-                Some(Met::Frame(walked)) => return Ok(self.sift_before(&walked, start).await != Sieved::Whole),
-                Some(Met::Damage(damage)) => return Ok(damage.from < start.offset),
+                Some(FrameOrDamage::Frame(walked)) if walked.header.batch.is_none() => rt::yield_if_needed().await,
+                Some(FrameOrDamage::Frame(walked)) => {
+                    return Ok(self.sift_before(&walked, start).await != Sieved::Whole);
+                }
+                Some(FrameOrDamage::Damage(damage)) => return Ok(damage.from < start.offset),
                 None => return Ok(false),
             }
         }
@@ -69,7 +71,9 @@ impl SegmentSet {
         if base >= start.offset {
             return Ok(true);
         }
-        let Some((segment, end)) = self.closed_at(base).filter(|_| self.is_announced(base)) else { return Ok(false) };
+        let Some((segment, end)) = self.closed_at(base).filter(|_| self.is_checkpointed(base)) else {
+            return Ok(false);
+        };
         rt::rare!("storage: the beginning of a segment is erased");
         let temporary = self.path_of(&segment.name.temporary());
         let written = self.write_from(&segment, end, start, &temporary).await;
@@ -99,9 +103,9 @@ impl SegmentSet {
         while let Some(met) = walker.meet(|_| true).await? {
             self.pause().await?;
             let walked = match met {
-                Met::Frame(walked) => walked,
-                Met::Damage(damage) if damage.to <= start.offset.max(damage.from) => continue,
-                Met::Damage(damage) => return Err(self.damaged(damage)),
+                FrameOrDamage::Frame(walked) => walked,
+                FrameOrDamage::Damage(damage) if damage.to <= start.offset.max(damage.from) => continue,
+                FrameOrDamage::Damage(damage) => return Err(self.damaged(damage)),
             };
             let body = match self.sift_before(&walked, start).await {
                 Sieved::Whole => walked.header.body(walked.payload),
@@ -123,7 +127,7 @@ impl SegmentSet {
     }
 
     /// Returns what is left of an entry without the records before `start`.
-    async fn sift_before(&self, Walked { header, payload, .. }: &Walked, start: Position) -> Sieved {
+    async fn sift_before(&self, StoredFrame { header, payload, .. }: &StoredFrame, start: Position) -> Sieved {
         if header.end().index <= start.index && header.end().offset <= start.offset {
             return Sieved::Gone;
         }

@@ -14,10 +14,10 @@ use crate::segment::damage::Damage;
 use crate::segment::format::frame::{Frame, Seal};
 use crate::segment::format::header::FileHeader;
 use crate::segment::format::summary::Summary;
-use crate::segment::read::reader::{Seek, Source};
-use crate::segment::read::walker::Met;
+use crate::segment::list::Segment;
+use crate::segment::read::reader::{Seek, SegmentLocation};
+use crate::segment::read::walker::FrameOrDamage;
 use crate::segment::set::SegmentSet;
-use crate::segment::state::Segment;
 use crate::segment::write::blocks::BlockWriter;
 use crate::segment::{Position, SegmentError};
 
@@ -29,7 +29,7 @@ impl SegmentSet {
     /// # Errors
     /// An error of the disk. Damage is not an error here.
     pub async fn damage_around(&self, offset: Offset) -> Result<Vec<Damage>, SegmentError> {
-        self.steadily(async || {
+        self.retry_if_changed(async || {
             let source = match self.source(offset, Seek::Start).await {
                 Ok(Some(source)) => source,
                 Ok(None) => return Ok(Vec::new()),
@@ -62,13 +62,13 @@ impl SegmentSet {
 
     /// Returns whether the last durable checkpoint lists the segment that contains `offset` as
     /// closed.
-    pub fn is_announced(&self, offset: Offset) -> bool {
+    pub fn is_checkpointed(&self, offset: Offset) -> bool {
         self.closed_at(offset).is_none_or(|(_, end)| end <= self.state.borrow().checkpointed())
     }
 
     /// Rewrites the segment that contains `offset` without its damaged records, and returns the
     /// damage. The last durable checkpoint must list the segment as closed
-    /// ([`SegmentSet::is_announced`]).
+    /// ([`SegmentSet::is_checkpointed`]).
     ///
     /// # Errors
     /// [`SegmentError::Full`] leaves the log unchanged. After [`SegmentError::Io`] it may be
@@ -84,7 +84,7 @@ impl SegmentSet {
         let Some((segment, end)) = self.closed_at(offset).filter(|_| !damages.is_empty()) else {
             return Ok(Vec::new());
         };
-        assert!(self.is_announced(offset), "a segment is replaced only after the journal lists it as closed");
+        assert!(self.is_checkpointed(offset), "a segment is replaced only after the journal lists it as closed");
         let temporary = self.path_of(&segment.name.temporary());
         let written = self.write_sound(&segment, end, &temporary).await;
         self.replace_by(&segment, written, &temporary).await?;
@@ -192,7 +192,7 @@ impl SegmentSet {
     /// Calls `take` with each undamaged frame of a segment, and adds the damage to `damages`.
     async fn each_sound(
         &self,
-        source: Source,
+        source: SegmentLocation,
         damages: &mut Vec<Damage>,
         mut take: impl AsyncFnMut(Frame) -> Result<(), SegmentError>,
     ) -> Result<(), SegmentError> {
@@ -200,13 +200,13 @@ impl SegmentSet {
         while let Some(met) = walker.meet(|_| true).await? {
             ailurus_rt::yield_if_needed().await;
             match met {
-                Met::Frame(walked) => {
+                FrameOrDamage::Frame(walked) => {
                     let (header, payload) = (walked.header, walked.payload);
                     take(Frame { term: header.term, index: header.index, body: header.body(payload) }).await?;
                 }
                 // A control entry has no records that could be lost.
-                Met::Damage(damage) if damage.from == damage.to => {}
-                Met::Damage(damage) => damages.push(damage),
+                FrameOrDamage::Damage(damage) if damage.from == damage.to => {}
+                FrameOrDamage::Damage(damage) => damages.push(damage),
             }
         }
         Ok(())

@@ -18,7 +18,7 @@ use crate::segment::format::frame::{Body, Frame, Seal};
 use crate::segment::format::header::{FORMAT_VERSION, FileHeader};
 use crate::segment::format::index::{INDEX_ROWS_MAX, SparseIndex};
 use crate::segment::format::name::SegmentName;
-use crate::segment::format::summary::{Summary, encode_sidecar};
+use crate::segment::format::summary::{Summary, encode_index_file};
 use crate::segment::{OpenAt, Position, SegmentCheckpoint, SegmentSet};
 
 fn batch(index: i64, offset: i64, term: i32, codec: Codec) -> Frame {
@@ -77,7 +77,7 @@ fn files() -> Vec<(String, Vec<u8>)> {
         let name = SegmentName { base: base.offset, term: frames[0].term };
         files.push((name.log(), bytes));
         if number == 0 {
-            files.push((name.index(), encode_sidecar(&summary, &index)));
+            files.push((name.index(), encode_index_file(&summary, &index)));
         }
         if number == last {
             let growing = GrowingCheckpoint { name, summary, rows: index.sample(4) };

@@ -143,7 +143,7 @@ async fn check(checkpoint: &SegmentCheckpoint, lost: Range<i64>, what: &str) {
     set.close().await;
 }
 
-async fn remove_sidecars() {
+async fn remove_index_files() {
     for file in fs::read_dir(&dir()).await.expect("there") {
         let name = file.name.into_string().expect("text");
         if name.ends_with(".index") {
@@ -166,18 +166,18 @@ fn run(main: impl AsyncFnOnce() + Send + 'static) {
 fn a_flipped_bit_damages_at_most_one_batch() {
     for segment in 0..3 {
         for number in 0..FRAMES {
-            for (place, sidecar) in PLACES.into_iter().flat_map(|place| [(place, true), (place, false)]) {
+            for (place, index_file) in PLACES.into_iter().flat_map(|place| [(place, true), (place, false)]) {
                 run(async move || {
                     let (checkpoint, frames) = fill().await;
                     let first = (segment * FRAMES) as usize;
                     let hit = first + number as usize;
                     let before: u64 = frames[first..hit].iter().map(Frame::encoded_len).sum();
                     turn_bit(segment, &frames, FILE_HEADER_LEN as u64 + before + place);
-                    if !sidecar {
-                        remove_sidecars().await;
+                    if !index_file {
+                        remove_index_files().await;
                     }
                     let header = frames[hit].header();
-                    let what = format!("segment {segment}, frame {number}, byte {place}, sidecar {sidecar}");
+                    let what = format!("segment {segment}, frame {number}, byte {place}, index_file {index_file}");
                     check(&checkpoint, header.offset.0..header.end().offset.0, &what).await;
                 });
             }
@@ -187,37 +187,37 @@ fn a_flipped_bit_damages_at_most_one_batch() {
 }
 
 #[test]
-fn a_segment_without_a_header_is_readable_by_its_sidecar() {
-    for (segment, place, sidecar) in [(0, 3, true), (1, 30, true), (0, 30, false), (1, 3, false), (2, 30, false)] {
+fn a_segment_without_a_header_is_readable_by_its_index_file() {
+    for (segment, place, index_file) in [(0, 3, true), (1, 30, true), (0, 30, false), (1, 3, false), (2, 30, false)] {
         run(async move || {
             let (checkpoint, frames) = fill().await;
             turn_bit(segment, &frames, place);
-            if !sidecar {
-                remove_sidecars().await;
+            if !index_file {
+                remove_index_files().await;
             }
             let base = frames[(segment * FRAMES) as usize].header().offset.0;
             let width = frames[FRAMES as usize].header().offset.0;
             // The seal of the growing segment is in the checkpoint.
-            let lost = if sidecar || segment == 2 { 0..0 } else { base..base + width };
-            check(&checkpoint, lost, &format!("segment {segment}, byte {place}, sidecar {sidecar}")).await;
+            let lost = if index_file || segment == 2 { 0..0 } else { base..base + width };
+            check(&checkpoint, lost, &format!("segment {segment}, byte {place}, index_file {index_file}")).await;
         });
     }
 }
 
 #[test]
 fn a_segment_without_its_last_bytes_loses_only_the_last_batch() {
-    for sidecar in [true, false] {
+    for index_file in [true, false] {
         run(async move || {
             let (checkpoint, frames) = fill().await;
             let path = dir().join(SegmentName { base: Offset(0), term: Term(1) }.log());
             let bytes = fs::read(&path).await.expect("readable");
             fs::write(&path, &bytes[..bytes.len() - 200]).await.expect("writes");
-            if !sidecar {
-                remove_sidecars().await;
+            if !index_file {
+                remove_index_files().await;
             }
             // The last frame is a control entry. The frame before it is truncated.
             let header = frames[FRAMES as usize - 2].header();
-            check(&checkpoint, header.offset.0..header.end().offset.0, &format!("sidecar {sidecar}")).await;
+            check(&checkpoint, header.offset.0..header.end().offset.0, &format!("index_file {index_file}")).await;
         });
     }
 }

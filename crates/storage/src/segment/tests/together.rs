@@ -249,7 +249,7 @@ fn a_tiny_segment_size_closes_few_segments_per_append() {
 }
 
 #[test]
-fn lost_sidecars_are_rewritten_and_unused_ones_removed() {
+fn lost_index_files_are_rewritten_and_unused_ones_removed() {
     let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
     let main = async || {
         let model = Rc::new(RefCell::new(Model::new(1, tiny())));
@@ -283,7 +283,7 @@ fn lost_sidecars_are_rewritten_and_unused_ones_removed() {
 /// It is enough to close one file to continue reading, and a valid index file is not treated as
 /// lost.
 #[test]
-fn a_lack_of_file_handles_does_not_affect_sidecars() {
+fn a_lack_of_file_handles_does_not_affect_index_files() {
     for gone in [false, true] {
         let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
         let main = async move || {
@@ -291,10 +291,10 @@ fn a_lack_of_file_handles_does_not_affect_sidecars() {
             set.append(&batches(Position::START, 100)).await.expect("appends");
             let checkpoint = set.flush().await.expect("flushes");
             set.close().await;
-            let sidecar = dir().join(SegmentName { base: Offset(0), term: Term(1) }.index());
-            let before = fs::read(&sidecar).await.expect("there");
+            let index_file = dir().join(SegmentName { base: Offset(0), term: Term(1) }.index());
+            let before = fs::read(&index_file).await.expect("there");
             if gone {
-                fs::remove_file(&sidecar).await.expect("was there");
+                fs::remove_file(&index_file).await.expect("was there");
             }
             let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
             let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.expect("opens");
@@ -302,7 +302,7 @@ fn a_lack_of_file_handles_does_not_affect_sidecars() {
             ailurus_rt::sim::with_disk(|disk| disk.lack_handles(1, 1));
             let read = set.read(Offset(0), Offset(i64::MAX), 100, true).await.expect("readable");
             checked(&read.batches, Offset(0));
-            assert_eq!(fs::read(&sidecar).await.expect("there, perhaps again"), before);
+            assert_eq!(fs::read(&index_file).await.expect("there, perhaps again"), before);
             set.close().await;
         };
         sim.run(main).finished();
@@ -311,7 +311,7 @@ fn a_lack_of_file_handles_does_not_affect_sidecars() {
 
 /// Retention relies on the timestamps in an index file, so they must come from undamaged batches.
 #[test]
-fn a_sidecar_is_not_rewritten_from_a_damaged_segment() {
+fn a_index_file_is_not_rewritten_from_a_damaged_segment() {
     let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
     let name = SegmentName { base: Offset(0), term: Term(1) };
     let fill = async move || {

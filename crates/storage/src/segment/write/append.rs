@@ -14,10 +14,10 @@ use crate::segment::format::frame::{Body, Frame, FrameHeader, Seal};
 use crate::segment::format::header::{FILE_HEADER_LEN, FileHeader};
 use crate::segment::format::name::SegmentName;
 use crate::segment::format::summary::Summary;
+use crate::segment::list::{Growing, SegmentList};
 use crate::segment::read::cache::CachedBatch;
 use crate::segment::set::SegmentSet;
 use crate::segment::shard::BLOCK;
-use crate::segment::state::{Growing, State};
 
 /// Drained batches up to this total size are copied for the cache. Without the copy, the cache
 /// would keep the whole chunk of the tail allocated in which they lie. In a partition with little
@@ -179,7 +179,7 @@ impl SegmentSet {
         let file = self.shard.file(id, &path).await.map_err(SegmentError::io("open", &path))?;
         file.set_len(summary.bytes).await.map_err(SegmentError::io("cut", &path))?;
         self.growing(|growing| growing.on_resized(summary.bytes));
-        self.write_sidecar(name, &summary, &index).await;
+        self.write_index_file(name, &summary, &index).await;
         self.state.borrow_mut().close_segment();
         Ok(())
     }
@@ -276,8 +276,8 @@ impl SegmentSet {
         }
         let (least, most) = self.shard.limits.grow_bytes;
         let step = allocated.clamp(least, most);
-        let wish = (allocated + step).min(segment_bytes.next_multiple_of(BLOCK)).max(needed);
-        let mut target = wish;
+        let wanted = (allocated + step).min(segment_bytes.next_multiple_of(BLOCK)).max(needed);
+        let mut target = wanted;
         loop {
             match file.allocate(allocated, target - allocated).await.map_err(SegmentError::io("grow", path)) {
                 Ok(()) => break,
@@ -329,7 +329,7 @@ impl SegmentSet {
     }
 }
 
-impl State {
+impl SegmentList {
     /// Returns the size above which a segment is closed: the configured size if `exact`, otherwise
     /// at least [`HURRIED_BYTES`].
     fn close_at(&self, exact: bool) -> u64 {

@@ -15,13 +15,13 @@ use super::aborts::{AbortIndex, Decided};
 use super::epochs::EpochTable;
 use super::hold::Hold;
 use super::outcomes::LogOutcomes;
-use super::state::Life;
+use super::state::LogStatus;
 use crate::disk_error::{disk_failed, is_full};
-use crate::journal::format::Kind;
+use crate::journal::format::EntryKind;
 use crate::journal::gather::{Due, Payload};
 use crate::position::Position;
 use crate::recovery::checkpoint::{Checkpoint, CheckpointFile, encode_names};
-use crate::recovery::collect::Found;
+use crate::recovery::collect::RecoveredLog;
 use crate::segment::{DrainRound, Frame, SegmentCheckpoint, SegmentError};
 
 /// How long a checkpoint waits to be written together with another commit. With a shorter time,
@@ -39,7 +39,7 @@ const _: () = assert!(STALLED_WEIGHT * crate::journal::BYTES_PER_LIVE >= 16, "co
 pub(crate) struct Drained {
     pub(crate) log: Rc<Log>,
     pub(crate) bytes: u64,
-    _keeper: Units,
+    _maintenance: Units,
 }
 
 impl Log {
@@ -72,7 +72,9 @@ impl Log {
     pub(crate) fn is_drainable(&self) -> bool {
         let state = self.state.borrow();
         let front = state.tail.entries().front();
-        state.life == Life::Open && !self.is_frozen.get() && front.is_some_and(|entry| entry.last <= state.committed())
+        state.status == LogStatus::Open
+            && !self.is_frozen.get()
+            && front.is_some_and(|entry| entry.last <= state.committed())
     }
 
     /// Returns the bytes of this log that the journal writes again when all of its files are
@@ -97,10 +99,10 @@ impl Log {
         if self.is_frozen.get() {
             return Ok(None);
         }
-        let keeper = self.keeper.acquire(1).await;
+        let maintenance = self.maintenance_lock.acquire(1).await;
         let (frames, since_ms) = {
             let state = self.state.borrow();
-            if state.life != Life::Open {
+            if state.status != LogStatus::Open {
                 return Ok(None);
             }
             let held = state.hold.filter(|_| hold == Hold::Respect);
@@ -115,7 +117,7 @@ impl Log {
         let written = self.write_segments(&frames, since_ms, round).await;
         let rolled = written.map_err(|error| self.failed_if(error))?;
         let is_new = !frames.is_empty() || rolled || self.segments.end().index > self.drained().index;
-        Ok(is_new.then(|| Drained { log: self.clone(), bytes, _keeper: keeper }))
+        Ok(is_new.then(|| Drained { log: self.clone(), bytes, _maintenance: maintenance }))
     }
 
     /// Appends `frames` to the segments. Returns whether the last segment was closed afterwards.
@@ -162,7 +164,7 @@ impl Log {
     pub(crate) async fn compact(self: &Rc<Self>) -> Result<bool, SegmentError> {
         let source = self.producer_source.borrow().clone();
         let Some(source) = source.filter(|_| !self.failed()) else { return Ok(false) };
-        self.announce_closed().await?;
+        self.checkpoint_closed().await?;
         let Decided { below, aborts } = self.decided();
         let outcomes = LogOutcomes::new(self, aborts);
         let producers: HashMap<i64, Offset> = source(self.committed_end()).into_iter().collect();
@@ -181,14 +183,14 @@ impl Log {
 
     /// Writes a checkpoint that records which segments are closed, and waits until it is durable. A
     /// segment may be compacted only after that.
-    pub(super) async fn announce_closed(self: &Rc<Self>) -> Result<(), SegmentError> {
-        let keeper = self.keeper.acquire(1).await;
+    pub(super) async fn checkpoint_closed(self: &Rc<Self>) -> Result<(), SegmentError> {
+        let maintenance = self.maintenance_lock.acquire(1).await;
         let said = self.state.borrow().last_checkpoint.clone();
         // A segment that was closed since the last flush is flushed first.
         if self.segments.checkpoint().is_none_or(|now| now != said) {
             self.checkpoint().await?;
         }
-        drop(keeper);
+        drop(maintenance);
         // The last checkpoint may already record this, but may still wait to be written with
         // another commit.
         let under_way = !self.state.borrow().checkpoints.is_empty();
@@ -227,7 +229,7 @@ impl Log {
     }
 
     /// Writes a checkpoint of the current state, so that the journal files with older ones can be
-    /// freed. The caller holds the lock `keeper`.
+    /// freed. The caller holds the maintenance lock.
     ///
     /// # Errors
     /// [`SegmentError`]. Any error other than a lack of disk space or file handles takes the log
@@ -245,7 +247,7 @@ impl Log {
     /// only logged, because the next start can rebuild the state from the last checkpoint and the
     /// batches after it.
     pub async fn keep_state(self: &Rc<Self>) {
-        let _keeper = self.keeper.acquire(1).await;
+        let _maintenance = self.maintenance_lock.acquire(1).await;
         if let Err(error) = self.checkpoint().await {
             tracing::warn!(replica = %self.id.replica, topic = %self.id.topic, %error, "no checkpoint could be written");
         }
@@ -268,7 +270,7 @@ impl Log {
         // A task that needs this checkpoint on disk, to free a journal file or to compact, flushes
         // the journal itself.
         let due = Due::By(rt::now() + CHECKPOINT_AFTER);
-        let ticket = self.journal_by(due, Kind::Checkpoint, term, drained, &[&encoded]);
+        let ticket = self.journal_by(due, EntryKind::Checkpoint, term, drained, &[&encoded]);
         let mut state = self.state.borrow_mut();
         state.last_checkpoint = segments.clone();
         state.checkpoint_bytes = encoded.len() as u64;
@@ -307,17 +309,17 @@ impl Log {
 
     /// Takes the log offline, and returns its state for the next owner. As for any offline log, the
     /// journal keeps its entries.
-    pub(crate) fn give_up(&self, segments: &SegmentCheckpoint) -> Found {
+    pub(crate) fn give_up(&self, segments: &SegmentCheckpoint) -> RecoveredLog {
         assert!(self.is_flushed() && !self.failed(), "the next owner treats all entries as durable");
         assert_eq!(segments.end.index, self.drained().index, "the tail begins at the end of the segments");
         let checkpoint = self.current(segments);
         self.segments.forget_files();
         let mut state = self.state.borrow_mut();
-        state.life = Life::Failed;
+        state.status = LogStatus::Failed;
         self.charge(&mut state);
         let frames = state.tail.entries().iter().map(|entry| (entry.sequence, entry.frame.clone())).collect();
         let last = (OwnerEpoch(self.id.owner_epoch.0 + 1), state.sequence);
-        Found { replica: self.id.replica, last, checkpoint, frames, cut: None }
+        RecoveredLog { replica: self.id.replica, last, checkpoint, frames, cut: None }
     }
 
     /// Stops accepting entries, if all entries of the log are in segments, which end at `end`.
@@ -343,13 +345,13 @@ impl Log {
     /// Ends the log on this shard: it accepts and serves nothing any more, and the journal records
     /// this in the same step. Otherwise the log's checkpoint could be recycled while entries after
     /// it are still read after a crash.
-    pub(crate) fn end(self: &Rc<Self>, kind: Kind) {
-        self.say_end(kind);
+    pub(crate) fn end(self: &Rc<Self>, kind: EntryKind) {
+        self.write_end(kind);
         if self.end_offset() > Offset::ZERO {
             self.erase_from_journal_soon();
         }
         let mut state = self.state.borrow_mut();
-        state.life = Life::Gone(kind);
+        state.status = LogStatus::Gone(kind);
         state.tail.truncate_suffix(Index(i64::MIN));
         self.charge(&mut state);
         drop(state);
@@ -359,14 +361,14 @@ impl Log {
     /// Writes the entry that removed or released the log again at the journal's head. Returns false
     /// if the log was neither removed nor released.
     pub(crate) fn repeat_end(self: &Rc<Self>) -> bool {
-        let life = self.state.borrow().life;
-        if let Life::Gone(kind) = life {
-            self.say_end(kind);
+        let status = self.state.borrow().status;
+        if let LogStatus::Gone(kind) = status {
+            self.write_end(kind);
         }
-        matches!(life, Life::Gone(_))
+        matches!(status, LogStatus::Gone(_))
     }
 
-    fn say_end(self: &Rc<Self>, kind: Kind) {
+    fn write_end(self: &Rc<Self>, kind: EntryKind) {
         let names = encode_names(self.id.topic);
         let head = self.head(self.next_sequence(), kind, self.last_term(), Index::ZERO, &[&names]);
         self.journal_as(&head, Payload::Copied(&[&names]), None, Due::Now);
@@ -395,7 +397,7 @@ impl Log {
     }
 
     pub(super) fn fail(&self, error: &SegmentError) {
-        if self.state.borrow().life == Life::Open {
+        if self.state.borrow().status == LogStatus::Open {
             // The files are uncertain, but the disk is sound. The next start recovers the log.
             if let SegmentError::Io { doing, path, source } = error
                 && is_full(source)
@@ -404,7 +406,7 @@ impl Log {
             }
             self.shared.offline.add(self.id, error.to_string());
             let mut state = self.state.borrow_mut();
-            state.life = Life::Failed;
+            state.status = LogStatus::Failed;
             self.charge(&mut state);
             drop(state);
             self.progress.notify_all();

@@ -18,7 +18,7 @@ use ailurus_model::Offset;
 use super::format::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
 use super::format::frame::FrameHeader;
 use super::format::index::CHECKPOINT_ROWS_MAX;
-use super::format::name::{Marker, SegmentName};
+use super::format::name::{MarkerKind, SegmentName};
 use super::format::summary::Summary;
 use crate::config::LogConfig;
 use crate::position::Position;
@@ -26,7 +26,7 @@ pub(crate) use closed::Segment;
 pub(crate) use growing::Growing;
 
 /// The state of a log's segments.
-pub(crate) struct State {
+pub(crate) struct SegmentList {
     config: LogConfig,
     closed: Vec<Rc<Segment>>,
     /// Total size of `closed` in bytes. It is stored because appends and fetches read it much more
@@ -46,8 +46,8 @@ pub(crate) struct State {
     /// Number of times that files were removed or replaced. When it changes, a reader must discard
     /// what it read from the state before.
     revision: u64,
-    names: Names,
-    /// The value of each [`Marker`] that has a file.
+    names: DirState,
+    /// The value of each [`MarkerKind`] that has a file.
     markers: [Option<Offset>; 2],
     /// Id and path of the segments that were closed but not flushed since, in ascending order of
     /// id.
@@ -56,7 +56,7 @@ pub(crate) struct State {
 }
 
 /// The directory of a log, and whether its entries are flushed.
-struct Names {
+struct DirState {
     dir_exists: bool,
     /// Whether the directory itself was created since its parent was last flushed.
     dir_unflushed: bool,
@@ -85,12 +85,12 @@ pub(crate) struct Unflushed {
     pub(crate) dir: bool,
 }
 
-impl State {
+impl SegmentList {
     /// Returns the state of a log that continues at `end`, before its files are read. The last
     /// durable checkpoint lists the segments below `checkpointed` as closed.
     pub(crate) fn new(config: LogConfig, end: Position, checkpointed: Offset, dir_exists: bool) -> Self {
         assert!(checkpointed <= end.offset, "segments are closed up to {checkpointed}, but the log ends at {end}");
-        State {
+        SegmentList {
             config,
             closed: Vec::new(),
             closed_bytes: 0,
@@ -102,7 +102,7 @@ impl State {
             revision: 0,
             // The files may be only in the disk's cache, if the previous process did not flush
             // them.
-            names: Names { dir_exists, dir_unflushed: dir_exists, unflushed: dir_exists, created: 0 },
+            names: DirState { dir_exists, dir_unflushed: dir_exists, unflushed: dir_exists, created: 0 },
             markers: [None; 2],
             closed_unflushed: Vec::new(),
             failed: false,
@@ -164,18 +164,18 @@ impl State {
         self.clean_bytes = bytes;
     }
 
-    pub(crate) fn marker(&self, marker: Marker) -> Option<Offset> {
+    pub(crate) fn marker(&self, marker: MarkerKind) -> Option<Offset> {
         self.markers[marker as usize]
     }
 
-    pub(crate) fn set_marker(&mut self, marker: Marker, offset: Option<Offset>) {
+    pub(crate) fn set_marker(&mut self, marker: MarkerKind, offset: Option<Offset>) {
         self.markers[marker as usize] = offset;
     }
 
     /// Returns the offset below which the records of a segment were compacted against all older
     /// records that the log has now.
     pub(crate) fn cleaned_below(&self, summary: &Summary) -> Offset {
-        let dirty = self.marker(Marker::Dirty).unwrap_or(summary.cleaned_below);
+        let dirty = self.marker(MarkerKind::Dirty).unwrap_or(summary.cleaned_below);
         summary.cleaned_below.min(dirty.max(summary.base.offset))
     }
 
@@ -228,7 +228,7 @@ impl State {
 }
 
 /// Writing.
-impl State {
+impl SegmentList {
     /// Makes `growing` the growing segment. It has only frames that this state knows.
     pub(crate) fn begin_segment(&mut self, growing: Growing) {
         assert!(self.growing.is_none(), "a log has one growing segment");
@@ -287,7 +287,7 @@ impl State {
 }
 
 /// Flushing.
-impl State {
+impl SegmentList {
     /// Returns whether all files and their names would survive a crash now. True if there are no
     /// files.
     pub(crate) fn is_flushed(&self) -> bool {
@@ -357,7 +357,7 @@ impl State {
 }
 
 /// Removing and replacing files.
-impl State {
+impl SegmentList {
     /// Adds the closed segments that were found on the disk, in ascending order.
     pub(crate) fn adopt_closed(&mut self, closed: Vec<Rc<Segment>>) {
         assert!(self.closed.is_empty() && self.growing.is_none(), "segments are adopted when the log is opened");
@@ -453,8 +453,8 @@ mod tests {
     use crate::segment::format::index::SparseIndex;
 
     /// Returns the state of a log whose growing segment has no frames yet.
-    fn begun() -> State {
-        let mut state = State::new(LogConfig::default(), Position::START, Offset(0), true);
+    fn begun() -> SegmentList {
+        let mut state = SegmentList::new(LogConfig::default(), Position::START, Offset(0), true);
         let seal = Seal { replica: ReplicaId(1), salt: 2 };
         let header = FileHeader { seal, base: state.end(), created_ms: 0, cleaned_below: Offset(0), end: None };
         let name = SegmentName { base: Offset(0), term: Term(1) };
@@ -462,17 +462,17 @@ mod tests {
         state
     }
 
-    fn push(state: &mut State, body: Body) {
+    fn push(state: &mut SegmentList, body: Body) {
         state.push(&Frame { term: Term(1), index: state.end().index, body }.header());
     }
 
-    fn push_record(state: &mut State) {
+    fn push_record(state: &mut SegmentList) {
         let mut batch = BatchBuilder::new().at(state.end().offset, Term(1));
         batch.push(0, None, Some(b"value"), &[]);
         push(state, Body::Batch(batch.build()));
     }
 
-    fn close(state: &mut State) {
+    fn close(state: &mut SegmentList) {
         let growing = state.growing_mut().expect("it was begun");
         growing.on_resized(growing.summary().bytes);
         state.close_segment();

@@ -67,13 +67,13 @@ fn batch(producer: i64, first: i32, count: i32) -> Bytes {
     builder.build()
 }
 
-async fn boot(honest: bool) -> Sharded<Cluster> {
+async fn boot() -> Sharded<Cluster> {
     rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
     let mut settings = BrokerSettings::default();
     settings.set(Layer::Flags, "log.segment.bytes", "20000").unwrap();
     // The records have timestamps of 1970, so retention by time would delete them.
     settings.set(Layer::Flags, "log.retention.ms", "-1").unwrap();
-    let storage = StorageConfig { honest_flush: honest, ..StorageConfig::tiny("/data") };
+    let storage = StorageConfig::tiny("/data");
     let cluster = node::start(ClusterOptions {
         settings: Arc::new(settings),
         storage,
@@ -193,8 +193,8 @@ async fn check(cluster: Sharded<Cluster>, world: &Shared) {
     }
 }
 
-async fn life(world: Shared, honest: bool) {
-    let cluster = boot(honest).await;
+async fn life(world: Shared) {
+    let cluster = boot().await;
     check(cluster, &world).await;
     let producers = (0..PRODUCERS).map(|id| rt::spawn(rt::TaskClass::Kafka, producer(cluster, world.clone(), id, 40)));
     for producer in producers.collect::<Vec<_>>() {
@@ -204,16 +204,17 @@ async fn life(world: Shared, honest: bool) {
     node::stop(cluster).await;
 }
 
-fn lives(seed: u64, honest: bool) {
+fn lives(seed: u64, bug: Option<&'static str>) {
     let world = Shared::default();
     let mut dice = Dice::new(seed);
     let mut sim = Sim::new(seed, SimConfig { shards: 1 + dice.below(4) as u16, ..SimConfig::default() });
+    bug.into_iter().for_each(|bug| sim.plant(bug));
     for number in 0..LIVES {
         if number + 1 < LIVES {
             sim.crash_after(200 + dice.below(STEPS));
         }
         let in_life = world.clone();
-        match sim.run(move || life(in_life, honest)) {
+        match sim.run(move || life(in_life)) {
             Outcome::Finished(()) | Outcome::Crashed => {}
             other => panic!("run {number} ended unexpectedly: {other:?}"),
         }
@@ -226,7 +227,7 @@ fn lives(seed: u64, honest: bool) {
 #[test]
 fn acknowledged_changes_survive_every_crash() {
     for seed in seeds(30) {
-        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| lives(seed, true))) {
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| lives(seed, None))) {
             eprintln!("seed {seed}");
             std::panic::resume_unwind(panic);
         }
@@ -236,6 +237,7 @@ fn acknowledged_changes_survive_every_crash() {
 /// Checks that the test above detects missing flushes.
 #[test]
 fn a_missing_flush_is_detected() {
-    let noticed = (0..16).filter(|seed| catch_unwind(AssertUnwindSafe(|| lives(*seed, false))).is_err()).count();
+    let bug = Some("omit every flush of the journal");
+    let noticed = (0..16).filter(|seed| catch_unwind(AssertUnwindSafe(|| lives(*seed, bug))).is_err()).count();
     assert!(noticed > 8, "only {noticed} of 16 seeds noticed that nothing is flushed");
 }

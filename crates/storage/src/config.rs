@@ -66,9 +66,6 @@ pub struct StorageConfig {
     pub scrub_bytes_per_second: u64,
     /// Whether the journal and segments use direct I/O where the file system supports it.
     pub direct_io: bool,
-    /// False omits every flush of the journal. A test uses this to show that the crash tests detect
-    /// missing flushes.
-    pub honest_flush: bool,
 }
 
 impl StorageConfig {
@@ -98,7 +95,6 @@ impl StorageConfig {
             scrub_interval: Some(Duration::from_secs(7 * 24 * 3600)),
             scrub_bytes_per_second: 8 << 20,
             direct_io: true,
-            honest_flush: true,
         }
     }
 

@@ -250,11 +250,7 @@ enum Liar {
 
 /// Opens the storage. Returns `None` if the disk failed meanwhile.
 async fn open(liar: Liar) -> Option<(DataDir, Rc<Storage>, Vec<Rc<Log>>)> {
-    let config = StorageConfig {
-        honest_flush: liar != Liar::Journal,
-        write_caching_bytes_max: WRITE_CACHING_BYTES_MAX,
-        ..StorageConfig::tiny("/data")
-    };
+    let config = StorageConfig { write_caching_bytes_max: WRITE_CACHING_BYTES_MAX, ..StorageConfig::tiny("/data") };
     let opened = async {
         let dir = DataDir::open(&config, 1).await?;
         let (storage, logs) = Storage::open(config, ShardId(0)).await?;
@@ -529,6 +525,9 @@ fn live(seed: u64, liar: Liar) {
         ..DiskFaults::default()
     };
     let mut sim = Sim::new(seed, SimConfig { shards: 1, disk, ..SimConfig::default() });
+    if liar == Liar::Journal {
+        sim.plant("omit every flush of the journal");
+    }
     let world: World = Rc::default();
     let mut dice = Dice::new(seed);
     let mut next_replica = 1;

@@ -63,6 +63,11 @@ impl Sim {
         self.world.set_shards(self.machine, shards);
     }
 
+    /// Switches on a bug that the code marks with [`crate::planted!`].
+    pub fn plant(&mut self, bug: &'static str) {
+        self.world.plant(bug);
+    }
+
     /// Makes the next run lose power after this many steps (task polls and message deliveries), if
     /// it lasts that long.
     pub fn crash_after(&mut self, steps: u64) {

@@ -516,7 +516,7 @@ impl Journal {
         for (log, mark) in &members {
             log.on_written(mark);
         }
-        if self.config.honest_flush && !rt::planted!("forget to flush the journal") {
+        if !rt::planted!("omit every flush of the journal") && !rt::planted!("forget to flush the journal") {
             file.sync_data(IoClass::Produce).await.unwrap_or_else(|error| self.fail("flush", &error));
         }
         self.count(|stats| {

@@ -70,7 +70,7 @@ pub(crate) async fn scan(
         return Err(StorageError::corrupt(dir, what));
     }
     for file in &kept {
-        trust(config, &file.inner).await?;
+        trust(&file.inner).await?;
     }
     if files.next_file > 1 {
         // A killed process may have left file names, also those of spare files, that are not
@@ -85,8 +85,8 @@ pub(crate) async fn scan(
 
 /// Flushes a recovered file: its content may be only in a cache, which a power failure would lose
 /// (S12).
-async fn trust(config: &StorageConfig, file: &JournalFile) -> Result<(), StorageError> {
-    if config.honest_flush {
+async fn trust(file: &JournalFile) -> Result<(), StorageError> {
+    if !rt::planted!("omit every flush of the journal") {
         file.file.sync_data(IoClass::Produce).await.map_err(StorageError::io("a flush", &file.path))?;
     }
     Ok(())

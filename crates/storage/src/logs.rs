@@ -109,10 +109,10 @@ impl ShardLogs {
         self.shared.journal.flush_all().await;
         // This must come first. Otherwise the task that holds the maintenance lock could wait for a
         // compaction that itself waits for another task.
-        log.segments.end_compaction().await;
+        log.segments.files().end_compaction().await;
         let _maintenance = log.maintenance_lock.acquire(1).await;
         if self.removing.borrow().contains_key(&log.id().replica) {
-            log.segments.remove().await?;
+            log.segments.files().remove().await?;
             self.removing.borrow_mut().remove(&log.id().replica);
             self.note_removed(log.id().replica);
         }

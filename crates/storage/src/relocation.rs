@@ -66,10 +66,10 @@ impl Departure {
     /// The log is offline, or its segments cannot be flushed.
     pub async fn begin(storage: &Storage, log: Rc<Log>) -> Result<Departure, StorageError> {
         let (logs, frozen_log) = (storage.logs.clone(), FrozenLog(log.clone()));
-        log.segments.end_compaction().await;
+        log.segments.files().end_compaction().await;
         drain::drain_together(logs.shared(), std::slice::from_ref(&log)).await;
         log.is_frozen.set(true);
-        let locks = [log.maintenance_lock.acquire(1).await, log.segments.lock().await?];
+        let locks = [log.maintenance_lock.acquire(1).await, log.segments.files().lock().await?];
         if log.failed() {
             return Err(StorageError::Offline);
         }
@@ -112,7 +112,7 @@ impl Departure {
 impl Drop for FrozenLog {
     fn drop(&mut self) {
         if !self.0.failed() {
-            self.0.segments.allow_compaction();
+            self.0.segments.files().allow_compaction();
             self.0.is_frozen.set(false);
         }
     }
@@ -135,7 +135,7 @@ impl Arrival {
         let (FrozenSegments { id, config, checkpoint, start }, shared) = (frozen, storage.logs.shared());
         let (shard, dir) = (shared.segments.clone(), datadir::log_dir(&shared.config.dir, id.topic, id.replica));
         let segments = SegmentSet::open_frozen(shard, dir, id.replica, config, (&checkpoint, start)).await?;
-        let checkpoint = segments.flush().await?;
+        let checkpoint = segments.flusher().flush().await?;
         Ok(Arrival((segments, checkpoint)))
     }
 

@@ -157,7 +157,7 @@ impl Storage {
                 }
                 Ok(found) => {
                     let segments = self.open_or_offline(&found).await?;
-                    if segments.0.found_other_files.get() {
+                    if segments.0.files().dir().has_other_files() {
                         datadir::remove_outdated_checkpoint_files(segments.0.dir()).await?;
                     }
                     self.assemble(found, LogConfig::keeping(), segments);
@@ -303,9 +303,9 @@ impl Storage {
         let found = RecoveredLog { replica, last, checkpoint, frames: tail, cut: None };
         let dir = self.log_dir(&found);
         let (segments, _) = datadir::open_segments(&self.shared.segments, &dir, &found, config.clone()).await?;
-        let at = match segments.checkpoint() {
+        let at = match segments.flusher().checkpoint() {
             Some(at) => at,
-            None => segments.flush().await?,
+            None => segments.flusher().flush().await?,
         };
         // There is no pause between these two steps, so no background task sees the log before the
         // journal has it.
@@ -349,7 +349,7 @@ impl Storage {
         if log.failed() {
             return Err(StorageError::Offline);
         }
-        let checkpoint = log.segments.flush().await?;
+        let checkpoint = log.segments.flusher().flush().await?;
         // Entries that are accepted after this point would be missing in the file.
         if !log.leave(checkpoint.end) {
             return Err(StorageError::Full);
@@ -365,7 +365,7 @@ impl Storage {
         self.logs.forget(replica);
         log.end(EntryKind::LogReleased);
         self.shared.journal.flush_all().await;
-        log.segments.close().await;
+        log.segments.files().close().await;
         drop(maintenance);
         Ok(())
     }
@@ -407,7 +407,7 @@ impl Storage {
             task.cancel().await;
         }
         for log in self.logs() {
-            log.segments.close().await;
+            log.segments.files().close().await;
         }
         self.shared.journal.close();
         let writer = self.writer.borrow_mut().take();

@@ -389,7 +389,7 @@ async fn complete(config: &StorageConfig, found: RecoveredLog) -> Result<(), Sto
 }
 
 /// The segments of a log, and their state in the log's last checkpoint.
-pub(crate) type OpenedSegments = (Rc<SegmentSet>, SegmentCheckpoint);
+pub(crate) type OpenedSegments = (SegmentSet, SegmentCheckpoint);
 
 /// Returns the state of a log's segments as the journal records it.
 pub(crate) fn segment_checkpoint(dir: &Path, found: &RecoveredLog) -> Result<SegmentCheckpoint, StorageError> {

@@ -96,7 +96,7 @@ impl Log {
     /// expired before it was copied here; 0 if there is none. A tombstone that a later record of
     /// its key supersedes does not count, because that record deletes the same values.
     pub fn tombstones_removed_below(&self) -> Offset {
-        self.segments.tombstones_removed_below()
+        self.segments.markers().tombstones_removed_below()
     }
 
     /// Returns the state for a replica whose copy of this log ends at `end`.
@@ -126,12 +126,12 @@ impl Log {
             let (before, drained) = (version(), self.drained());
             let until = until.filter(|until| until.index < drained.index).unwrap_or(drained);
             let range = PieceRange { from, until, stored_from: self.first_boundary().index };
-            return match self.segments.try_piece(range, max_bytes).await {
+            return match self.segments.pieces().try_piece(range, max_bytes).await {
                 _ if version() != before => continue,
                 Ok(piece) => {
                     Ok(Piece { ends_segment: piece.ends_segment || piece.end.index >= drained.index, ..piece })
                 }
-                Err(SegmentError::Damaged(damage)) => Err(self.segments.damaged(*damage).into()),
+                Err(SegmentError::Damaged(damage)) => Err(self.segments.pieces().damaged(*damage).into()),
                 Err(other) => Err(other.into()),
             };
         }
@@ -162,8 +162,9 @@ impl Log {
             }
             while offset() < log.drained().offset {
                 let wanted = offset();
-                log.segments.close_segment(wanted).await?;
-                let begun = log.segments.begin_replacement(wanted, &|offset| log.boundary_from(offset)).await?;
+                log.segments.writer().close_segment(wanted).await?;
+                let begun =
+                    log.segments.replacer().begin_replacement(wanted, &|offset| log.boundary_from(offset)).await?;
                 match begun {
                     Some((file, replaced)) => {
                         log.checkpoint_below(replaced.until.offset).await?;
@@ -197,15 +198,16 @@ impl Log {
     /// If the copy is not from [`Log::begin_replacement`] of this log.
     pub async fn replace_segment(self: &Rc<Self>, copy: SegmentCopy) -> Result<bool, StorageError> {
         let SegmentCopy { mut file, base, replaced, expired_before, compacted_below } = copy;
-        let old =
-            replaced.filter(|_| file.belongs_to(&self.segments)).expect("the copy replaces a segment of this log");
+        let old = replaced
+            .filter(|_| file.belongs_to(self.segments.files()))
+            .expect("the copy replaces a segment of this log");
         if file.end() != old.until {
             return Err(file.invalid(format!("it ends at {}, the segment at {}", file.end(), old.until)).into());
         }
         let expiry_max = expired_before.max(compacted_below).max(base.offset);
         self.to_completion(async move |log| {
             file.finish().await?;
-            let is_replaced = log.segments.replace(&old, &file, expiry_max).await?;
+            let is_replaced = log.segments.replacer().replace(&old, &file, expiry_max).await?;
             // The copy may have deleted records, and may lack records that the journal has.
             log.erase_before_start_soon();
             Ok(is_replaced)
@@ -222,7 +224,7 @@ impl Log {
 
     /// Waits until a durable checkpoint lists the closed segment that ends at `end`.
     pub(super) async fn checkpoint_below(self: &Rc<Self>, end: Offset) -> Result<(), StorageError> {
-        while !self.segments.is_checkpointed(Offset(end.0 - 1)) {
+        while !self.segments.files().is_checkpointed(Offset(end.0 - 1)) {
             self.check_open()?;
             self.checkpoint_closed().await?;
             rt::yield_now().await;
@@ -258,7 +260,7 @@ impl Log {
             if log.segments.end() != log.drained() {
                 log.checkpoint().await?;
             }
-            Ok(log.copy_of(log.segments.begin_extension().await?, None))
+            Ok(log.copy_of(log.segments.extender().begin_extension().await?, None))
         })
         .await
     }
@@ -276,7 +278,7 @@ impl Log {
     /// # Panics
     /// If the copy is not from [`Log::begin_extension`] of this log.
     pub async fn extend(self: &Rc<Self>, mut copy: SegmentCopy, state: CopiedState) -> Result<bool, StorageError> {
-        assert!(copy.replaced.is_none() && copy.file.belongs_to(&self.segments), "the copy extends this log");
+        assert!(copy.replaced.is_none() && copy.file.belongs_to(self.segments.files()), "the copy extends this log");
         self.check_open()?;
         copy.finish().await?;
         let _maintenance = self.maintenance_lock.acquire(1).await;
@@ -285,15 +287,15 @@ impl Log {
         if !continues || copy.end().index <= self.last_committed().next() {
             return Ok(false);
         }
-        let staged = self.segments.stage_extension(&copy.file).await;
+        let staged = self.segments.extender().stage_extension(&copy.file).await;
         let segments = staged.map_err(|error| self.failed_with_segments(error))?;
         let epochs = self.state.borrow().epochs.continued(copy.base, copy.file.epochs());
         let checkpoint = self.commit_copied(self.log_start(), &segments, epochs, state).await?;
-        let completed = self.segments.complete_extension(&copy.file).await;
+        let completed = self.segments.extender().complete_extension(&copy.file).await;
         // Even a log that has failed must repeat the new checkpoint from now on.
         self.adopt_copied(checkpoint, &segments)?;
         completed.inspect_err(|error| self.fail(error))?;
-        self.segments.checkpoint_durable(&segments);
+        self.segments.flusher().checkpoint_durable(&segments);
         if self.is_loaded_whole() {
             self.compact_soon();
         }
@@ -317,8 +319,8 @@ impl Log {
         let segments = SegmentCheckpoint::empty(start);
         let checkpoint = self.commit_copied(start, &segments, EpochTable::starting_at(start), state).await?;
         self.adopt_copied(checkpoint, &segments)?;
-        self.segments.truncate_prefix(start).await.inspect_err(|error| self.fail(error))?;
-        self.segments.checkpoint_durable(&segments);
+        self.segments.retention().truncate_prefix(start).await.inspect_err(|error| self.fail(error))?;
+        self.segments.flusher().checkpoint_durable(&segments);
         Ok(())
     }
 

@@ -19,7 +19,7 @@ impl Log {
         let mut found = Vec::<Damage>::new();
         for offset in self.damaged_offsets(at) {
             if found.iter().all(|damage| damage.from > offset || damage.to <= offset) {
-                found.extend(self.segments.damage_around(offset).await?);
+                found.extend(self.segments.checker().damage_around(offset).await?);
             }
         }
         found.sort_by_key(|damage| damage.from);
@@ -36,12 +36,12 @@ impl Log {
     pub async fn skip_damage(self: &Rc<Self>, at: Option<Offset>) -> Result<Vec<Damage>, SegmentError> {
         let offsets = self.damaged_offsets(at);
         for offset in &offsets {
-            self.segments.close_segment(*offset).await?;
+            self.segments.writer().close_segment(*offset).await?;
         }
         while let Some(last) = offsets.last()
-            && !self.segments.is_checkpointed(*last)
+            && !self.segments.files().is_checkpointed(*last)
         {
-            self.segments.check_online()?;
+            self.segments.files().check_online()?;
             self.checkpoint_closed().await?;
             // Wait for a drain that is in progress.
             rt::yield_now().await;
@@ -49,7 +49,7 @@ impl Log {
         let mut skipped = Vec::new();
         for offset in offsets {
             // Damage in a segment that was already rewritten in this loop is no longer there.
-            skipped.extend(self.segments.skip_damage(offset).await?);
+            skipped.extend(self.segments.damage_remover().skip_damage(offset).await?);
         }
         self.erase_before_start_soon();
         skipped.sort_by_key(|damage: &Damage| damage.from);

@@ -115,7 +115,7 @@ impl Log {
         if self.is_frozen.get() {
             return Ok(Some(soon));
         }
-        let Some(bytes) = self.segments.bytes_to_erase_before(start).await? else { return Ok(None) };
+        let Some(bytes) = self.segments.eraser().bytes_to_erase_before(start).await? else { return Ok(None) };
         if bytes > self.shared.config.erase_copy_bytes {
             let until = self.postpone(base);
             if until > rt::now() || !std::mem::take(may_copy_large) {
@@ -129,10 +129,11 @@ impl Log {
             // A relocation that holds this lock has described the segments to the next owner.
             let _maintenance = self.maintenance_lock.acquire(1).await;
             self.check_open()?;
-            self.segments.close_segment(base).await.map_err(|error| self.failed_with_segments(error))?;
+            self.segments.writer().close_segment(base).await.map_err(|error| self.failed_with_segments(error))?;
         }
         self.checkpoint_below(base.next()).await?;
-        let erased = self.segments.erase_before(start).await.map_err(|error| self.failed_with_segments(error))?;
+        let erased =
+            self.segments.eraser().erase_before(start).await.map_err(|error| self.failed_with_segments(error))?;
         Ok((!erased).then_some(soon))
     }
 

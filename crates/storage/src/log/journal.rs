@@ -190,7 +190,7 @@ impl JournaledLog for Log {
         let durable = state.durable_sequence;
         while state.checkpoints.front().is_some_and(|(sequence, _)| *sequence <= durable) {
             let (_, checkpoint) = state.checkpoints.pop_front().expect("there is one");
-            self.segments.checkpoint_durable(&checkpoint);
+            self.segments.flusher().checkpoint_durable(&checkpoint);
         }
         drop(state);
         self.progress.notify_all();

@@ -65,7 +65,7 @@ impl Log {
     /// its growing segment.
     pub(crate) fn drain_bytes(&self) -> u64 {
         let most = self.shared.config.drain_bytes;
-        if self.is_loaded_whole() { most.min(self.segments.roll_bytes()) } else { most }
+        if self.is_loaded_whole() { most.min(self.segments.writer().roll_bytes()) } else { most }
     }
 
     /// Returns whether the tail has entries that may be drained.
@@ -127,8 +127,8 @@ impl Log {
         since_ms: i64,
         round: &mut DrainRound,
     ) -> Result<bool, SegmentError> {
-        self.segments.append_within(frames, since_ms, round).await?;
-        self.segments.roll_if_due(rt::unix_ms()).await
+        self.segments.writer().append_within(frames, since_ms, round).await?;
+        self.segments.writer().roll_if_due(rt::unix_ms()).await
     }
 
     /// Flushes the log's segments.
@@ -136,12 +136,12 @@ impl Log {
     /// # Errors
     /// As [`Log::drain`].
     pub(crate) async fn flush_segments(&self) -> Result<SegmentCheckpoint, SegmentError> {
-        self.segments.flush().await.map_err(|error| self.failed_if(error))
+        self.segments.flusher().flush().await.map_err(|error| self.failed_if(error))
     }
 
     /// Returns the uncompacted share of the records that compaction may rewrite, in thousandths.
     pub(crate) fn dirty_permille(&self) -> u64 {
-        if self.failed() { 0 } else { self.segments.dirty_permille() }
+        if self.failed() { 0 } else { self.segments.compactor().dirty_permille() }
     }
 
     /// Runs one pass of compaction if it is worth its cost. Returns false if it is not; nothing was
@@ -150,7 +150,7 @@ impl Log {
     /// # Errors
     /// [`SegmentError`]. The log is offline if its files are in an uncertain state afterwards.
     pub(crate) async fn compact_if_it_pays(self: &Rc<Self>, now_ms: i64) -> Result<bool, SegmentError> {
-        let pays = self.segments.compaction_pays(self.decided().below, now_ms).await;
+        let pays = self.segments.compactor().compaction_pays(self.decided().below, now_ms).await;
         if self.failed() || !pays.map_err(|error| self.failed_with_segments(error))? {
             return Ok(false);
         }
@@ -169,7 +169,8 @@ impl Log {
         let outcomes = LogOutcomes::new(self, aborts);
         let producers: HashMap<i64, Offset> = source(self.committed_end()).into_iter().collect();
         let revision = self.segments.revision();
-        let report = self.segments.compact(below, &|producer| producers.get(&producer).copied(), &outcomes).await;
+        let report =
+            self.segments.compactor().compact(below, &|producer| producers.get(&producer).copied(), &outcomes).await;
         if self.segments.revision() != revision {
             self.erase_from_journal_soon();
         }
@@ -187,7 +188,7 @@ impl Log {
         let maintenance = self.maintenance_lock.acquire(1).await;
         let said = self.state.borrow().last_checkpoint.clone();
         // A segment that was closed since the last flush is flushed first.
-        if self.segments.checkpoint().is_none_or(|now| now != said) {
+        if self.segments.flusher().checkpoint().is_none_or(|now| now != said) {
             self.checkpoint().await?;
         }
         drop(maintenance);
@@ -235,9 +236,9 @@ impl Log {
     /// [`SegmentError`]. Any error other than a lack of disk space or file handles takes the log
     /// offline.
     pub(crate) async fn checkpoint(self: &Rc<Self>) -> Result<(), SegmentError> {
-        let checkpoint = match self.segments.checkpoint() {
+        let checkpoint = match self.segments.flusher().checkpoint() {
             Some(checkpoint) => checkpoint,
-            None => self.segments.flush().await.map_err(|error| self.failed_if(error))?,
+            None => self.segments.flusher().flush().await.map_err(|error| self.failed_if(error))?,
         };
         self.finish_drain(checkpoint);
         Ok(())
@@ -313,7 +314,7 @@ impl Log {
         assert!(self.is_flushed() && !self.failed(), "the next owner treats all entries as durable");
         assert_eq!(segments.end.index, self.drained().index, "the tail begins at the end of the segments");
         let checkpoint = self.current(segments);
-        self.segments.forget_files();
+        self.segments.files().forget_files();
         let mut state = self.state.borrow_mut();
         state.status = LogStatus::Failed;
         self.charge(&mut state);

@@ -85,7 +85,7 @@ pub type TransactionSource = Rc<dyn Fn(Offset) -> Decided>;
 pub struct Log {
     id: LogId,
     shared: Rc<SharedStorage>,
-    pub(crate) segments: Rc<SegmentSet>,
+    pub(crate) segments: SegmentSet,
     config: RefCell<LogConfig>,
     state: RefCell<LogState>,
     progress: Notify,
@@ -114,7 +114,7 @@ impl Log {
         id: LogId,
         config: LogConfig,
         found: RecoveredLog,
-        segments: Rc<SegmentSet>,
+        segments: SegmentSet,
         segment_checkpoint: SegmentCheckpoint,
     ) -> Rc<Self> {
         let chunk_bytes = shared.config.tail_chunk_bytes;
@@ -287,7 +287,7 @@ impl Log {
     /// growing segment is closed first; the drain then copies the batch.
     fn next_batch_position(&self, state: &LogState) -> u64 {
         let undrained = state.tail.encoded_len_after(self.segments.end().index.plus(-1));
-        self.segments.next_position() + undrained + FRAME_HEADER_LEN as u64
+        self.segments.writer().next_position() + undrained + FRAME_HEADER_LEN as u64
     }
 
     /// Returns whether the log has as many uncommitted entries as it may have.

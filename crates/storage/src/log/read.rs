@@ -54,7 +54,9 @@ impl Log {
             let before = read.next;
             if read.next < drained {
                 // Boxed, because each read from the tail would otherwise copy the large future.
-                let part = Box::pin(self.segments.read(read.next, below.min(drained), max_bytes - bytes, first)).await;
+                let part =
+                    Box::pin(self.segments.reader().read(read.next, below.min(drained), max_bytes - bytes, first))
+                        .await;
                 let part = match part {
                     // The next read begins at the damage and returns the error.
                     Err(SegmentError::Damaged(_)) if !read.batches.is_empty() => break,
@@ -78,7 +80,7 @@ impl Log {
     /// Records that a consumer has read the offsets `from..to`, or waits at `from` if they are
     /// equal. Drained batches stay in memory for the consumers that have not read them yet.
     pub fn note_consumer(&self, from: Offset, to: Offset) {
-        self.segments.note_consumer(from, to);
+        self.segments.reader().note_consumer(from, to);
     }
 
     /// Returns the approximate size in bytes of the batches that a read of `from..below` would
@@ -105,7 +107,7 @@ impl Log {
         let start = self.log_start().offset;
         let mut searched = start;
         while let Some(drained) = self.drained_since(searched, below) {
-            if let Some(found) = self.segments.find_by_time(timestamp, searched, drained).await? {
+            if let Some(found) = self.segments.time_search().find_by_time(timestamp, searched, drained).await? {
                 return Ok(Some((found.offset, found.timestamp, found.term)));
             }
             searched = drained;
@@ -131,7 +133,7 @@ impl Log {
         let start = self.log_start().offset;
         let (mut searched, mut best) = (start, None::<FoundByTime>);
         while let Some(drained) = self.drained_since(searched, below) {
-            let found = self.segments.find_max_timestamp(searched, drained).await?;
+            let found = self.segments.time_search().find_max_timestamp(searched, drained).await?;
             let found = found.map(|found| (found.offset, found.timestamp, found.term));
             best = found.filter(|found| best.is_none_or(|best| found.1 > best.1)).or(best);
             searched = drained;

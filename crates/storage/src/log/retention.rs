@@ -21,7 +21,7 @@ impl Log {
     pub(crate) fn is_overdue(&self, now_ms: i64) -> bool {
         let bytes = if self.is_drainable() { self.tail_cost() } else { 0 };
         let since_ms = self.state.borrow().tail_since_ms;
-        !self.failed() && self.segments.is_overdue(now_ms, TailFacts { bytes, since_ms })
+        !self.failed() && self.segments.writer().is_overdue(now_ms, TailFacts { bytes, since_ms })
     }
 
     /// Moves the log start according to retention by time and size. Returns false if it did not
@@ -36,7 +36,7 @@ impl Log {
             return Ok(false);
         }
         let high_watermark = self.offset_after(self.state.borrow().committed());
-        let in_segments = self.segments.retention(now_ms, high_watermark, &|| self.undrained_bytes()).await;
+        let in_segments = self.segments.retention().new_start(now_ms, high_watermark, &|| self.undrained_bytes()).await;
         let in_segments = in_segments.map_err(|error| self.failed_with_segments(error))?;
         let end = self.segments.end();
         // Records in the tail can only be deleted if all segments before it are deleted.
@@ -99,7 +99,7 @@ impl Log {
         let (start, end) = (self.state.borrow().durable_start(), self.segments.end());
         let in_tail = self.state.borrow().tail_end_before_start().filter(|place| place.index > end.index);
         let upto = in_tail.unwrap_or(if start.index < end.index { start } else { end });
-        self.segments.truncate_prefix(upto).await.map_err(|error| self.failed_with_segments(error))?;
+        self.segments.retention().truncate_prefix(upto).await.map_err(|error| self.failed_with_segments(error))?;
         // The next segment begins after the removed tail entries, which the checkpoint must record.
         if in_tail.is_some() { self.checkpoint().await } else { Ok(()) }
     }

@@ -19,17 +19,22 @@
 //! Modules in reading order:
 //! - [`mod@format`], [`damage`], [`error`]: the file formats, damaged ranges, and errors.
 //! - `shard`: the state that all logs of a shard share.
-//! - `list`: the list of a log's segments; `set`: their files; `open`: opening them after a
-//!   restart.
-//! - `write`, [`read`]: appending and reading.
+//! - `list`, `dir`, `files`: the list of a log's segments, their directory, and both together with
+//!   the lock for changing them. `index_files`: the summaries and indexes of closed segments.
+//! - `set`: [`SegmentSet`], which owns this state and has one type for each of the jobs below.
+//! - `open`: opening the segments after a restart.
+//! - `write`, [`read`]: appending and flushing, and reading.
 //! - [`retention`], `markers`, [`compaction`], `rewrite`: deleting records.
 //! - `copy`: copying segments between replicas; `scrub`: searching a segment for damage.
 
 pub mod compaction;
 mod copy;
 pub mod damage;
+mod dir;
 pub mod error;
+mod files;
 pub mod format;
+mod index_files;
 mod list;
 mod markers;
 mod open;
@@ -44,9 +49,9 @@ mod write;
 pub use crate::position::Position;
 pub use compaction::CompactionReport;
 pub(crate) use copy::file::CopyFile;
-pub(crate) use copy::install::Replaced;
 pub use copy::piece::Piece;
 pub(crate) use copy::piece::PieceRange;
+pub(crate) use copy::replace::Replaced;
 pub use damage::{Damage, Damages};
 pub use error::SegmentError;
 pub use format::checkpoint::SegmentCheckpoint;
@@ -54,13 +59,15 @@ pub use format::frame::{Body, Frame};
 pub use list::PendingFlush;
 pub use open::OpenAt;
 pub use read::cache::{BatchCache, CacheStats, CachedBatch};
-pub use read::reader::SegmentRead;
+pub use read::reader::{SegmentRead, SegmentReader};
 pub use read::time::TimeFound;
 pub(crate) use read::time::or_start;
 pub(crate) use scrub::ListedSegment;
 pub use set::SegmentSet;
 pub use shard::{BLOCK, SegmentLimits, SegmentShard};
-pub(crate) use write::append::{DrainRound, TailFacts};
+pub(crate) use write::append::DrainRound;
+pub use write::append::SegmentWriter;
+pub(crate) use write::roll::TailFacts;
 
 #[cfg(test)]
 mod tests;

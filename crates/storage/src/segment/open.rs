@@ -4,23 +4,25 @@
 //! simply written again. A scan accepts a frame if it is complete, follows the previous frame, and
 //! contains a batch that matches its CRC.
 
-use std::path::PathBuf;
 use std::rc::Rc;
 
-use ailurus_model::{Index, Offset, ReplicaId};
+use ailurus_model::{Index, Offset};
 use ailurus_rt::{DmaBuf, File, IoClass, fs};
 
+use super::copy::install::CopyStaging;
+use super::files::SegmentFiles;
 use super::format::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
 use super::format::header::{FILE_HEADER_LEN, FileHeader};
 use super::format::index::{INDEX_ROWS_MAX, SparseIndex};
 use super::format::name::{FileName, SegmentName};
 use super::format::summary::Summary;
-use super::list::{Growing, Segment, SegmentList};
+use super::list::{Growing, Segment};
+use super::markers::Markers;
 use super::read::walker::{OffsetSpan, Walk, WalkStep, Walker, read_head};
-use super::set::SegmentSet;
-use super::shard::{BLOCK, SegmentShard};
+use super::retention::truncate::SegmentRetention;
+use super::shard::BLOCK;
+use super::write::append::SegmentWriter;
 use super::{Position, SegmentError};
-use crate::config::LogConfig;
 
 /// The journal's information about the segments of a log.
 #[derive(Clone, Copy, Debug, Default)]
@@ -32,77 +34,54 @@ pub struct OpenAt<'a> {
     pub start: Position,
 }
 
-impl SegmentSet {
-    /// Opens the segments in `dir`, which need not exist. Afterwards, [`SegmentSet::end`] returns
-    /// the position up to which entries were found. The caller must flush them again with
-    /// [`SegmentSet::flush`] before it relies on them.
-    ///
-    /// # Errors
-    /// [`SegmentError::Missing`] if a file that the checkpoint needs does not exist;
-    /// [`SegmentError::Io`].
-    pub async fn open(
-        shard: Rc<SegmentShard>,
-        dir: PathBuf,
-        replica: ReplicaId,
-        config: LogConfig,
-        at: OpenAt<'_>,
-    ) -> Result<Rc<SegmentSet>, SegmentError> {
-        let start = at.checkpoint.map_or(at.start, |checkpoint| checkpoint.end);
-        let dir_exists = fs::exists(&dir).await.map_err(SegmentError::io("open", &dir))?;
-        let closed_below = at.checkpoint.map_or(Offset(0), SegmentCheckpoint::closed_below);
-        let state = SegmentList::new(config, start, closed_below, dir_exists);
-        let set = SegmentSet::assemble(shard, dir, replica, state);
-        if dir_exists {
-            set.open_files(at).await?;
-        }
-        set.check_complete(at)?;
-        set.drop_before(at.start).await?;
-        Ok(set)
+/// Builds the list of segments from the directory of one log, and completes interrupted changes.
+pub(crate) struct SegmentOpener<'a> {
+    files: &'a SegmentFiles,
+    markers: &'a Markers,
+    writer: SegmentWriter<'a>,
+    staging: CopyStaging<'a>,
+    retention: SegmentRetention<'a>,
+}
+
+impl<'a> SegmentOpener<'a> {
+    pub(in crate::segment) fn new(
+        files: &'a SegmentFiles,
+        markers: &'a Markers,
+        writer: SegmentWriter<'a>,
+        staging: CopyStaging<'a>,
+        retention: SegmentRetention<'a>,
+    ) -> Self {
+        SegmentOpener { files, markers, writer, staging, retention }
     }
 
-    /// Opens segments that another shard has flushed up to `checkpoint`, and no longer changes.
-    /// Unlike [`SegmentSet::open`], this changes no segment, so the other shard may still continue.
-    pub(crate) async fn open_frozen(
-        shard: Rc<SegmentShard>,
-        dir: PathBuf,
-        replica: ReplicaId,
-        config: LogConfig,
-        (checkpoint, start): (&SegmentCheckpoint, Position),
-    ) -> Result<Rc<SegmentSet>, SegmentError> {
-        let dir_exists = fs::exists(&dir).await.map_err(SegmentError::io("open", &dir))?;
-        let state = SegmentList::new(config, checkpoint.end, checkpoint.closed_below(), dir_exists);
-        let set = SegmentSet::assemble(shard, dir, replica, state);
-        if dir_exists {
-            set.finish_merges().await?;
-            set.adopt_files(checkpoint, &mut set.list().await?.0);
+    /// Reads the directory, scans the frames after the checkpoint, and removes the files that the
+    /// log does not need.
+    pub(super) async fn recover(&self, at: OpenAt<'_>) -> Result<(), SegmentError> {
+        if self.files.list().dir_exists() {
+            self.open_files(at).await?;
         }
-        set.check_complete(OpenAt { checkpoint: Some(checkpoint), start })?;
-        Ok(set)
+        self.check_complete(at)?;
+        self.drop_before(at.start).await
     }
 
-    /// Returns the set of a log whose files cannot be opened. It is offline until the files are
-    /// repaired and opened again.
-    pub(crate) fn offline(
-        shard: Rc<SegmentShard>,
-        dir: PathBuf,
-        replica: ReplicaId,
-        config: LogConfig,
-        end: Position,
-    ) -> Rc<SegmentSet> {
-        let mut state = SegmentList::new(config, end, Offset(0), true);
-        state.fail();
-        SegmentSet::assemble(shard, dir, replica, state)
+    /// Lists the segments that `checkpoint` covers, and changes none of them.
+    pub(super) async fn adopt(&self, checkpoint: &SegmentCheckpoint, start: Position) -> Result<(), SegmentError> {
+        if self.files.list().dir_exists() {
+            self.finish_merges().await?;
+            self.adopt_files(checkpoint, &mut self.list_files().await?.0);
+        }
+        self.check_complete(OpenAt { checkpoint: Some(checkpoint), start })
     }
 
     async fn open_files(&self, at: OpenAt<'_>) -> Result<(), SegmentError> {
         self.finish_merges().await?;
-        let (mut files, index_files) = self.list().await?;
+        let (mut files, index_files) = self.list_files().await?;
         // A segment that the journal does not list as closed may get other entries than the ones in
         // its index file.
-        let closed = self.state.borrow().checkpointed();
+        let closed = self.files.list().checkpointed();
         for name in index_files {
             if name.base >= closed || files.binary_search_by_key(&name, |file| file.0).is_err() {
-                self.remove_file(&name.index()).await?;
+                self.files.dir().remove_file(&name.index()).await?;
             }
         }
         if let Some(checkpoint) = at.checkpoint {
@@ -113,17 +92,17 @@ impl SegmentSet {
         self.check_complete(at)?;
         for (name, _) in files {
             // This file begins after the end of the log.
-            self.remove_file(&name.log()).await?;
-            self.remove_file(&name.index()).await?;
+            self.files.dir().remove_file(&name.log()).await?;
+            self.files.dir().remove_file(&name.index()).await?;
         }
         Ok(())
     }
 
-    /// Adds the segments that `checkpoint` covers to the set, and removes them from `files`.
+    /// Adds the segments that `checkpoint` covers to the list, and removes them from `files`.
     fn adopt_files(&self, checkpoint: &SegmentCheckpoint, files: &mut Vec<(SegmentName, u64)>) {
         let later = files.partition_point(|file| file.0.base < checkpoint.closed_below());
         let closed = files.drain(..later).map(|(name, bytes)| self.closed_segment(name, bytes)).collect();
-        self.state.borrow_mut().adopt_closed(closed);
+        self.files.list_mut().adopt_closed(closed);
         self.adopt_growing(checkpoint, files);
         self.trust_names();
     }
@@ -132,18 +111,18 @@ impl SegmentSet {
     /// crash, which the extension `.merged` shows. Does the same for copies, reads the markers, and
     /// removes temporary files.
     async fn finish_merges(&self) -> Result<(), SegmentError> {
-        let entries = self.names().await?;
+        let entries = self.files.dir().names().await?;
         for (name, _) in &entries {
             if let FileName::Marker(marker, offset) = FileName::parse(name) {
-                self.adopt_marker(marker, offset).await?;
+                self.markers.adopt(marker, offset).await?;
             }
         }
         for (name, _) in &entries {
             match FileName::parse(name) {
                 FileName::Merged(merged, end) => self.finish_merge(merged, end, &entries).await?,
-                FileName::Copied(staged) => self.recover_copy(staged).await?,
-                FileName::Temporary => self.remove_file(name).await?,
-                FileName::Foreign => self.found_other_files.set(true),
+                FileName::Copied(staged) => self.staging.recover_copy(staged).await?,
+                FileName::Temporary => self.files.dir().remove_file(name).await?,
+                FileName::Foreign => self.files.dir().note_other_file(),
                 FileName::Log(_) | FileName::Index(_) | FileName::Marker(..) => {}
             }
         }
@@ -158,32 +137,26 @@ impl SegmentSet {
     ) -> Result<(), SegmentError> {
         // The directory entry of the merged file may not be durable. It must be, before any file
         // that it replaces is removed.
-        self.sync_dir().await?;
+        self.files.dir().sync().await?;
         for (name, _) in entries {
             let (FileName::Log(old) | FileName::Index(old)) = FileName::parse(name) else { continue };
             let index_file = old == merged && name.ends_with(".index");
             if (old.base >= merged.base && old.base < end && old != merged) || index_file {
-                self.remove_file(name).await?;
+                self.files.dir().remove_file(name).await?;
             }
         }
         // Only the merged file's name contains the range. So the file may be renamed only after the
         // removal of the old files is durable.
-        self.sync_dir().await?;
-        let (from, to) = (self.path_of(&merged.merged(end)), self.path_of(&merged.log()));
+        self.files.dir().sync().await?;
+        let (from, to) = (self.files.dir().path_of(&merged.merged(end)), self.files.dir().path_of(&merged.log()));
         fs::rename(&from, &to).await.map_err(SegmentError::io("rename", &from))?;
-        self.sync_dir().await
-    }
-
-    async fn names(&self) -> Result<Vec<(String, u64)>, SegmentError> {
-        let entries = fs::read_dir(&self.dir).await.map_err(SegmentError::io("list", &self.dir))?;
-        // A file name that is not valid UTF-8 does not belong to the storage layer.
-        Ok(entries.into_iter().filter_map(|entry| Some((entry.name.into_string().ok()?, entry.len))).collect())
+        self.files.dir().sync().await
     }
 
     /// Returns the segment files in ascending order of base offset, and the index files.
-    async fn list(&self) -> Result<(Vec<(SegmentName, u64)>, Vec<SegmentName>), SegmentError> {
+    async fn list_files(&self) -> Result<(Vec<(SegmentName, u64)>, Vec<SegmentName>), SegmentError> {
         let (mut files, mut index_files, mut double) = (Vec::new(), Vec::new(), Vec::new());
-        for (name, bytes) in self.names().await? {
+        for (name, bytes) in self.files.dir().names().await? {
             match FileName::parse(&name) {
                 FileName::Log(name) => files.push((name, bytes)),
                 FileName::Index(name) => index_files.push(name),
@@ -206,13 +179,13 @@ impl SegmentSet {
             same
         });
         for name in double {
-            self.remove_file(&name.log()).await?;
+            self.files.dir().remove_file(&name.log()).await?;
         }
         Ok((files, index_files))
     }
 
     fn closed_segment(&self, name: SegmentName, bytes: u64) -> Rc<Segment> {
-        Segment::unread(self.shard.new_id(), name, self.path_of(&name.log()), bytes)
+        Segment::unread(self.files.shard().new_id(), name, self.files.dir().path_of(&name.log()), bytes)
     }
 
     /// Opens the file that the checkpoint lists as growing, if the file exists and is long enough.
@@ -222,19 +195,19 @@ impl SegmentSet {
             return;
         };
         let (_, allocated) = files.remove(place);
-        let stride = self.state.borrow().config().index_interval_bytes;
+        let stride = self.files.list().config().index_interval_bytes;
         let index = SparseIndex::from_rows(stride, INDEX_ROWS_MAX, rows.iter().copied());
-        let (id, path) = (self.shard.new_id(), self.path_of(&name.log()));
+        let (id, path) = (self.files.shard().new_id(), self.files.dir().path_of(&name.log()));
         let growing = Growing::reopen(id, *name, path, *summary, index, allocated);
-        self.state.borrow_mut().begin_segment(growing);
+        self.files.list_mut().begin_segment(growing);
     }
 
     /// Marks the names of the files and of the directory as flushed. The durable checkpoint lists
     /// these files, so their names were flushed before it was written.
     fn trust_names(&self) {
-        let mut state = self.state.borrow_mut();
-        if state.growing().is_some() || !state.closed().is_empty() {
-            state.trust_names();
+        let mut list = self.files.list_mut();
+        if list.growing().is_some() || !list.closed().is_empty() {
+            list.trust_names();
         }
     }
 
@@ -242,29 +215,29 @@ impl SegmentSet {
     fn begin(&self, segment: &Segment, header: &FileHeader) {
         let (id, path) = (segment.id, segment.path());
         let summary = Summary::of_empty(header);
-        let growing = Growing::reopen(id, segment.name, path, summary, self.new_index(), segment.bytes);
-        self.state.borrow_mut().begin_segment(growing);
+        let growing = Growing::reopen(id, segment.name, path, summary, self.files.new_index(), segment.bytes);
+        self.files.list_mut().begin_segment(growing);
     }
 
     /// Returns the header of a segment file; `None` if the file does not belong to this log.
     async fn read_header(&self, segment: &Segment) -> Result<Option<FileHeader>, SegmentError> {
         let path = segment.path();
-        let file = self.shard.file(segment.id, &path).await.map_err(SegmentError::io("open", &path))?;
+        let file = self.files.shard().file(segment.id, &path).await.map_err(SegmentError::io("open", &path))?;
         let head = read_head(&file, &path, FILE_HEADER_LEN, IoClass::Raft).await?;
-        Ok(FileHeader::parse(&head, self.replica).ok())
+        Ok(FileHeader::parse(&head, self.files.replica()).ok())
     }
 
     /// Scans the growing segment after the checkpoint, and then the segments that follow it.
     async fn scan_on(&self, files: &mut Vec<(SegmentName, u64)>) -> Result<(), SegmentError> {
         self.scan().await?;
         loop {
-            let end = self.end();
-            let full = self.state.borrow().growing().is_none_or(Growing::has_records);
+            let end = self.files.end();
+            let full = self.files.list().growing().is_none_or(Growing::has_records);
             let next = files.iter().position(|(name, _)| name.base == end.offset && name.term >= end.term && full);
             let Some(place) = next else { return self.drop_empty().await };
             let (name, bytes) = files.remove(place);
             if !self.scan_next(name, bytes).await? {
-                self.remove_file(&name.log()).await?;
+                self.files.dir().remove_file(&name.log()).await?;
                 return self.drop_empty().await;
             }
         }
@@ -275,16 +248,16 @@ impl SegmentSet {
     async fn scan_next(&self, name: SegmentName, bytes: u64) -> Result<bool, SegmentError> {
         let segment = self.closed_segment(name, bytes);
         let Some(header) = self.read_header(&segment).await? else { return Ok(false) };
-        if header.base != self.end() || header.end.is_some() {
+        if header.base != self.files.end() || header.end.is_some() {
             return Ok(false);
         }
         self.drop_empty().await?;
-        if self.state.borrow().growing().is_some() {
-            let lock = self.lock().await?;
-            self.roll(&lock).await?;
+        if self.files.list().growing().is_some() {
+            let lock = self.files.lock().await?;
+            self.writer.roll(&lock).await?;
         }
         self.begin(&segment, &header);
-        self.state.borrow_mut().on_name_created();
+        self.files.list_mut().on_name_created();
         self.scan().await?;
         Ok(true)
     }
@@ -292,15 +265,15 @@ impl SegmentSet {
     /// Reads frames from the end of the growing segment on, and adds the valid ones.
     async fn scan(&self) -> Result<(), SegmentError> {
         let walk = {
-            let state = self.state.borrow();
-            let Some(growing) = state.growing() else { return Ok(()) };
-            (growing.id(), growing.path().to_owned(), *growing.summary(), growing.allocated(), state.end())
+            let list = self.files.list();
+            let Some(growing) = list.growing() else { return Ok(()) };
+            (growing.id(), growing.path().to_owned(), *growing.summary(), growing.allocated(), list.end())
         };
         let (id, path, summary, allocated, from) = walk;
         if allocated <= summary.bytes {
             return Ok(());
         }
-        let file = self.shard.file(id, &path).await.map_err(SegmentError::io("open", &path))?;
+        let file = self.files.shard().file(id, &path).await.map_err(SegmentError::io("open", &path))?;
         let mut walker = Walker::new(Walk {
             file: file.clone(),
             path: path.clone(),
@@ -313,16 +286,16 @@ impl SegmentSet {
             class: IoClass::Raft,
             // Most logs have no frames after their checkpoint, and reading one block is enough to
             // see that.
-            pieces: (BLOCK as usize, self.shard.limits.read_bytes.1),
+            pieces: (BLOCK as usize, self.files.shard().limits.read_bytes.1),
         });
         while let WalkStep::Frame(walked) = walker.step().await? {
             if !walked.header.payload_ok(&walked.payload) {
                 break;
             }
-            self.state.borrow_mut().push(&walked.header);
+            self.files.list_mut().push(&walked.header);
             ailurus_rt::yield_if_needed().await;
         }
-        let end = self.state.borrow().growing().map_or(0, |growing| growing.summary().bytes);
+        let end = self.files.list().growing().map_or(0, |growing| growing.summary().bytes);
         self.write_again(&file, summary.bytes, end).await.map_err(SegmentError::io("write", &path))
     }
 
@@ -331,7 +304,7 @@ impl SegmentSet {
     async fn write_again(&self, file: &File, mut from: u64, to: u64) -> std::io::Result<()> {
         while from < to {
             let start = from / BLOCK * BLOCK;
-            let len = (to - start).min(self.shard.limits.read_bytes.1 as u64).next_multiple_of(BLOCK);
+            let len = (to - start).min(self.files.shard().limits.read_bytes.1 as u64).next_multiple_of(BLOCK);
             let (read, mut blocks) = file.read_at(IoClass::Raft, start, DmaBuf::new(len as usize)).await;
             blocks.set_len(read?.next_multiple_of(BLOCK as usize).min(len as usize));
             file.write_at(IoClass::Raft, start, blocks).await.0?;
@@ -343,9 +316,9 @@ impl SegmentSet {
     /// Removes the growing segment if it has no frames. Its header may be missing, so the file is
     /// created again when it is needed.
     async fn drop_empty(&self) -> Result<(), SegmentError> {
-        let empty = self.state.borrow_mut().drop_empty();
+        let empty = self.files.list_mut().drop_empty();
         match empty {
-            Some((id, name)) => self.remove_segment(id, name).await,
+            Some((id, name)) => self.files.remove_segment(id, name).await,
             None => Ok(()),
         }
     }
@@ -353,24 +326,24 @@ impl SegmentSet {
     /// Returns an error if entries between the log start and the checkpoint are missing.
     fn check_complete(&self, at: OpenAt<'_>) -> Result<(), SegmentError> {
         let Some(checkpoint) = at.checkpoint else { return Ok(()) };
-        let (end, start) = (self.end(), at.start);
+        let (end, start) = (self.files.end(), at.start);
         let needed = checkpoint.end.index;
-        let missing = |what: String| Err(SegmentError::Missing { path: self.dir.clone(), what });
+        let missing = |what: String| Err(SegmentError::Missing { path: self.files.dir().path().to_owned(), what });
         if needed <= start.index {
             return Ok(());
         }
         if end.index < needed {
             return missing(format!("entries up to index {needed} were flushed, the files end at {}", end.index));
         }
-        let state = self.state.borrow();
-        let holds = state.growing().is_some() || !state.closed().is_empty();
-        let first = state.start_offset();
+        let list = self.files.list();
+        let holds = list.growing().is_some() || !list.closed().is_empty();
+        let first = list.start_offset();
         if !holds || first > start.offset {
             return missing(format!("the log starts at offset {}, the files at {first}", start.offset));
         }
         if let Some(GrowingCheckpoint { name, .. }) = &checkpoint.growing {
-            let growing = state.growing().is_some_and(|growing| growing.name() == *name);
-            if !growing && !state.closed().iter().any(|segment| segment.name == *name) {
+            let growing = list.growing().is_some_and(|growing| growing.name() == *name);
+            if !growing && !list.closed().iter().any(|segment| segment.name == *name) {
                 return missing(format!("the checkpoint names {}", name.log()));
             }
         }
@@ -381,12 +354,12 @@ impl SegmentSet {
     /// there.
     async fn drop_before(&self, start: Position) -> Result<(), SegmentError> {
         let behind = start.index > self.start_index_bound();
-        if behind { self.truncate_prefix(start).await } else { Ok(()) }
+        if behind { self.retention.truncate_prefix(start).await } else { Ok(()) }
     }
 
     /// Returns a lower bound for the indexes of all entries in the files.
     fn start_index_bound(&self) -> Index {
-        let state = self.state.borrow();
-        Index(state.start_offset().0)
+        let list = self.files.list();
+        Index(list.start_offset().0)
     }
 }

@@ -7,10 +7,12 @@ use ailurus_model::Offset;
 use ailurus_rt::IoClass;
 
 use super::SegmentError;
+use super::damage::Damage;
+use super::files::SegmentFiles;
+use super::format::frame::Frame;
 use super::format::header::{FILE_HEADER_LEN, FileHeader};
-use super::read::reader::{Seek, SegmentLocation};
+use super::read::source::{LocalSource, Seek, SegmentLocation};
 use super::read::walker::{FrameOrDamage, read_head};
-use super::set::SegmentSet;
 
 /// A segment file that belonged to a log when it was listed.
 #[derive(Clone, Copy, Debug)]
@@ -21,12 +23,22 @@ pub(crate) struct ListedSegment {
     pub(crate) bytes: u64,
 }
 
-impl SegmentSet {
+/// Searches the segments of one log for damage.
+pub(crate) struct SegmentChecker<'a> {
+    files: &'a SegmentFiles,
+    source: &'a LocalSource,
+}
+
+impl<'a> SegmentChecker<'a> {
+    pub(in crate::segment) fn new(files: &'a SegmentFiles, source: &'a LocalSource) -> Self {
+        SegmentChecker { files, source }
+    }
+
     /// Returns all segments in ascending order, including the growing one.
-    pub(crate) fn list_for_scrub(&self) -> Vec<ListedSegment> {
-        let state = self.state.borrow();
-        let closed = state.closed().iter().map(|closed| (closed.id, closed.name.base, closed.bytes));
-        let growing = state.growing().map(|growing| (growing.id(), growing.name().base, growing.summary().bytes));
+    pub(crate) fn list(&self) -> Vec<ListedSegment> {
+        let list = self.files.list();
+        let closed = list.closed().iter().map(|closed| (closed.id, closed.name.base, closed.bytes));
+        let growing = list.growing().map(|growing| (growing.id(), growing.name().base, growing.summary().bytes));
         closed.chain(growing).map(|(id, base, bytes)| ListedSegment { id, base, bytes }).collect()
     }
 
@@ -40,10 +52,10 @@ impl SegmentSet {
         if !self.still_has(segment) {
             return Ok(());
         }
-        let checked = match self.source(segment.base, Seek::Start).await {
-            Ok(Some(source)) => {
-                let header = self.scrub_header(&source).await;
-                self.scrub_frames(segment, source, pace).await.and(header)
+        let checked = match self.source.locate(segment.base, Seek::Start).await {
+            Ok(Some(location)) => {
+                let header = self.scrub_header(&location).await;
+                self.scrub_frames(segment, location, pace).await.and(header)
             }
             // The segment is empty, or is recorded as damaged as a whole.
             Ok(None) | Err(SegmentError::Damaged(_)) => Ok(()),
@@ -52,24 +64,25 @@ impl SegmentSet {
         if self.still_has(segment) { checked } else { Ok(()) }
     }
 
-    async fn scrub_header(&self, source: &SegmentLocation) -> Result<(), SegmentError> {
-        let path = &source.path;
-        let file = match &source.pinned {
+    async fn scrub_header(&self, location: &SegmentLocation) -> Result<(), SegmentError> {
+        let path = &location.path;
+        let file = match &location.pinned {
             Some(file) => file.clone(),
-            None => self.shard.file(source.id, path).await.map_err(SegmentError::io("open", path))?,
+            None => self.files.shard().file(location.id, path).await.map_err(SegmentError::io("open", path))?,
         };
         let head = read_head(&file, path, FILE_HEADER_LEN, IoClass::Background).await?;
-        FileHeader::parse(&head, self.replica).map(drop).map_err(|what| SegmentError::corrupt(path, 0, what))
+        FileHeader::parse(&head, self.files.replica()).map(drop).map_err(|what| SegmentError::corrupt(path, 0, what))
     }
 
     async fn scrub_frames(
         &self,
         segment: ListedSegment,
-        source: SegmentLocation,
+        location: SegmentLocation,
         mut pace: impl AsyncFnMut(u64),
     ) -> Result<(), SegmentError> {
         // Small reads keep the disk free for commits.
-        let mut walker = self.walk(source, IoClass::Background, self.shard.limits.read_bytes.0).await?;
+        let mut walker =
+            self.source.walk(location, IoClass::Background, self.files.shard().limits.read_bytes.0).await?;
         let (mut paced, mut checked) = (0, Ok(()));
         while let Some(met) = walker.meet(|_| true).await?
             && self.still_has(segment)
@@ -79,7 +92,7 @@ impl SegmentSet {
                 FrameOrDamage::Damage(damage) if damage.from == damage.to => {
                     checked = Err(SegmentError::corrupt(&damage.path, damage.position, damage.what));
                 }
-                FrameOrDamage::Damage(damage) => self.shard.damages.note(self.replica, &damage),
+                FrameOrDamage::Damage(damage) => self.files.shard().damages.note(self.files.replica(), &damage),
             }
             pace(walker.position() - paced).await;
             paced = walker.position();
@@ -89,11 +102,60 @@ impl SegmentSet {
 
     /// Returns whether the log is online and `segment` was neither removed nor replaced.
     fn still_has(&self, segment: ListedSegment) -> bool {
-        let state = self.state.borrow();
-        let id = match state.closed().binary_search_by_key(&segment.base, |closed| closed.name.base) {
-            Ok(place) => Some(state.closed()[place].id),
-            Err(_) => state.growing().map(|growing| growing.id()),
+        let list = self.files.list();
+        let id = match list.closed().binary_search_by_key(&segment.base, |closed| closed.name.base) {
+            Ok(place) => Some(list.closed()[place].id),
+            Err(_) => list.growing().map(|growing| growing.id()),
         };
-        !state.failed() && id == Some(segment.id)
+        !list.failed() && id == Some(segment.id)
+    }
+
+    /// Returns all damage in the segment that contains `offset`, in order. Recorded damage that is
+    /// readable now is removed from the list, because the disk may have failed to read it only
+    /// once.
+    ///
+    /// # Errors
+    /// An error of the disk. Damage is not an error here.
+    pub(crate) async fn damage_around(&self, offset: Offset) -> Result<Vec<Damage>, SegmentError> {
+        self.files
+            .retry_if_changed(async || {
+                let location = match self.source.locate(offset, Seek::Start).await {
+                    Ok(Some(location)) => location,
+                    Ok(None) => return Ok(Vec::new()),
+                    Err(SegmentError::Damaged(damage)) => return Ok(vec![*damage]),
+                    Err(other) => return Err(other),
+                };
+                let (from, to) = (location.span.from, location.end);
+                let mut damages = Vec::new();
+                self.each_sound(location, &mut damages, async |_| Ok(())).await?;
+                self.files.shard().damages.forget(self.files.replica(), from, to);
+                damages.iter().for_each(|damage| self.files.shard().damages.note(self.files.replica(), damage));
+                Ok(damages)
+            })
+            .await
+    }
+
+    /// Calls `take` with each undamaged frame of a segment, and adds the damage to `damages`.
+    pub(super) async fn each_sound(
+        &self,
+        location: SegmentLocation,
+        damages: &mut Vec<Damage>,
+        mut take: impl AsyncFnMut(Frame) -> Result<(), SegmentError>,
+    ) -> Result<(), SegmentError> {
+        let mut walker =
+            self.source.walk(location, IoClass::Background, self.files.shard().limits.read_bytes.1).await?;
+        while let Some(met) = walker.meet(|_| true).await? {
+            ailurus_rt::yield_if_needed().await;
+            match met {
+                FrameOrDamage::Frame(walked) => {
+                    let (header, payload) = (walked.header, walked.payload);
+                    take(Frame { term: header.term, index: header.index, body: header.body(payload) }).await?;
+                }
+                // A control entry has no records that could be lost.
+                FrameOrDamage::Damage(damage) if damage.from == damage.to => {}
+                FrameOrDamage::Damage(damage) => damages.push(damage),
+            }
+        }
+        Ok(())
     }
 }

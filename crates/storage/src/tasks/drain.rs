@@ -120,9 +120,9 @@ async fn drain_round(shared: &Rc<SharedStorage>, logs: &[(Rc<Log>, Hold)]) -> bo
                 });
                 // The kernel may forget a failed write of a file that is closed before its flush.
                 if shared.volume.is_none() || drained.len() < FLUSH_EACH_MAX {
-                    open_files.extend(one.log.segments.open_unflushed());
+                    open_files.extend(one.log.segments.flusher().open_unflushed());
                 }
-                drained.push((one.log.segments.begin_flush(), one));
+                drained.push((one.log.segments.flusher().begin_flush(), one));
             }
             Ok(None) => {}
             Err(error) if error.is_passing() => {
@@ -142,7 +142,7 @@ async fn drain_round(shared: &Rc<SharedStorage>, logs: &[(Rc<Log>, Hold)]) -> bo
         }
         rt::yield_if_needed().await;
     }
-    let files: usize = drained.iter().map(|(_, one)| one.log.segments.unflushed_files()).sum();
+    let files: usize = drained.iter().map(|(_, one)| one.log.segments.flusher().unflushed_files()).sum();
     let flushed = match &shared.volume {
         Some(volume) if files > FLUSH_EACH_MAX => flush_file_system(shared, volume, drained).await,
         Some(_) => flush_each(shared, drained).await,
@@ -188,7 +188,7 @@ async fn flush_file_system(
     }
     shared.count(|counts| counts.fs_flushes += 1);
     for (pending, one) in drained {
-        match one.log.segments.end_flush(pending) {
+        match one.log.segments.flusher().end_flush(pending) {
             Some(checkpoint) => one.log.finish_drain(checkpoint),
             // A compaction changed the files meanwhile, so the started flush does not cover them.
             // This log is flushed separately.

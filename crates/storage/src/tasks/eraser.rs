@@ -93,7 +93,7 @@ pub(crate) async fn erase_in_journal(logs: Rc<ShardLogs>, journaled: Option<Vec<
 async fn has_deleted(logs: &ShardLogs, journaled: Vec<Journaled>) -> bool {
     for Journaled { replica, from, has_dropped } in journaled {
         let Some(log) = logs.get(replica).filter(|_| !has_dropped) else { return true };
-        if from < log.log_start().offset || log.segments.is_rewritten_from(from).await {
+        if from < log.log_start().offset || log.segments.eraser().is_rewritten_from(from).await {
             return true;
         }
         rt::yield_if_needed().await;

@@ -96,7 +96,7 @@ async fn retain(logs: &ShardLogs) {
     }
     for log in logs.all() {
         or_warn(&log, log.drop_before_start().await);
-        or_warn(&log, log.segments.remove_abandoned().await);
+        or_warn(&log, log.segments.files().dir().remove_abandoned().await);
         rt::yield_if_needed().await;
     }
 }

@@ -11,7 +11,7 @@
 //! - The records of aborted transactions are removed, and supersede no others. A transaction marker
 //!   is kept while its transaction has a batch, and then expires like a tombstone.
 //! - After a crash at any step, either the old files or the new file are complete. The commit is a
-//!   single rename; see `pass`.
+//!   single rename; see `segment::rewrite::install`.
 //! - Because the oldest segments are rewritten first, the log is always clean up to some offset,
 //!   even if a pass was interrupted.
 //!
@@ -19,15 +19,12 @@
 //! - [`plan`]: decides when to compact, and which segments.
 //! - [`keys`]: the newest offset of every key.
 //! - [`sieve`]: decides which records of a batch are kept.
-//! - `pass`: runs a pass, and replaces old files by new ones.
+//! - `pass`: runs a pass.
 
 pub mod keys;
-mod pass;
+pub(super) mod pass;
 pub mod plan;
 pub mod sieve;
 
 pub use pass::CompactionReport;
-#[cfg(test)]
-pub(crate) use pass::HANDLE_RETRY;
-pub(crate) use pass::Rewritten;
 pub use sieve::TransactionOutcomes;

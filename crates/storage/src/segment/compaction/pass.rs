@@ -1,42 +1,33 @@
-//! Runs a compaction pass, and replaces old segment files by new ones.
-//!
-//! ```text
-//! write <name>.log.tmp, flush it               after a crash, the file is deleted
-//! rename to <name>.<end>.merged, flush dir     <- the commit: after a crash, opening the log completes the next steps
-//! remove all old files of the range except the one whose name the new file takes, flush dir
-//! rename to <name>.log, flush dir
-//! write <name>.index
-//! ```
+//! Runs a compaction pass: reads the keys, and writes the new segment files.
 
 use std::cell::{Cell, RefCell};
-use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::rc::Rc;
-use std::time::Duration;
 
 use ailurus_model::Offset;
 use ailurus_record::{Limits, RecordError, RecordStream};
-use ailurus_rt::{File, IoClass, fs};
+use ailurus_rt::IoClass;
 
 use super::keys::KeyMap;
-use super::plan::{self, CompactionFacts, CompactionPlan};
+use super::plan;
+use super::plan::{CompactionFacts, CompactionPlan};
 use super::sieve::{Sieve, Sieved, TransactionOutcomes, Unread};
 use crate::Background;
 use crate::config::LogConfig;
-use crate::segment::SegmentError;
+use crate::segment::dir::remove_file;
+use crate::segment::files::SegmentFiles;
 use crate::segment::format::frame::{Body, Frame, Seal};
 use crate::segment::format::header::FileHeader;
-use crate::segment::format::index::SparseIndex;
-use crate::segment::format::name::SegmentName;
 use crate::segment::format::summary::Summary;
+use crate::segment::index_files::IndexFiles;
 use crate::segment::list::Segment;
-use crate::segment::read::reader::{Seek, bad_payload};
+use crate::segment::markers::Markers;
+use crate::segment::read::source::{LocalSource, Seek, bad_payload};
 use crate::segment::read::walker::StoredFrame;
-use crate::segment::set::{SegmentSet, remove_file};
+use crate::segment::rewrite::install::{RewriteInstaller, Rewritten};
+use crate::segment::scrub::SegmentChecker;
 use crate::segment::write::blocks::BlockWriter;
-
-/// Time to wait for a free file handle in a step that must be completed.
-pub(crate) const HANDLE_RETRY: Duration = Duration::from_millis(200);
+use crate::segment::{Position, SegmentError};
 
 /// The result of a compaction pass.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -52,28 +43,49 @@ pub struct CompactionReport {
     pub unread: u64,
 }
 
-/// A new segment file that a pass has written.
-pub(crate) struct Rewritten {
-    pub(crate) temporary: PathBuf,
-    pub(crate) file: File,
-    pub(crate) name: SegmentName,
-    pub(crate) end: Offset,
-    pub(crate) summary: Summary,
-    pub(crate) index: SparseIndex,
+/// Compacts the closed segments of one log.
+pub(crate) struct SegmentCompactor<'a> {
+    files: &'a SegmentFiles,
+    source: &'a LocalSource,
+    markers: &'a Markers,
+    checker: SegmentChecker<'a>,
+    installer: RewriteInstaller<'a>,
+    indexes: IndexFiles<'a>,
 }
 
-impl SegmentSet {
+impl<'a> SegmentCompactor<'a> {
+    pub(in crate::segment) fn new(
+        files: &'a SegmentFiles,
+        source: &'a LocalSource,
+        markers: &'a Markers,
+        checker: SegmentChecker<'a>,
+        installer: RewriteInstaller<'a>,
+    ) -> Self {
+        SegmentCompactor { files, source, markers, checker, installer, indexes: IndexFiles::new(files) }
+    }
+
+    /// Returns the share of the closed segments, in thousandths and rounded up, that was not
+    /// compacted against older records. Segments whose state is not known yet count as not
+    /// compacted. Returns 0 for a log without compaction.
+    pub(crate) fn dirty_permille(&self) -> u64 {
+        let list = self.files.list();
+        let is_clean = |known: Summary| self.markers.cleaned_below(&known) >= known.end.offset;
+        let dirty = list.closed().iter().filter(|segment| !segment.summary().is_some_and(is_clean));
+        let dirty: u64 = dirty.map(|segment| segment.bytes).sum();
+        if list.config().compact { (dirty * 1000).div_ceil(list.closed_bytes().max(1)) } else { 0 }
+    }
+
     /// Runs one compaction pass if it is worthwhile now. `below` is the last stable offset. `live`
     /// returns the last offset of the last batch of each active producer; this batch is kept.
     ///
-    /// Housekeeping calls [`SegmentSet::roll_if_due`], flushes, writes the checkpoint to the
+    /// Housekeeping calls `SegmentWriter::roll_if_due`, flushes, writes the checkpoint to the
     /// journal, and then calls this method until it returns `None`.
     ///
     /// # Errors
     /// [`SegmentError::Full`] leaves the log unchanged. After [`SegmentError::Io`] it may be
-    /// offline ([`SegmentSet::failed`]). Damaged segments are left unchanged. The pass fails if
+    /// offline (`SegmentSet::failed`). Damaged segments are left unchanged. The pass fails if
     /// damage hides the outcome of a transaction.
-    pub async fn compact(
+    pub(crate) async fn compact(
         &self,
         below: Offset,
         live: &dyn Fn(i64) -> Option<Offset>,
@@ -81,10 +93,10 @@ impl SegmentSet {
     ) -> Result<Option<CompactionReport>, SegmentError> {
         // Acquire the semaphore before entering the gate: while this task waits for the pass of
         // another log, this log can be removed.
-        let (turns, map_bytes) = self.shard.compaction_lane(self.state.borrow().config().internal);
+        let (turns, map_bytes) = self.files.compaction_lane();
         let _turn = turns.acquire(1).await;
-        let Ok(_pass) = self.gate.enter() else { return Ok(None) };
-        self.check_online()?;
+        let Some(_pass) = self.files.enter() else { return Ok(None) };
+        self.files.check_online()?;
         let outcome = loop {
             match self.try_compact(below, live, outcomes, map_bytes).await {
                 Err(SegmentError::Corrupt { path, .. }) if self.exclude_damaged(&path).await? => {}
@@ -96,7 +108,7 @@ impl SegmentSet {
         };
         match outcome {
             // The log is being removed or closed.
-            Err(SegmentError::Offline { .. }) if self.gate.is_closed() => Ok(None),
+            Err(SegmentError::Offline { .. }) if self.files.is_closing() => Ok(None),
             // Retention removed a segment while it was read. A later pass will compact the log.
             Err(SegmentError::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => Ok(None),
             other => other,
@@ -111,8 +123,8 @@ impl SegmentSet {
         map_bytes: u64,
     ) -> Result<Option<CompactionReport>, SegmentError> {
         let (config, closed, checkpointed) = {
-            let state = self.state.borrow();
-            (state.config().clone(), state.closed().to_vec(), state.checkpointed())
+            let list = self.files.list();
+            (list.config().clone(), list.closed().to_vec(), list.checkpointed())
         };
         if !config.compact {
             return Ok(None);
@@ -146,20 +158,20 @@ impl SegmentSet {
 
     fn report_unread(&self, unread: &Unread) {
         let Some((offset, reason)) = unread.first() else { return };
-        let (batches, dir) = (unread.count(), self.dir.display());
-        self.shard.unread_batches.set(self.shard.unread_batches.get() + batches);
+        let (batches, dir) = (unread.count(), self.files.dir().path().display());
+        self.files.shard().unread_batches.set(self.files.shard().unread_batches.get() + batches);
         tracing::warn!(%dir, batches, first_offset = %offset, %reason, "compaction copied batches that it could not read");
     }
 
     /// Returns whether a pass is worthwhile now for the segments below the last stable offset.
     ///
     /// # Errors
-    /// As [`SegmentSet::compact`].
-    pub async fn compaction_pays(&self, below: Offset, now_ms: i64) -> Result<bool, SegmentError> {
-        let Ok(_pass) = self.gate.enter() else { return Ok(false) };
+    /// As [`SegmentCompactor::compact`].
+    pub(crate) async fn compaction_pays(&self, below: Offset, now_ms: i64) -> Result<bool, SegmentError> {
+        let Some(_pass) = self.files.enter() else { return Ok(false) };
         let (config, closed) = {
-            let state = self.state.borrow();
-            (state.config().clone(), state.closed().to_vec())
+            let list = self.files.list();
+            (list.config().clone(), list.closed().to_vec())
         };
         let facts = self.compaction_facts(&closed).await?;
         Ok(config.compact && plan::plan(&facts, &config, below, now_ms).is_some())
@@ -168,11 +180,11 @@ impl SegmentSet {
     /// Marks the closed segment at `path` as damaged, so that compaction skips it, and records the
     /// damage. Returns false if it was marked already, or if `path` is not a closed segment.
     async fn exclude_damaged(&self, path: &Path) -> Result<bool, SegmentError> {
-        let closed = self.state.borrow().closed().to_vec();
+        let closed = self.files.list().closed().to_vec();
         let Some(segment) = closed.iter().find(|segment| segment.path() == path) else { return Ok(false) };
         let known = segment.mark_damaged();
         tracing::warn!(path = %path.display(), "compaction skips a segment, because a part of it cannot be read");
-        self.damage_around(segment.name.base).await?;
+        self.checker.damage_around(segment.name.base).await?;
         Ok(!known)
     }
 
@@ -180,7 +192,7 @@ impl SegmentSet {
         let mut facts = Vec::with_capacity(closed.len());
         for (place, segment) in closed.iter().enumerate() {
             let end = closed.get(place + 1).map(|next| next.name.base);
-            let summary = match self.summary(segment).await {
+            let summary = match self.indexes.summary(segment).await {
                 // If segments were merged across missing offsets, the gap would look like one that
                 // compaction left.
                 Ok(summary) if end.is_none_or(|end| end == summary.end.offset) && !segment.is_damaged() => summary,
@@ -195,7 +207,7 @@ impl SegmentSet {
                 base: summary.base.offset,
                 end: summary.end.offset,
                 bytes: summary.bytes,
-                cleaned_below: self.state.borrow().cleaned_below(&summary),
+                cleaned_below: self.markers.cleaned_below(&summary),
                 max_timestamp: summary.max_timestamp,
                 created_ms: summary.created_ms,
             });
@@ -216,10 +228,12 @@ impl SegmentSet {
         let offsets = facts[plan.dirty.end - 1].end.0 - plan.dirty_from.0;
         let mut newest = KeyMap::new(map_bytes, offsets.unsigned_abs());
         for place in plan.dirty.clone().filter(|place| !closed[*place].is_damaged()) {
-            let source = self.closed_source(&closed[place], facts[place].end, Seek::Offset(plan.dirty_from)).await?;
-            let mut walker = self.walk(source, IoClass::Background, self.shard.limits.read_bytes.1).await?;
+            let location =
+                self.source.locate_closed(&closed[place], facts[place].end, Seek::Offset(plan.dirty_from)).await?;
+            let mut walker =
+                self.source.walk(location, IoClass::Background, self.files.shard().limits.read_bytes.1).await?;
             while let Some(walked) = walker.next().await? {
-                self.pause().await?;
+                self.files.pause().await?;
                 if walked.header.end().offset <= plan.dirty_from {
                     continue;
                 }
@@ -264,21 +278,21 @@ impl SegmentSet {
                 continue;
             };
             let bytes = rewritten.summary.bytes;
-            let replaced = self.put_in_place(&closed[group.clone()], rewritten).await;
+            let replaced = self.installer.put_in_place(&closed[group.clone()], rewritten).await;
             if replaced.is_err() {
                 // After any failure it is not known which files exist.
-                self.state.borrow_mut().fail();
+                self.files.list_mut().fail();
             }
-            if !self.fail_on_error(replaced)? {
-                self.state.borrow_mut().set_clean_bytes(clean_bytes);
+            if !self.files.fail_on_error(replaced)? {
+                self.files.list_mut().set_clean_bytes(clean_bytes);
                 return Ok(report);
             }
             clean_bytes += bytes;
             report.segments = (report.segments.0 + group.len() as u64, report.segments.1 + 1);
             report.bytes = (report.bytes.0 + before, report.bytes.1 + bytes);
         }
-        self.state.borrow_mut().set_clean_bytes(clean_bytes);
-        self.on_compacted(sieve.below).await?;
+        self.files.list_mut().set_clean_bytes(clean_bytes);
+        self.markers.on_compacted(sieve.below).await?;
         Ok(report)
     }
 
@@ -299,7 +313,7 @@ impl SegmentSet {
             // The sieve sees the segment again.
             sieve.awaiting_marker.replace(awaiting_marker);
         }
-        let temporary = self.path_of(&group[0].name.temporary());
+        let temporary = self.files.dir().path_of(&group[0].name.temporary());
         let written = self.write_group(group, facts, sieve, &temporary).await;
         if written.is_err() {
             remove_file(&temporary).await?;
@@ -313,8 +327,9 @@ impl SegmentSet {
         facts: &CompactionFacts,
         sieve: &Sieve<'_>,
     ) -> Result<bool, SegmentError> {
-        let source = self.closed_source(segment, facts.end, Seek::Start).await?;
-        let mut walker = self.walk(source, IoClass::Background, self.shard.limits.read_bytes.1).await?;
+        let location = self.source.locate_closed(segment, facts.end, Seek::Start).await?;
+        let mut walker =
+            self.source.walk(location, IoClass::Background, self.files.shard().limits.read_bytes.1).await?;
         while let Some(walked) = walker.next().await? {
             if !walked.header.payload_ok(&walked.payload) {
                 return Err(bad_payload(&walker, &walked));
@@ -322,19 +337,9 @@ impl SegmentSet {
             if sift(sieve, &walked).await? != Sieved::Whole {
                 return Ok(true);
             }
-            self.pause().await?;
+            self.files.pause().await?;
         }
         Ok(false)
-    }
-
-    /// Yields to other tasks. Returns an error if the log is being removed or closed, because that
-    /// waits for the end of the pass.
-    pub(crate) async fn pause(&self) -> Result<(), SegmentError> {
-        ailurus_rt::yield_if_needed().await;
-        match self.gate.is_closed() {
-            true => Err(SegmentError::Offline { path: self.dir.clone() }),
-            false => Ok(()),
-        }
     }
 
     async fn write_group(
@@ -346,14 +351,15 @@ impl SegmentSet {
     ) -> Result<Rewritten, SegmentError> {
         let (header, end) = self.header_of(group, facts, sieve).await?;
         let io = |doing| SegmentError::io(doing, temporary);
-        let file = self.shard.create_unlisted(temporary).await.map_err(io("create"))?;
+        let file = self.files.shard().create_unlisted(temporary).await.map_err(io("create"))?;
         let expected = facts.iter().map(|segment| segment.bytes).sum();
-        let mut writer = BlockWriter::new(0, &[], expected, self.shard.limits.write_bytes, IoClass::Background);
+        let mut writer = BlockWriter::new(0, &[], expected, self.files.shard().limits.write_bytes, IoClass::Background);
         writer.put(&header.encode());
-        let (mut summary, mut index) = (Summary::of_empty(&header), self.new_index());
+        let (mut summary, mut index) = (Summary::of_empty(&header), self.files.new_index());
         for (segment, facts) in group.iter().zip(facts) {
-            let source = self.closed_source(segment, facts.end, Seek::Start).await?;
-            let mut walker = self.walk(source, IoClass::Background, self.shard.limits.read_bytes.1).await?;
+            let location = self.source.locate_closed(segment, facts.end, Seek::Start).await?;
+            let mut walker =
+                self.source.walk(location, IoClass::Background, self.files.shard().limits.read_bytes.1).await?;
             while let Some(walked) = walker.next().await? {
                 if !walked.header.payload_ok(&walked.payload) {
                     return Err(bad_payload(&walker, &walked));
@@ -366,13 +372,13 @@ impl SegmentSet {
                     frame.encode(summary.seal, |piece| writer.put(piece));
                     writer.write_full(&file).await.map_err(io("write"))?;
                 }
-                self.pause().await?;
+                self.files.pause().await?;
             }
         }
         writer.finish(&file).await.map_err(io("write"))?;
         file.set_len(summary.bytes).await.map_err(io("cut"))?;
         file.sync_data(IoClass::Background).await.map_err(io("flush"))?;
-        self.record_expiry(sieve.expired_below.take()).await?;
+        self.markers.record_expiry(sieve.expired_below.take()).await?;
         summary.end = end;
         Ok(Rewritten { temporary: temporary.to_owned(), file, name: group[0].name, end: end.offset, summary, index })
     }
@@ -382,11 +388,11 @@ impl SegmentSet {
         group: &[Rc<Segment>],
         facts: &[CompactionFacts],
         sieve: &Sieve<'_>,
-    ) -> Result<(FileHeader, crate::segment::Position), SegmentError> {
-        let base = self.summary(&group[0]).await?.base;
-        let end = self.summary(&group[group.len() - 1]).await?.end;
+    ) -> Result<(FileHeader, Position), SegmentError> {
+        let base = self.indexes.summary(&group[0]).await?.base;
+        let end = self.indexes.summary(&group[group.len() - 1]).await?.end;
         let header = FileHeader {
-            seal: Seal { replica: self.replica, salt: ailurus_rt::random_u64() },
+            seal: Seal { replica: self.files.replica(), salt: ailurus_rt::random_u64() },
             base,
             created_ms: facts.iter().map(|segment| segment.created_ms).min().unwrap_or_default(),
             // No segment above the end of the pass was clean before, because dirty segments are
@@ -396,70 +402,6 @@ impl SegmentSet {
         };
         Ok((header, end))
     }
-
-    /// Replaces the old files by the new one. Returns false if retention removed the old files in
-    /// the meantime.
-    pub(crate) async fn put_in_place(&self, old: &[Rc<Segment>], new: Rewritten) -> Result<bool, SegmentError> {
-        let _lock = self.lock().await?;
-        let places = self.state.borrow().places_of(old);
-        let Some(places) = places else {
-            remove_file(&new.temporary).await?;
-            return Ok(false);
-        };
-        let merged = self.path_of(&new.name.merged(new.end));
-        rename(&new.temporary, &merged).await?;
-        self.sync_names().await?;
-        let segment = self.adopt(places, old, &new, merged.clone());
-        for old in old {
-            self.shard.forget(old.id);
-            if old.name != new.name {
-                self.remove_file(&old.name.log()).await?;
-            }
-            self.remove_file(&old.name.index()).await?;
-        }
-        // Only the merged file's name contains the range. So the file may be renamed only after the
-        // removal of the old files is durable.
-        self.sync_names().await?;
-        let path = self.path_of(&new.name.log());
-        rename(&merged, &path).await?;
-        segment.renamed(path);
-        self.sync_names().await?;
-        self.write_index_file(new.name, &new.summary, &new.index).await;
-        Ok(true)
-    }
-
-    /// Flushes the directory while only some of the files are renamed. If there is no free file
-    /// handle, the shard closes one of its open files, and this method tries again after a pause.
-    /// If the log is being closed, it returns the error: the next opening completes the
-    /// replacement.
-    pub(crate) async fn sync_names(&self) -> Result<(), SegmentError> {
-        loop {
-            match self.sync_dir().await {
-                Err(SegmentError::NoHandles { .. }) if !self.gate.is_closed() => {
-                    self.shard.close_oldest();
-                    ailurus_rt::sleep(HANDLE_RETRY).await;
-                }
-                other => return other,
-            }
-        }
-    }
-
-    /// Replaces the old segments by the new one, whose file is at `path` for now.
-    fn adopt(&self, places: Range<usize>, old: &[Rc<Segment>], new: &Rewritten, path: PathBuf) -> Rc<Segment> {
-        let segment = Segment::known(self.shard.new_id(), new.name, path, new.summary);
-        segment.pin(new.file.clone());
-        self.shard.keep(segment.id, new.file.clone());
-        let index = Rc::new(new.index.clone());
-        self.shard.indexes.borrow_mut().put(segment.id, index.clone(), index.memory() as u64);
-        self.state.borrow_mut().replace(places, segment.clone());
-        self.shard.cache.borrow_mut().forget(self.replica, old[0].name.base, new.end);
-        self.readers.forget_cursors();
-        segment
-    }
-}
-
-async fn rename(from: &Path, to: &Path) -> Result<(), SegmentError> {
-    fs::rename(from, to).await.map_err(SegmentError::io("rename", from))
 }
 
 /// Adds the keys of a batch from offset `from` on. Returns the offset of the first record for which

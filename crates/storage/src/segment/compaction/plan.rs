@@ -117,7 +117,7 @@ pub const COMPACT_ROLL_BYTES_MIN: u64 = 64 << 10;
 /// segment must stay small compared to the compacted size. With a dirty ratio of 0.5, the clean,
 /// dirty and growing parts stay within 1 + 1 + 0.5 times the size of the live data, however large
 /// `segment.bytes` is. While compaction is behind, the segments become larger instead of more
-/// numerous; [`crate::segment::SegmentSet::roll_if_due`] compensates for that later.
+/// numerous; `SegmentWriter::roll_if_due` compensates for that later.
 ///
 /// Topics of users follow `segment.bytes` alone. Their consumers expect, as on Kafka, to see every
 /// record of the growing segment.

@@ -11,12 +11,12 @@ use bytes::Bytes;
 use super::piece::Piece;
 use crate::log::controls::TERM_START;
 use crate::log::epochs::EpochTable;
+use crate::segment::files::SegmentFiles;
 use crate::segment::format::frame::{Body, CONTROL_BYTES_MAX, Frame, PAYLOAD_BYTES_MAX, Seal};
 use crate::segment::format::header::{FILE_HEADER_LEN, FileHeader};
 use crate::segment::format::index::SparseIndex;
 use crate::segment::format::name::SegmentName;
 use crate::segment::format::summary::Summary;
-use crate::segment::set::SegmentSet;
 use crate::segment::shard::BLOCK;
 use crate::segment::write::blocks::BlockWriter;
 use crate::segment::{Position, SegmentError};
@@ -27,14 +27,14 @@ const MISSING_CONTROLS_MAX: i64 = 1 << 20;
 
 /// A temporary file with copied entries.
 pub(crate) struct CopyFile {
-    pub(crate) temporary: Temporary,
-    pub(crate) file: File,
-    pub(crate) summary: Summary,
-    pub(crate) index: SparseIndex,
+    pub(super) temporary: Temporary,
+    pub(super) file: File,
+    pub(super) summary: Summary,
+    pub(super) index: SparseIndex,
     /// The term in the name of the segment, once it is known.
-    pub(crate) name_term: Option<Term>,
+    pub(super) name_term: Option<Term>,
     /// Tombstones before this offset may be missing in the file; 0 if none are.
-    pub(crate) tombstones_removed_below: Offset,
+    pub(super) tombstones_removed_below: Offset,
     epochs: EpochTable,
     /// The first block of the file. It is written again when the header is known.
     head: Vec<u8>,
@@ -44,36 +44,37 @@ pub(crate) struct CopyFile {
 }
 
 /// The name of a temporary file. After this value is dropped, the file is removed by
-/// [`SegmentSet::remove_abandoned`], unless it was renamed.
-pub(crate) struct Temporary {
-    set: Rc<SegmentSet>,
-    pub(crate) name: String,
+/// `SegmentDir::remove_abandoned`, unless it was renamed.
+pub(super) struct Temporary {
+    files: Rc<SegmentFiles>,
+    pub(super) name: String,
 }
 
 impl Drop for Temporary {
     fn drop(&mut self) {
-        self.set.abandoned.borrow_mut().push(std::mem::take(&mut self.name));
+        self.files.dir().abandon(std::mem::take(&mut self.name));
     }
 }
 
-impl SegmentSet {
+impl CopyFile {
     /// Creates the file for a copy that begins at `base`.
-    pub(crate) async fn create_copy(self: &Rc<Self>, base: Position) -> Result<CopyFile, SegmentError> {
-        self.remove_abandoned().await?;
-        let _lock = self.lock().await?;
-        self.make_dir().await?;
-        let seal = Seal { replica: self.replica, salt: rt::random_u64() };
-        let temporary = Temporary { set: self.clone(), name: format!("copy-{:016x}.tmp", seal.salt) };
-        let path = self.path_of(&temporary.name);
-        let file = self.shard.create_unlisted(&path).await.map_err(SegmentError::io("create", &path))?;
+    pub(super) async fn create(files: &Rc<SegmentFiles>, base: Position) -> Result<CopyFile, SegmentError> {
+        files.dir().remove_abandoned().await?;
+        let _lock = files.lock().await?;
+        files.make_dir().await?;
+        let seal = Seal { replica: files.replica(), salt: rt::random_u64() };
+        let temporary = Temporary { files: files.clone(), name: format!("copy-{:016x}.tmp", seal.salt) };
+        let path = files.dir().path_of(&temporary.name);
+        let file = files.shard().create_unlisted(&path).await.map_err(SegmentError::io("create", &path))?;
         let header = FileHeader { seal, base, created_ms: rt::unix_ms(), cleaned_below: base.offset, end: None };
         let head = vec![0; FILE_HEADER_LEN];
-        let writer = BlockWriter::new(head.len() as u64, &head, 0, self.shard.limits.write_bytes, IoClass::Background);
+        let writer =
+            BlockWriter::new(head.len() as u64, &head, 0, files.shard().limits.write_bytes, IoClass::Background);
         Ok(CopyFile {
             temporary,
             file,
             summary: Summary::of_empty(&header),
-            index: self.new_index(),
+            index: files.new_index(),
             name_term: None,
             tombstones_removed_below: Offset::ZERO,
             epochs: EpochTable::default(),
@@ -83,16 +84,6 @@ impl SegmentSet {
         })
     }
 
-    /// Removes the files of copies that were dropped.
-    pub(crate) async fn remove_abandoned(&self) -> Result<(), SegmentError> {
-        for name in self.abandoned.take() {
-            self.remove_file(&name).await?;
-        }
-        Ok(())
-    }
-}
-
-impl CopyFile {
     /// Returns the position at which the next piece begins.
     pub(crate) fn end(&self) -> Position {
         self.summary.end
@@ -103,9 +94,9 @@ impl CopyFile {
         &self.epochs
     }
 
-    /// Returns whether the file was created for `set`.
-    pub(crate) fn belongs_to(&self, set: &Rc<SegmentSet>) -> bool {
-        Rc::ptr_eq(&self.temporary.set, set)
+    /// Returns whether the file was created for `files`.
+    pub(crate) fn belongs_to(&self, files: &Rc<SegmentFiles>) -> bool {
+        Rc::ptr_eq(&self.temporary.files, files)
     }
 
     /// Returns whether the file covers any offsets. If not, it cannot be a closed segment.
@@ -191,12 +182,12 @@ impl CopyFile {
     }
 
     fn take_writer(&mut self) -> Result<BlockWriter, SegmentError> {
-        self.temporary.set.check_online()?;
+        self.temporary.files.check_online()?;
         self.writer.take().ok_or_else(|| self.invalid("it is finished, or an earlier write did not complete".into()))
     }
 
     fn path(&self) -> PathBuf {
-        self.temporary.set.path_of(&self.temporary.name)
+        self.temporary.files.dir().path_of(&self.temporary.name)
     }
 
     /// Returns the error for an operation that does not fit this copy.

@@ -3,10 +3,13 @@
 use ailurus_model::{Index, Offset};
 use ailurus_rt::IoClass;
 
+use crate::segment::damage::Damage;
+use crate::segment::files::SegmentFiles;
 use crate::segment::format::frame::{Frame, FrameHeader};
-use crate::segment::read::reader::{Seek, SegmentLocation};
+use crate::segment::index_files::IndexFiles;
+use crate::segment::markers::Markers;
+use crate::segment::read::source::{LocalSource, Seek, SegmentLocation};
 use crate::segment::read::walker::{FrameOrDamage, StoredFrame};
-use crate::segment::set::SegmentSet;
 use crate::segment::{Position, SegmentError};
 
 /// All stored entries of a range of a log. The range lies within one segment.
@@ -36,16 +39,28 @@ pub(crate) struct PieceRange {
     pub(crate) stored_from: Index,
 }
 
-impl SegmentSet {
+/// Reads pieces of one log.
+pub(crate) struct PieceReader<'a> {
+    files: &'a SegmentFiles,
+    source: &'a LocalSource,
+    markers: &'a Markers,
+    indexes: IndexFiles<'a>,
+}
+
+impl<'a> PieceReader<'a> {
+    pub(in crate::segment) fn new(files: &'a SegmentFiles, source: &'a LocalSource, markers: &'a Markers) -> Self {
+        PieceReader { files, source, markers, indexes: IndexFiles::new(files) }
+    }
+
     /// Reads the first piece of `range`. The result, including an error, is valid only if
-    /// [`SegmentSet::revision`] has not changed meanwhile.
+    /// [`SegmentFiles::revision`] has not changed meanwhile.
     pub(crate) async fn try_piece(&self, range: PieceRange, max_bytes: usize) -> Result<Piece, SegmentError> {
-        let compacted_below = self.compacted_below().await?;
+        let compacted_below = self.markers.compacted_below().await?;
         let (frames, end, ends_segment) = match range.from.index < range.until.index {
             true => self.first_frames(range, max_bytes).await?,
             false => (Vec::new(), range.from, false),
         };
-        let tombstones_removed_below = self.tombstones_removed_below();
+        let tombstones_removed_below = self.markers.tombstones_removed_below();
         Ok(Piece { frames, end, ends_segment, tombstones_removed_below, compacted_below })
     }
 
@@ -55,10 +70,13 @@ impl SegmentSet {
         PieceRange { from, until, stored_from }: PieceRange,
         max_bytes: usize,
     ) -> Result<(Vec<Frame>, Position, bool), SegmentError> {
-        if from.offset < self.start_offset() || until.index > self.end().index || self.segments_count() == 0 {
+        if from.offset < self.files.start_offset()
+            || until.index > self.files.end().index
+            || self.files.list().segments_count() == 0
+        {
             return Err(self.out_of_range(from));
         }
-        let Some((source, segment_end)) = self.source_after(from).await? else {
+        let Some((location, segment_end)) = self.locate_after(from).await? else {
             // The last segment ends with control entries that are damaged.
             return if from.offset == until.offset {
                 Ok((Vec::new(), until, false))
@@ -66,44 +84,44 @@ impl SegmentSet {
                 Err(self.out_of_range(from))
             };
         };
-        if source.base.offset == self.start_offset() && from.index < source.base.index.min(stored_from) {
+        if location.base.offset == self.files.start_offset() && from.index < location.base.index.min(stored_from) {
             return Err(self.out_of_range(from));
         }
         // An extension replaces the file of a growing segment without records before the revision
         // changes. Its control entries would look damaged in between, and become a gap.
-        let _lock = if source.base.offset == source.end { Some(self.lock().await?) } else { None };
+        let _lock = if location.base.offset == location.end { Some(self.files.lock().await?) } else { None };
         let until = segment_end.filter(|end| end.index < until.index).unwrap_or(until);
-        let (frames, end) = self.frames_between(source, from, until, max_bytes).await?;
+        let (frames, end) = self.frames_between(location, from, until, max_bytes).await?;
         Ok((frames, end, segment_end.is_some_and(|segment_end| segment_end.index == end.index)))
     }
 
     /// Returns the segment with the entry after `from`. Also returns its end, unless it is growing
     /// or its last records are damaged.
-    async fn source_after(&self, from: Position) -> Result<Option<(SegmentLocation, Option<Position>)>, SegmentError> {
+    async fn locate_after(&self, from: Position) -> Result<Option<(SegmentLocation, Option<Position>)>, SegmentError> {
         let seek = Seek::Index(from.index);
         // The segment that ends at this offset may end with control entries after `from`.
         for offset in [Offset(from.offset.0 - 1), from.offset] {
-            let Some((segment, next)) = self.closed_at(offset) else { continue };
-            let summary = self.readable_summary(&segment).await?;
+            let Some((segment, next)) = self.files.closed_at(offset) else { continue };
+            let summary = self.indexes.readable_summary(&segment).await?;
             let end = summary.map(|summary| summary.end).filter(|end| end.offset == next);
             if end.map_or(from.offset < next, |end| from.index < end.index) {
-                return Ok(Some((self.closed_source(&segment, next, seek).await?, end)));
+                return Ok(Some((self.source.locate_closed(&segment, next, seek).await?, end)));
             }
         }
-        Ok(self.growing_source(from.offset, seek).map(|source| (source, None)))
+        Ok(self.source.locate_growing(from.offset, seek).map(|location| (location, None)))
     }
 
     /// Returns the first frames of `from..until` in one segment, and the position up to which they
     /// are complete.
     async fn frames_between(
         &self,
-        source: SegmentLocation,
+        location: SegmentLocation,
         from: Position,
         until: Position,
         max_bytes: usize,
     ) -> Result<(Vec<Frame>, Position), SegmentError> {
-        let (least, most) = self.shard.limits.read_bytes;
-        let mut walker = self.walk(source, IoClass::Background, max_bytes.clamp(least, most)).await?;
+        let (least, most) = self.files.shard().limits.read_bytes;
+        let mut walker = self.source.walk(location, IoClass::Background, max_bytes.clamp(least, most)).await?;
         let wanted = |header: &FrameHeader| header.end().index > from.index && header.index < until.index;
         let (mut frames, mut end, mut left) = (Vec::new(), from, max_bytes);
         while let Some(met) = walker.meet(wanted).await? {
@@ -133,7 +151,13 @@ impl SegmentSet {
         Ok((frames, until))
     }
 
+    /// Records damage that [`PieceReader::try_piece`] has returned, once its result is known to be
+    /// valid, and returns it as an error.
+    pub(crate) fn damaged(&self, damage: Damage) -> SegmentError {
+        self.source.damaged(damage)
+    }
+
     fn out_of_range(&self, from: Position) -> SegmentError {
-        SegmentError::OutOfRange { wanted: from.offset, start: self.start_offset(), end: self.end().offset }
+        SegmentError::OutOfRange { wanted: from.offset, start: self.files.start_offset(), end: self.files.end().offset }
     }
 }

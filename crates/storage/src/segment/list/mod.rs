@@ -17,15 +17,15 @@ use ailurus_model::Offset;
 
 use super::format::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
 use super::format::frame::FrameHeader;
+use super::format::header::FILE_HEADER_LEN;
 use super::format::index::CHECKPOINT_ROWS_MAX;
-use super::format::name::{MarkerKind, SegmentName};
-use super::format::summary::Summary;
+use super::format::name::SegmentName;
 use crate::config::LogConfig;
 use crate::position::Position;
 pub(crate) use closed::Segment;
 pub(crate) use growing::Growing;
 
-/// The state of a log's segments.
+/// The list of a log's segments, their positions, and the files that are not flushed.
 pub(crate) struct SegmentList {
     config: LogConfig,
     closed: Vec<Rc<Segment>>,
@@ -47,8 +47,6 @@ pub(crate) struct SegmentList {
     /// what it read from the state before.
     revision: u64,
     names: DirState,
-    /// The value of each [`MarkerKind`] that has a file.
-    markers: [Option<Offset>; 2],
     /// Id and path of the segments that were closed but not flushed since, in ascending order of
     /// id.
     closed_unflushed: Vec<(u64, PathBuf)>,
@@ -66,7 +64,7 @@ struct DirState {
     created: u64,
 }
 
-/// A flush in progress; see [`crate::segment::SegmentSet::begin_flush`].
+/// A flush in progress; see `SegmentFlusher::begin_flush`.
 pub struct PendingFlush {
     revision: u64,
     names_created: u64,
@@ -103,7 +101,6 @@ impl SegmentList {
             // The files may be only in the disk's cache, if the previous process did not flush
             // them.
             names: DirState { dir_exists, dir_unflushed: dir_exists, unflushed: dir_exists, created: 0 },
-            markers: [None; 2],
             closed_unflushed: Vec::new(),
             failed: false,
         }
@@ -164,21 +161,6 @@ impl SegmentList {
         self.clean_bytes = bytes;
     }
 
-    pub(crate) fn marker(&self, marker: MarkerKind) -> Option<Offset> {
-        self.markers[marker as usize]
-    }
-
-    pub(crate) fn set_marker(&mut self, marker: MarkerKind, offset: Option<Offset>) {
-        self.markers[marker as usize] = offset;
-    }
-
-    /// Returns the offset below which the records of a segment were compacted against all older
-    /// records that the log has now.
-    pub(crate) fn cleaned_below(&self, summary: &Summary) -> Offset {
-        let dirty = self.marker(MarkerKind::Dirty).unwrap_or(summary.cleaned_below);
-        summary.cleaned_below.min(dirty.max(summary.base.offset))
-    }
-
     /// Returns whether a write or flush failed, or the files were closed.
     pub(crate) fn failed(&self) -> bool {
         self.failed
@@ -212,6 +194,24 @@ impl SegmentList {
     /// Returns the total size of all segments in bytes, without space that is reserved for appends.
     pub(crate) fn size_bytes(&self) -> u64 {
         self.closed_bytes + self.growing.as_ref().map_or(0, |growing| growing.summary().bytes)
+    }
+
+    /// Returns the number of segments, including the growing one.
+    pub(crate) fn segments_count(&self) -> usize {
+        self.closed().len() + usize::from(self.growing().is_some())
+    }
+
+    /// Returns an upper bound for the number of bytes from the record at `offset` to the end. For
+    /// an offset in a closed segment, this is the size of all segments. In the growing segment, the
+    /// result is too large by at most the distance between two rows of the index.
+    pub(crate) fn bytes_from(&self, offset: Offset) -> u64 {
+        match self.growing().filter(|growing| growing.name().base <= offset) {
+            Some(growing) => {
+                let from = growing.index().by_offset(offset).map_or(FILE_HEADER_LEN as u64, |row| row.position);
+                growing.summary().bytes - from
+            }
+            None => self.size_bytes(),
+        }
     }
 
     /// Returns the checkpoint that describes the current state.

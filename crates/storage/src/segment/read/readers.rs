@@ -7,16 +7,12 @@ use std::rc::Rc;
 use ailurus_base::sync::Notify;
 use ailurus_model::Offset;
 
-use super::consumers::Consumers;
-
 /// Maximum number of sequential readers that are remembered per log.
 const CURSORS_MAX: usize = 8;
 
 /// The sequential readers of a log, and the reads ahead that are in progress.
 #[derive(Default)]
 pub(crate) struct Readers {
-    /// The positions of all consumers, including those that read the tail.
-    pub(crate) consumers: RefCell<Consumers>,
     cursors: RefCell<Vec<ReadCursor>>,
     /// The offsets at which a chunk is being read ahead.
     loading: RefCell<Vec<(Offset, Rc<Notify>)>>,

@@ -6,12 +6,10 @@ use ailurus_record::{BatchHeader, Limits, RecordError, RecordTime};
 use ailurus_rt::{IoClass, Limit};
 use bytes::Bytes;
 
-use super::reader::{Seek, SegmentLocation};
-use super::walker::{FrameOrDamage, StoredFrame};
+use super::source::{LocalSource, Seek, SegmentLocation};
 use crate::Background;
 use crate::segment::SegmentError;
 use crate::segment::format::frame::FrameHeader;
-use crate::segment::set::SegmentSet;
 
 /// A record that was found by timestamp.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,19 +22,28 @@ pub struct TimeFound {
     pub term: Term,
 }
 
-impl SegmentSet {
+/// Searches the segments of one log by timestamp.
+pub(crate) struct TimeSearch<'a> {
+    source: &'a LocalSource,
+}
+
+impl<'a> TimeSearch<'a> {
+    pub(in crate::segment) fn new(source: &'a LocalSource) -> Self {
+        TimeSearch { source }
+    }
+
     /// Returns the first readable record at or after `from`, before `below`, whose timestamp is
     /// `time` or later.
     ///
     /// # Errors
-    /// As [`SegmentSet::read`], but damaged ranges are skipped.
-    pub async fn find_by_time(
+    /// As `SegmentReader::read`, but damaged ranges are skipped.
+    pub(crate) async fn find_by_time(
         &self,
         time: i64,
         from: Offset,
         below: Offset,
     ) -> Result<Option<TimeFound>, SegmentError> {
-        self.retry_if_changed(async || self.try_find_by_time(time, from, below).await).await
+        self.source.retry_if_changed(async || self.try_find_by_time(time, from, below).await).await
     }
 
     async fn try_find_by_time(
@@ -45,29 +52,29 @@ impl SegmentSet {
         from: Offset,
         below: Offset,
     ) -> Result<Option<TimeFound>, SegmentError> {
-        let from = from.max(self.start_offset());
-        let below = below.min(self.end().offset);
+        let from = from.max(self.source.start_offset());
+        let below = below.min(self.source.end().offset);
         let mut at = from;
         while at < below {
-            let source = match self.source_or_damage(at, Seek::Time(time, from)).await? {
-                Some(Ok(source)) => source,
+            let location = match self.locate_or_damage(at, Seek::Time(time, from)).await? {
+                Some(Ok(location)) => location,
                 Some(Err(end)) => {
                     at = end;
                     continue;
                 }
                 None => break,
             };
-            at = source.end;
-            if source.max_timestamp < time {
+            at = location.end;
+            if location.max_timestamp < time {
                 continue;
             }
             let wanted = |header: &FrameHeader| {
                 header.max_timestamp() >= time && header.end().offset > from && header.batch.is_some()
             };
-            let mut walker = self.walk(source, IoClass::Fetch, self.shard.limits.read_bytes.1).await?;
+            let mut walker = self.source.walk(location, IoClass::Fetch, self.source.read_bytes().1).await?;
             while let Some(met) = walker.meet(wanted).await? {
                 ailurus_rt::yield_if_needed().await;
-                let Some(walked) = self.sound(met) else { continue };
+                let Some(walked) = self.source.frame_or_note_damage(met) else { continue };
                 let header = &walked.header;
                 if header.offset >= below {
                     return Ok(None);
@@ -90,9 +97,13 @@ impl SegmentSet {
     /// there has a timestamp.
     ///
     /// # Errors
-    /// As [`SegmentSet::read`].
-    pub async fn find_max_timestamp(&self, from: Offset, below: Offset) -> Result<Option<TimeFound>, SegmentError> {
-        let bound = self.retry_if_changed(async || self.max_timestamp_bound(from, below).await).await?;
+    /// As `SegmentReader::read`.
+    pub(crate) async fn find_max_timestamp(
+        &self,
+        from: Offset,
+        below: Offset,
+    ) -> Result<Option<TimeFound>, SegmentError> {
+        let bound = self.source.retry_if_changed(async || self.max_timestamp_bound(from, below).await).await?;
         if bound < 0 {
             return Ok(None);
         }
@@ -100,41 +111,30 @@ impl SegmentSet {
             return Ok(Some(found));
         }
         // The largest timestamps of the segments belong to records outside the range.
-        let exact = self.retry_if_changed(async || self.max_timestamp_exact(from, below).await).await?;
+        let exact = self.source.retry_if_changed(async || self.max_timestamp_exact(from, below).await).await?;
         if exact < 0 { Ok(None) } else { self.find_by_time(exact, from, below).await }
     }
 
     /// Opens the segment at `offset`. If nothing in it can be read, returns the offset at which it
     /// ends.
-    async fn source_or_damage(
+    async fn locate_or_damage(
         &self,
         offset: Offset,
         seek: Seek,
     ) -> Result<Option<Result<SegmentLocation, Offset>>, SegmentError> {
-        match self.source(offset, seek).await {
+        match self.source.locate(offset, seek).await {
             Err(SegmentError::Damaged(damage)) => Ok(Some(Err(damage.to))),
             other => Ok(other?.map(Ok)),
         }
     }
 
-    /// Returns the frame, or records the damage and returns `None`.
-    pub(crate) fn sound(&self, met: FrameOrDamage) -> Option<StoredFrame> {
-        match met {
-            FrameOrDamage::Frame(walked) => Some(walked),
-            FrameOrDamage::Damage(damage) => {
-                self.shard.damages.note(self.replica, &damage);
-                None
-            }
-        }
-    }
-
     async fn max_timestamp_bound(&self, from: Offset, below: Offset) -> Result<i64, SegmentError> {
-        let (mut at, mut bound) = (from.max(self.start_offset()), -1);
-        while at < below.min(self.end().offset) {
-            match self.source_or_damage(at, Seek::Start).await? {
-                Some(Ok(source)) => {
-                    bound = bound.max(source.max_timestamp);
-                    at = source.end;
+        let (mut at, mut bound) = (from.max(self.source.start_offset()), -1);
+        while at < below.min(self.source.end().offset) {
+            match self.locate_or_damage(at, Seek::Start).await? {
+                Some(Ok(location)) => {
+                    bound = bound.max(location.max_timestamp);
+                    at = location.end;
                 }
                 Some(Err(end)) => at = end,
                 None => break,
@@ -144,21 +144,21 @@ impl SegmentSet {
     }
 
     async fn max_timestamp_exact(&self, from: Offset, below: Offset) -> Result<i64, SegmentError> {
-        let (mut at, mut max) = (from.max(self.start_offset()), -1);
-        while at < below.min(self.end().offset) {
-            let source = match self.source_or_damage(at, Seek::Offset(from)).await? {
-                Some(Ok(source)) => source,
+        let (mut at, mut max) = (from.max(self.source.start_offset()), -1);
+        while at < below.min(self.source.end().offset) {
+            let location = match self.locate_or_damage(at, Seek::Offset(from)).await? {
+                Some(Ok(location)) => location,
                 Some(Err(end)) => {
                     at = end;
                     continue;
                 }
                 None => break,
             };
-            at = source.end;
-            let mut walker = self.walk(source, IoClass::Fetch, self.shard.limits.read_bytes.1).await?;
+            at = location.end;
+            let mut walker = self.source.walk(location, IoClass::Fetch, self.source.read_bytes().1).await?;
             while let Some(met) = walker.meet(|header| header.max_timestamp() > max).await? {
                 ailurus_rt::yield_if_needed().await;
-                let Some(walked) = self.sound(met) else { continue };
+                let Some(walked) = self.source.frame_or_note_damage(met) else { continue };
                 let header = &walked.header;
                 let (first, end) = (header.offset, header.end().offset);
                 if end <= from || header.max_timestamp() <= max {

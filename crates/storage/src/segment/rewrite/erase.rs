@@ -11,37 +11,56 @@ use ailurus_model::Offset;
 use ailurus_record::{Judge, Limits, RecordFacts, Retained, retain};
 use ailurus_rt::{self as rt, IoClass};
 
+use super::install::{RewriteInstaller, Rewritten};
 use crate::Background;
-use crate::segment::compaction::Rewritten;
 use crate::segment::compaction::sieve::Sieved;
+use crate::segment::files::SegmentFiles;
 use crate::segment::format::frame::{Body, Frame};
 use crate::segment::format::summary::Summary;
+use crate::segment::index_files::IndexFiles;
 use crate::segment::list::Segment;
-use crate::segment::read::reader::Seek;
+use crate::segment::read::source::{LocalSource, Seek};
 use crate::segment::read::walker::{FrameOrDamage, StoredFrame};
-use crate::segment::set::SegmentSet;
 use crate::segment::write::blocks::BlockWriter;
 use crate::segment::{Position, SegmentError};
 
-impl SegmentSet {
-    /// Returns about how many bytes [`SegmentSet::erase_before`] would copy, or `None` if no
+/// Erases deleted records from the first segment of one log.
+pub(crate) struct PrefixEraser<'a> {
+    files: &'a SegmentFiles,
+    source: &'a LocalSource,
+    installer: RewriteInstaller<'a>,
+    indexes: IndexFiles<'a>,
+}
+
+impl<'a> PrefixEraser<'a> {
+    pub(in crate::segment) fn new(
+        files: &'a SegmentFiles,
+        source: &'a LocalSource,
+        installer: RewriteInstaller<'a>,
+    ) -> Self {
+        PrefixEraser { files, source, installer, indexes: IndexFiles::new(files) }
+    }
+
+    /// Returns about how many bytes [`PrefixEraser::erase_before`] would copy, or `None` if no
     /// segment has records before `start`.
     pub(crate) async fn bytes_to_erase_before(&self, start: Position) -> Result<Option<u64>, SegmentError> {
-        self.retry_if_changed(async || {
-            let base = self.start_offset();
-            if base >= start.offset.min(self.end().offset) || !self.begins_with_deleted(base, start).await? {
-                return Ok(None);
-            }
-            let source = self.source(base, Seek::Index(start.index)).await?;
-            Ok(source.map(|source| source.limit - source.position))
-        })
-        .await
+        self.files
+            .retry_if_changed(async || {
+                let base = self.files.start_offset();
+                if base >= start.offset.min(self.files.end().offset) || !self.begins_with_deleted(base, start).await? {
+                    return Ok(None);
+                }
+                let location = self.source.locate(base, Seek::Index(start.index)).await?;
+                Ok(location.map(|location| location.limit - location.position))
+            })
+            .await
     }
 
     /// Returns whether the first records of the segment at `base` are before `start`.
     async fn begins_with_deleted(&self, base: Offset, start: Position) -> Result<bool, SegmentError> {
-        let Some(source) = self.source(base, Seek::Start).await? else { return Ok(false) };
-        let mut walker = self.walk(source, IoClass::Background, self.shard.limits.read_bytes.0).await?;
+        let Some(location) = self.source.locate(base, Seek::Start).await? else { return Ok(false) };
+        let mut walker =
+            self.source.walk(location, IoClass::Background, self.files.shard().limits.read_bytes.0).await?;
         loop {
             match walker.meet(|_| true).await? {
                 Some(FrameOrDamage::Frame(walked)) if walked.header.batch.is_none() => rt::yield_if_needed().await,
@@ -63,23 +82,23 @@ impl SegmentSet {
     /// log unchanged. After [`SegmentError::Io`] it may be offline.
     pub(crate) async fn erase_before(&self, start: Position) -> Result<bool, SegmentError> {
         // Compaction of this log writes the same temporary file, so the two must not overlap.
-        let (turns, _) = self.shard.compaction_lane(self.state.borrow().config().internal);
+        let (turns, _) = self.files.compaction_lane();
         let _turn = turns.acquire(1).await;
-        let Ok(_pass) = self.gate.enter() else { return Ok(false) };
-        self.check_online()?;
-        let base = self.start_offset();
+        let Some(_pass) = self.files.enter() else { return Ok(false) };
+        self.files.check_online()?;
+        let base = self.files.start_offset();
         if base >= start.offset {
             return Ok(true);
         }
-        let Some((segment, end)) = self.closed_at(base).filter(|_| self.is_checkpointed(base)) else {
+        let Some((segment, end)) = self.files.closed_at(base).filter(|_| self.files.is_checkpointed(base)) else {
             return Ok(false);
         };
         rt::rare!("storage: the beginning of a segment is erased");
-        let temporary = self.path_of(&segment.name.temporary());
+        let temporary = self.files.dir().path_of(&segment.name.temporary());
         let written = self.write_from(&segment, end, start, &temporary).await;
-        let is_interrupted = self.gate.is_closed() || !self.state.borrow().has_segment(segment.id, base);
-        match self.replace_by(&segment, written, &temporary).await {
-            Err(_) if is_interrupted && !self.failed() => Ok(false),
+        let is_interrupted = self.files.is_closing() || !self.files.list().has_segment(segment.id, base);
+        match self.installer.replace_by(&segment, written, &temporary).await {
+            Err(_) if is_interrupted && !self.files.failed() => Ok(false),
             replaced => replaced.map(|()| true),
         }
     }
@@ -91,21 +110,22 @@ impl SegmentSet {
         start: Position,
         temporary: &Path,
     ) -> Result<Rewritten, SegmentError> {
-        let header = self.header_without_damage(segment, end).await?;
-        let source = self.closed_source(segment, end, Seek::Index(start.index)).await?;
+        let header = self.installer.header_without_damage(segment, end).await?;
+        let location = self.source.locate_closed(segment, end, Seek::Index(start.index)).await?;
         let io = |doing| SegmentError::io(doing, temporary);
-        let file = self.shard.create_unlisted(temporary).await.map_err(io("create"))?;
-        let expected = source.limit - source.position;
-        let mut writer = BlockWriter::new(0, &[], expected, self.shard.limits.write_bytes, IoClass::Background);
+        let file = self.files.shard().create_unlisted(temporary).await.map_err(io("create"))?;
+        let expected = location.limit - location.position;
+        let mut writer = BlockWriter::new(0, &[], expected, self.files.shard().limits.write_bytes, IoClass::Background);
         writer.put(&header.encode());
-        let (mut summary, mut index) = (Summary::of_empty(&header), self.new_index());
-        let mut walker = self.walk(source, IoClass::Background, self.shard.limits.read_bytes.1).await?;
+        let (mut summary, mut index) = (Summary::of_empty(&header), self.files.new_index());
+        let mut walker =
+            self.source.walk(location, IoClass::Background, self.files.shard().limits.read_bytes.1).await?;
         while let Some(met) = walker.meet(|_| true).await? {
-            self.pause().await?;
+            self.files.pause().await?;
             let walked = match met {
                 FrameOrDamage::Frame(walked) => walked,
                 FrameOrDamage::Damage(damage) if damage.to <= start.offset.max(damage.from) => continue,
-                FrameOrDamage::Damage(damage) => return Err(self.damaged(damage)),
+                FrameOrDamage::Damage(damage) => return Err(self.source.damaged(damage)),
             };
             let body = match self.sift_before(&walked, start).await {
                 Sieved::Whole => walked.header.body(walked.payload),
@@ -134,14 +154,14 @@ impl SegmentSet {
         if header.batch.is_none() || header.offset >= start.offset {
             return Sieved::Whole;
         }
-        let bytes_max = self.state.borrow().config().max_message_bytes;
+        let bytes_max = self.files.list().config().max_message_bytes;
         match retain(payload, &Limits::STORED, &Background, 0, bytes_max, &mut KeepFrom(start.offset)).await {
             Ok(Retained::Unchanged) => Sieved::Whole,
             // An empty batch stays, because it may be the last one of its producer.
             Ok(Retained::Emptied(empty)) if empty == *payload => Sieved::Whole,
             Ok(Retained::Rewritten(part) | Retained::Emptied(part)) => Sieved::Part(part),
             Err(error) => {
-                let (dir, offset) = (self.dir.display(), header.offset);
+                let (dir, offset) = (self.files.dir().path().display(), header.offset);
                 tracing::warn!(%dir, %offset, %error, "deleted records stay in a batch that could not be rewritten");
                 Sieved::Whole
             }
@@ -152,12 +172,12 @@ impl SegmentSet {
     /// appended to, for example by compaction.
     pub(crate) async fn is_rewritten_from(&self, from: Offset) -> bool {
         let closed = {
-            let state = self.state.borrow();
-            let later = (0..state.closed().len()).filter(|place| state.end_of(*place) > from);
-            later.map(|place| state.closed()[place].clone()).collect::<Vec<_>>()
+            let list = self.files.list();
+            let later = (0..list.closed().len()).filter(|place| list.end_of(*place) > from);
+            later.map(|place| list.closed()[place].clone()).collect::<Vec<_>>()
         };
         for segment in closed {
-            if !self.summary(&segment).await.is_ok_and(|summary| !summary.gaps) {
+            if !self.indexes.summary(&segment).await.is_ok_and(|summary| !summary.gaps) {
                 return true;
             }
         }

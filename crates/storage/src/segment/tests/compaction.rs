@@ -13,7 +13,7 @@ use bytes::Bytes;
 
 use super::model::{NONE_ABORTED, REPLICA, dir};
 use crate::config::LogConfig;
-use crate::segment::compaction::HANDLE_RETRY;
+use crate::segment::files::HANDLE_RETRY;
 use crate::segment::format::frame::{Body, Frame};
 use crate::segment::{CompactionReport, OpenAt, Position, SegmentCheckpoint, SegmentLimits, SegmentSet, SegmentShard};
 
@@ -107,7 +107,8 @@ async fn open(log: &Shared, limits: SegmentLimits) -> Rc<SegmentSet> {
         (log.config.clone(), log.checkpoint.clone(), log.start)
     };
     let at = OpenAt { checkpoint: checkpoint.as_ref(), start };
-    let set = SegmentSet::open(SegmentShard::with(limits), dir(), REPLICA, config, at).await.expect("opens");
+    let set =
+        SegmentSet::open(SegmentShard::with(limits), dir(), REPLICA, config, at).await.map(Rc::new).expect("opens");
     let least = checkpoint.map_or(Position::START, |checkpoint| checkpoint.end);
     assert!(set.end().index >= least.index, "what was flushed is there");
     set
@@ -119,7 +120,7 @@ async fn compare(log: &Shared, set: &SegmentSet) {
     let end = set.end();
     let (mut at, mut read, mut controls, mut empty) = (log.borrow().start.index, Vec::new(), Vec::new(), Vec::new());
     while at < end.index {
-        let frames = set.read_entries(at, end.index, 2000).await.expect("readable");
+        let frames = set.reader().read_entries(at, end.index, 2000).await.expect("readable");
         let Some(last) = frames.last() else { break };
         at = last.header().end().index;
         for frame in frames {
@@ -156,7 +157,7 @@ async fn compare_fetch(log: &Shared, set: &SegmentSet) {
     let (mut from, mut read) = (start, Vec::new());
     while from < end {
         let max = 1 + log.borrow_mut().dice.below(3000) as usize;
-        let part = set.read(from, end, max, true).await.expect("readable");
+        let part = set.reader().read(from, end, max, true).await.expect("readable");
         assert!(part.next > from);
         from = part.next;
         read.extend(part.batches);
@@ -181,13 +182,13 @@ async fn live(log: Shared, steps: u64) {
                     let end = set.end().index;
                     log.entries.iter().filter(|entry| entry.index >= end).cloned().collect()
                 };
-                set.append(&frames).await.expect("appends");
+                set.writer().append(&frames).await.expect("appends");
             }
             5..=6 => checkpoint(&log, &set).await,
             7..=8 => {
                 let producers = log.borrow().producers.clone();
                 let live = move |producer: i64| producers.get(&producer).copied();
-                set.compact(set.end().offset, &live, NONE_ABORTED).await.expect("compacts");
+                set.compactor().compact(set.end().offset, &live, NONE_ABORTED).await.expect("compacts");
             }
             9 => {
                 let place = {
@@ -199,7 +200,7 @@ async fn live(log: Shared, steps: u64) {
                 let start = log.borrow().start;
                 if let Some(place) = place.filter(|place| place.index > start.index && place.index <= set.end().index) {
                     log.borrow_mut().start = place;
-                    set.truncate_prefix(place).await.expect("removes");
+                    set.retention().truncate_prefix(place).await.expect("removes");
                 }
             }
             10 => compare(&log, &set).await,
@@ -211,10 +212,10 @@ async fn live(log: Shared, steps: u64) {
 }
 
 async fn checkpoint(log: &Shared, set: &SegmentSet) {
-    set.roll_if_due(ailurus_rt::unix_ms()).await.expect("rolls");
-    let checkpoint = set.flush().await.expect("flushes");
+    set.writer().roll_if_due(ailurus_rt::unix_ms()).await.expect("rolls");
+    let checkpoint = set.flusher().flush().await.expect("flushes");
     log.borrow_mut().checkpoint = Some(checkpoint.clone());
-    set.checkpoint_durable(&checkpoint);
+    set.flusher().checkpoint_durable(&checkpoint);
 }
 
 #[test]
@@ -268,10 +269,10 @@ fn compaction_survives_a_lack_of_file_handles() {
                     let end = set.end().index;
                     log.entries.iter().filter(|entry| entry.index >= end).cloned().collect()
                 };
-                set.append(&frames).await.expect("appends");
+                set.writer().append(&frames).await.expect("appends");
             }
             checkpoint(&filled, &set).await;
-            set.close().await;
+            set.files().close().await;
         };
         sim.run(fill).finished();
         sim.disk().lack_handles(after, 3);
@@ -280,14 +281,14 @@ fn compaction_survives_a_lack_of_file_handles() {
             let at = OpenAt { checkpoint: checkpoint.as_ref(), start: Position::START };
             let set = loop {
                 let shard = SegmentShard::with(SegmentLimits::tiny());
-                match SegmentSet::open(shard, dir(), REPLICA, config.clone(), at).await {
+                match SegmentSet::open(shard, dir(), REPLICA, config.clone(), at).await.map(Rc::new) {
                     Ok(set) => break set,
                     Err(error) => assert!(error.is_passing(), "{error}"),
                 }
             };
             let (start, mut refused) = (ailurus_rt::now(), 0);
             loop {
-                match set.compact(set.end().offset, &|_| None, NONE_ABORTED).await {
+                match set.compactor().compact(set.end().offset, &|_| None, NONE_ABORTED).await {
                     Ok(Some(_)) => {}
                     Ok(None) => break,
                     Err(error) => {
@@ -298,7 +299,7 @@ fn compaction_survives_a_lack_of_file_handles() {
             }
             let waited = ailurus_rt::now() - start >= HANDLE_RETRY;
             compare(&log, &set).await;
-            set.close().await;
+            set.files().close().await;
             (refused, u32::from(waited))
         };
         let seen = sim.run(compact).finished();
@@ -336,16 +337,18 @@ fn loading_a_thousand_keys_reads_little_more_than_their_records() {
         let mut worst = 0;
         for start in (0..COMMITS).step_by(500) {
             let frames: Vec<Frame> = (start..start + 500).map(commit).collect();
-            set.append(&frames).await.expect("appends");
+            set.writer().append(&frames).await.expect("appends");
             checkpoint(&log, &set).await;
-            while set.compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts").is_some() {}
+            while set.compactor().compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts").is_some()
+            {
+            }
             if start > 5 * KEYS {
                 worst = worst.max(set.size_bytes());
             }
         }
         assert!(worst <= 3 * live, "{worst} bytes for {live} live ones");
         assert!(set.segments_count() <= 4, "{} files", set.segments_count());
-        set.close().await;
+        set.files().close().await;
     };
     sim.run(main).finished();
 }
@@ -361,25 +364,27 @@ fn compacted(memory: u64, batches: Vec<Bytes>) -> (Vec<CompactionReport>, Vec<(i
         let set = open(&log, SegmentLimits { compaction_map_bytes: 1 << 20, ..SegmentLimits::tiny() }).await;
         for batch in batches {
             let index = ailurus_model::Index(BatchHeader::parse(&batch).expect("sound").base_offset);
-            set.append(&[Frame { term: Term(1), index, body: Body::Batch(batch) }]).await.expect("appends");
+            set.writer().append(&[Frame { term: Term(1), index, body: Body::Batch(batch) }]).await.expect("appends");
         }
         checkpoint(&log, &set).await;
         let mut reports = Vec::new();
-        while let Some(report) = set.compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts") {
+        while let Some(report) =
+            set.compactor().compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts")
+        {
             assert!(reports.len() < 10, "it comes to an end");
             reports.push(report);
         }
         assert!(!set.failed());
         let (mut batches, mut next) = (Vec::new(), Offset(0));
         while next < set.end().offset {
-            let read = set.read(next, set.end().offset, 1 << 30, true).await.expect("readable");
+            let read = set.reader().read(next, set.end().offset, 1 << 30, true).await.expect("readable");
             next = read.next;
             batches.extend(read.batches);
         }
         let records = batches.iter().flat_map(|batch| records(batch, &Limits::STORED).expect("readable"));
         let records = records.map(|record| record.expect("readable"));
         let left = records.map(|record| (record.offset.0, record.key.expect("a key"))).collect();
-        set.close().await;
+        set.files().close().await;
         (reports, left)
     };
     sim.run(main).finished()

@@ -5,6 +5,7 @@
 //! `AILURUS_WRITE_CORPUS=1` writes a new folder.
 
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use ailurus_model::{Index, Offset, Term};
 use ailurus_record::{BatchBuilder, Codec};
@@ -139,10 +140,10 @@ async fn read_corpus(files: Vec<(String, Vec<u8>)>) {
     }
     let checkpoint = checkpoint.expect("a checkpoint that can be read");
     let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
-    let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.expect("opens");
+    let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.map(Rc::new).expect("opens");
     let mut entries = Vec::new();
     while let Some(next) = entries.last().map_or(Some(Index(0)), |last: &Frame| Some(last.header().end().index)) {
-        let read = set.read_entries(next, set.end().index, 100).await.expect("readable");
+        let read = set.reader().read_entries(next, set.end().index, 100).await.expect("readable");
         if read.is_empty() {
             break;
         }
@@ -150,9 +151,9 @@ async fn read_corpus(files: Vec<(String, Vec<u8>)>) {
     }
     let expected: Vec<Frame> = segments().into_iter().flat_map(|(_, _, frames)| frames).collect();
     assert!(entries == expected, "{} entries instead of {}", entries.len(), expected.len());
-    let read = set.read(Offset(4), Offset(100), 1 << 20, true).await.expect("readable");
+    let read = set.reader().read(Offset(4), Offset(100), 1 << 20, true).await.expect("readable");
     assert_eq!(read.batches.first().map(|batch| batch[7]), Some(6), "the first batch behind the gap");
-    let found = set.find_by_time(1_700_000_000_016, Offset(0), Offset(100)).await.expect("readable");
+    let found = set.time_search().find_by_time(1_700_000_000_016, Offset(0), Offset(100)).await.expect("readable");
     assert_eq!(found.map(|found| (found.offset, found.term)), Some((Offset(16), Term(2))));
 }
 

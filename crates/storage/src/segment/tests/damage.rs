@@ -57,7 +57,7 @@ async fn open(checkpoint: Option<&SegmentCheckpoint>) -> Rc<SegmentSet> {
 
 async fn open_with(config: LogConfig, checkpoint: Option<&SegmentCheckpoint>) -> Rc<SegmentSet> {
     let at = OpenAt { checkpoint, start: Position::START };
-    SegmentSet::open(shard(), dir(), REPLICA, config, at).await.expect("opens")
+    SegmentSet::open(shard(), dir(), REPLICA, config, at).await.map(Rc::new).expect("opens")
 }
 
 /// Returns the checkpoint of three segments with the same frames each, of which the last one is
@@ -67,14 +67,14 @@ async fn fill() -> (SegmentCheckpoint, Vec<Frame>) {
     let mut all = Vec::new();
     for segment in 0..3 {
         let frames = frames(set.end());
-        set.append(&frames).await.expect("appends");
+        set.writer().append(&frames).await.expect("appends");
         all.extend(frames);
         if segment < 2 {
-            set.close_segment(Offset(set.end().offset.0 - 1)).await.expect("closes");
+            set.writer().close_segment(Offset(set.end().offset.0 - 1)).await.expect("closes");
         }
     }
-    let checkpoint = set.flush().await.expect("flushes");
-    set.close().await;
+    let checkpoint = set.flusher().flush().await.expect("flushes");
+    set.files().close().await;
     (checkpoint, all)
 }
 
@@ -83,7 +83,7 @@ async fn read_all(set: &SegmentSet) -> (Vec<i64>, Vec<Range<i64>>) {
     let (mut found, mut lost) = (Vec::new(), Vec::new());
     let mut from = set.start_offset();
     while from < set.end().offset {
-        from = match set.read(from, Offset(i64::MAX), 300, true).await {
+        from = match set.reader().read(from, Offset(i64::MAX), 300, true).await {
             Ok(read) => {
                 for record in read.batches.iter().flat_map(|batch| records(batch, &Limits::STORED).expect("readable")) {
                     let record = record.expect("readable");
@@ -117,30 +117,35 @@ async fn check(checkpoint: &SegmentCheckpoint, lost: Range<i64>, what: &str) {
     assert_eq!(read_all(&set).await, all_but(end, lost.clone()), "{what}");
     // A search for a time before, inside or after the damage finds the next readable record.
     for time in [0, lost.start, lost.end, end - 1] {
-        let found = set.find_by_time(time, Offset(0), Offset(end)).await.expect("searches");
+        let found = set.time_search().find_by_time(time, Offset(0), Offset(end)).await.expect("searches");
         let next = (time..end).find(|offset| !lost.contains(offset));
         assert_eq!(found.map(|found| found.offset.0), next, "{what}: time {time}");
     }
-    let last = set.find_max_timestamp(Offset(0), Offset(end)).await.expect("searches").map(|found| found.offset.0);
+    let last = set
+        .time_search()
+        .find_max_timestamp(Offset(0), Offset(end))
+        .await
+        .expect("searches")
+        .map(|found| found.offset.0);
     assert_eq!(last, (0..end).rev().find(|offset| !lost.contains(offset)), "{what}");
     if lost.is_empty() {
-        return set.close().await;
+        return set.files().close().await;
     }
     let at = Offset(lost.start);
-    set.close_segment(at).await.expect("closes");
-    let checkpoint = set.flush().await.expect("flushes");
-    set.checkpoint_durable(&checkpoint);
-    let skipped = set.skip_damage(at).await.expect("skips");
+    set.writer().close_segment(at).await.expect("closes");
+    let checkpoint = set.flusher().flush().await.expect("flushes");
+    set.flusher().checkpoint_durable(&checkpoint);
+    let skipped = set.damage_remover().skip_damage(at).await.expect("skips");
     let skipped: Vec<_> = skipped.iter().map(|damage| damage.from.0..damage.to.0).collect();
     assert_eq!(skipped, std::slice::from_ref(&lost), "{what}");
-    assert!(set.shard.damages.list().is_empty(), "{what}");
+    assert!(set.files().shard().damages.list().is_empty(), "{what}");
     let left = (all_but(end, lost).0, Vec::new());
     assert_eq!(read_all(&set).await, left, "{what}: removed");
-    set.close().await;
+    set.files().close().await;
     let set = open(Some(&checkpoint)).await;
     assert_eq!(read_all(&set).await, left, "{what}: after a restart");
-    assert!(set.skip_damage(at).await.expect("looks").is_empty(), "{what}: no damage is left");
-    set.close().await;
+    assert!(set.damage_remover().skip_damage(at).await.expect("looks").is_empty(), "{what}: no damage is left");
+    set.files().close().await;
 }
 
 async fn remove_index_files() {
@@ -231,29 +236,29 @@ fn compaction_skips_a_damaged_segment_until_the_damage_is_removed() {
         let mut all = Vec::new();
         for _ in 0..3 {
             let frames = self::frames(set.end());
-            set.append(&frames).await.expect("appends");
+            set.writer().append(&frames).await.expect("appends");
             all.extend(frames);
-            set.close_segment(Offset(set.end().offset.0 - 1)).await.expect("closes");
+            set.writer().close_segment(Offset(set.end().offset.0 - 1)).await.expect("closes");
         }
-        let checkpoint = set.flush().await.expect("flushes");
-        set.checkpoint_durable(&checkpoint);
+        let checkpoint = set.flusher().flush().await.expect("flushes");
+        set.flusher().checkpoint_durable(&checkpoint);
         turn_bit(1, &all, FILE_HEADER_LEN as u64 + 90);
         let end = set.end().offset;
         let newest = end.0 - 1;
         let first = all[FRAMES as usize].header().offset.0;
         let behind = all[2 * FRAMES as usize].header().offset.0;
-        assert!(set.compact(end, &|_| None, NONE_ABORTED).await.expect("compacts").is_some());
+        assert!(set.compactor().compact(end, &|_| None, NONE_ABORTED).await.expect("compacts").is_some());
         let left: Vec<i64> = (first + WIDTH..behind).chain([newest]).collect();
         assert_eq!(read_all(&set).await, (left, all_but(0, first..first + WIDTH).1));
-        assert_eq!(set.shard.damages.list().len(), 1, "an operator can learn of it");
+        assert_eq!(set.files().shard().damages.list().len(), 1, "an operator can learn of it");
         assert!(
-            set.compact(end, &|_| None, NONE_ABORTED).await.expect("looks").is_none(),
+            set.compactor().compact(end, &|_| None, NONE_ABORTED).await.expect("looks").is_none(),
             "it is not tried again and again"
         );
-        assert_eq!(set.skip_damage(Offset(first)).await.expect("skips").len(), 1);
-        assert!(set.compact(end, &|_| None, NONE_ABORTED).await.expect("compacts").is_some());
+        assert_eq!(set.damage_remover().skip_damage(Offset(first)).await.expect("skips").len(), 1);
+        assert!(set.compactor().compact(end, &|_| None, NONE_ABORTED).await.expect("compacts").is_some());
         assert_eq!(read_all(&set).await, (vec![newest], Vec::new()));
-        set.close().await;
+        set.files().close().await;
     });
 }
 
@@ -269,19 +274,19 @@ fn a_tombstone_stays_while_damage_keeps_the_value_that_it_deletes() {
             let mut builder = BatchBuilder::new().at(end.offset, Term(1));
             builder.push(end.offset.0, Some(key.as_bytes()), value, &[]);
             let frame = Frame { term: Term(1), index: end.index, body: Body::Batch(builder.build()) };
-            set.append(std::slice::from_ref(&frame)).await.expect("appends");
+            set.writer().append(std::slice::from_ref(&frame)).await.expect("appends");
             frame
         };
         let compact = async || {
-            set.close_segment(Offset(set.end().offset.0 - 1)).await.expect("closes");
-            set.checkpoint_durable(&set.flush().await.expect("flushes"));
-            set.compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts");
+            set.writer().close_segment(Offset(set.end().offset.0 - 1)).await.expect("closes");
+            set.flusher().checkpoint_durable(&set.flusher().flush().await.expect("flushes"));
+            set.compactor().compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts");
             ailurus_rt::sleep(std::time::Duration::from_millis(20)).await;
         };
         let first = append("deleted", Some(b"value")).await;
         append("damaged", Some(b"value")).await;
-        set.close_segment(Offset(0)).await.expect("closes");
-        set.flush().await.expect("flushes");
+        set.writer().close_segment(Offset(0)).await.expect("closes");
+        set.flusher().flush().await.expect("flushes");
         turn_bit(0, std::slice::from_ref(&first), FILE_HEADER_LEN as u64 + first.encoded_len() + 90);
         append("deleted", None).await;
         // The first pass sets the time from which the tombstone may be removed.
@@ -289,20 +294,20 @@ fn a_tombstone_stays_while_damage_keeps_the_value_that_it_deletes() {
             compact().await;
             append("other", Some(b"value")).await;
         }
-        let tombstone = set.read(Offset(2), Offset(3), 300, true).await.expect("reads");
+        let tombstone = set.reader().read(Offset(2), Offset(3), 300, true).await.expect("reads");
         assert_eq!(tombstone.batches.len(), 1, "the value is still there, so the tombstone is, too");
         // After the damaged records are removed, compaction removes the value, and then the
         // tombstone.
-        assert_eq!(set.skip_damage(Offset(1)).await.expect("skips").len(), 1);
+        assert_eq!(set.damage_remover().skip_damage(Offset(1)).await.expect("skips").len(), 1);
         for _ in 0..3 {
             compact().await;
             append("other", Some(b"value")).await;
         }
         for from in [0, 2] {
-            let read = set.read(Offset(from), Offset(3), 300, true).await.expect("reads");
+            let read = set.reader().read(Offset(from), Offset(3), 300, true).await.expect("reads");
             assert_eq!(read.batches.len(), 0, "from offset {from}");
         }
-        set.close().await;
+        set.files().close().await;
     });
 }
 
@@ -314,7 +319,7 @@ fn a_single_read_error_of_the_disk_loses_no_records() {
             let set = open(Some(&checkpoint)).await;
             with_disk(|disk| disk.fail_nth(DiskOp::Read, failing));
             assert_eq!(read_all(&set).await, all_but(set.end().offset.0, 0..0), "read {failing} fails");
-            set.close().await;
+            set.files().close().await;
         }
     });
 }

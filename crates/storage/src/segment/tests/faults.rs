@@ -33,7 +33,7 @@ async fn append(model: &Shared, set: &Rc<SegmentSet>) -> Result<(), SegmentError
         let model = model.borrow();
         model.between(set.end().index, model.end().index)
     };
-    set.append(&frames).await
+    set.writer().append(&frames).await
 }
 
 /// Reads every batch separately and checks it. Returns the number of batches that cannot be read.
@@ -44,7 +44,7 @@ async fn read_each(model: Shared) -> usize {
     for entry in entries {
         let header = entry.header();
         let Body::Batch(bytes) = &entry.body else { continue };
-        match set.read(header.offset, header.end().offset, usize::MAX, true).await {
+        match set.reader().read(header.offset, header.end().offset, usize::MAX, true).await {
             Ok(read) => {
                 let bases: Vec<u8> = read.batches.iter().map(|batch| batch[7]).collect();
                 assert!(
@@ -101,7 +101,7 @@ fn appends_succeed_again_after_a_full_disk_has_space() {
                     assert!(!set.failed(), "a full disk is no failure");
                     // Remove up to half of the entries. Then the same append succeeds.
                     let start = model.borrow_mut().advance_start(set.end().index);
-                    set.truncate_prefix(start).await.expect("removes");
+                    set.retention().truncate_prefix(start).await.expect("removes");
                 }
                 Err(other) => panic!("{other}"),
             }
@@ -134,7 +134,7 @@ fn a_failed_write_or_flush_takes_the_log_offline_until_it_is_opened_again() {
                     };
                     if done.is_err() {
                         assert!(matches!(append(&first, &set).await, Err(SegmentError::Offline { .. })));
-                        assert!(matches!(set.flush().await, Err(SegmentError::Offline { .. })));
+                        assert!(matches!(set.flusher().flush().await, Err(SegmentError::Offline { .. })));
                         return set.failed();
                     }
                 }
@@ -175,8 +175,8 @@ fn the_files_of_a_removed_log_are_deleted() {
     let main = async move || {
         fill(model.clone(), 60).await;
         let set = open(&model).await;
-        set.read(Offset(0), Offset(1), 1, true).await.expect("readable");
-        set.remove().await.expect("removes");
+        set.reader().read(Offset(0), Offset(1), 1, true).await.expect("readable");
+        set.files().remove().await.expect("removes");
         assert!(!fs::exists(&dir()).await.expect("answers"));
         assert!(matches!(append(&model, &set).await, Err(SegmentError::Offline { .. })));
     };

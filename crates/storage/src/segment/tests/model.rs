@@ -96,7 +96,7 @@ impl Model {
 
     pub(super) async fn open(&self, shard: &Rc<SegmentShard>) -> Result<Rc<SegmentSet>, SegmentError> {
         let at = OpenAt { checkpoint: self.checkpoint.as_ref(), start: self.start };
-        SegmentSet::open(shard.clone(), dir(), REPLICA, self.config.clone(), at).await
+        SegmentSet::open(shard.clone(), dir(), REPLICA, self.config.clone(), at).await.map(Rc::new)
     }
 
     /// Returns the batches that end after `from` and begin before `below`.
@@ -143,7 +143,7 @@ impl Model {
         }
         let mut at = self.start.index;
         while at < end.index {
-            let read = set.read_entries(at, end.index, 3000).await.expect("readable");
+            let read = set.reader().read_entries(at, end.index, 3000).await.expect("readable");
             let next = read.last().expect("at least one").header().end().index;
             let expected = self.between(at, next);
             assert!(read == expected, "read {:?}\nexpected {:?}", outline(&read), outline(&expected));
@@ -166,7 +166,7 @@ impl Model {
         let expected = self.batches(from, below);
         let mut read = Vec::new();
         while from < below {
-            let part = set.read(from, below, max, true).await.expect("readable");
+            let part = set.reader().read(from, below, max, true).await.expect("readable");
             assert!(part.next > from, "a read goes forward");
             let bytes: usize = part.batches.iter().map(Bytes::len).sum();
             assert!(bytes <= max || part.batches.len() == 1, "{bytes} of {max}");
@@ -182,11 +182,11 @@ impl Model {
         let from = self.start.offset.plus(self.dice.below(width) as i64);
         let below = from.plus(self.dice.below(width) as i64).min(end);
         let time = 900 + self.dice.below((self.clock - 800) as u64) as i64;
-        let found = set.find_by_time(time, from, below).await.expect("readable");
+        let found = set.time_search().find_by_time(time, from, below).await.expect("readable");
         assert_eq!(found, self.find(from, below, |timestamp| timestamp >= time), "{time} in {from}..{below}");
         let max = self.max_timestamp(from, below);
         let expected = max.and_then(|max| self.find(from, below, |timestamp| timestamp == max));
-        assert_eq!(set.find_max_timestamp(from, below).await.expect("readable"), expected);
+        assert_eq!(set.time_search().find_max_timestamp(from, below).await.expect("readable"), expected);
     }
 }
 

@@ -22,9 +22,9 @@ async fn act(model: &Shared, set: &Rc<SegmentSet>) -> Result<(), SegmentError> {
         7..=9 => checkpoint(model, set).await?,
         10 => {
             let start = model.borrow_mut().advance_start(set.end().index);
-            set.truncate_prefix(start).await?;
+            set.retention().truncate_prefix(start).await?;
         }
-        11 => _ = set.roll_if_due(i64::MAX).await?,
+        11 => _ = set.writer().roll_if_due(i64::MAX).await?,
         _ => {
             let mut seen = std::mem::replace(&mut *model.borrow_mut(), Model::new(0, tiny()));
             seen.compare(set).await;
@@ -44,22 +44,22 @@ async fn drain(model: &Shared, set: &Rc<SegmentSet>) -> Result<(), SegmentError>
         model.between(set.end().index, end)
     };
     let some = model.borrow_mut().dice.below(frames.len() as u64 + 1) as usize;
-    set.append(&frames[..some]).await
+    set.writer().append(&frames[..some]).await
 }
 
 pub(super) async fn checkpoint(model: &Shared, set: &Rc<SegmentSet>) -> Result<(), SegmentError> {
     let whole_file_system = model.borrow_mut().dice.below(2) == 0;
     let checkpoint = if whole_file_system {
-        let pending = set.begin_flush();
+        let pending = set.flusher().begin_flush();
         if let Err(source) = fs::sync_fs(&dir()).await {
-            set.state.borrow_mut().fail();
+            set.files().list_mut().fail();
             return Err(SegmentError::Io { doing: "flush", path: dir(), source });
         }
-        set.end_flush(pending).expect("nothing was compacted meanwhile")
+        set.flusher().end_flush(pending).expect("nothing was compacted meanwhile")
     } else {
-        set.flush().await?
+        set.flusher().flush().await?
     };
-    set.checkpoint_durable(&checkpoint);
+    set.flusher().checkpoint_durable(&checkpoint);
     model.borrow_mut().checkpoint = Some(checkpoint);
     Ok(())
 }

@@ -50,7 +50,7 @@ async fn reader(set: Rc<SegmentSet>, stop: Rc<Cell<bool>>, mut dice: Dice, round
     while !stop.get() {
         let mut from = set.start_offset();
         while from < set.end().offset {
-            match set.read(from, Offset(i64::MAX), 200 + dice.below(9000) as usize, true).await {
+            match set.reader().read(from, Offset(i64::MAX), 200 + dice.below(9000) as usize, true).await {
                 Ok(read) => {
                     checked(&read.batches, from);
                     assert!(read.next > from);
@@ -76,7 +76,7 @@ fn compaction_and_retention_run_during_reads() {
 
 async fn beside_readers(mut dice: Dice) {
     let config = LogConfig { compact: true, delete: true, min_cleanable_dirty_permille: 0, ..tiny() };
-    let set = SegmentSet::open(shard(), dir(), REPLICA, config, OpenAt::default()).await.expect("opens");
+    let set = SegmentSet::open(shard(), dir(), REPLICA, config, OpenAt::default()).await.map(Rc::new).expect("opens");
     fs::create_dir_all(&PathBuf::from("/data")).await.expect("makes a directory");
     let (stop, rounds) = (Rc::new(Cell::new(false)), Rc::new(Cell::new(0)));
     let readers: Vec<_> = (0..2)
@@ -85,18 +85,22 @@ async fn beside_readers(mut dice: Dice) {
         .collect();
     let mut compacted = 0;
     for _ in 0..50 {
-        set.append(&batches(set.end(), dice.below(30) as i64)).await.expect("appends");
-        let checkpoint = set.flush().await.expect("flushes");
-        set.checkpoint_durable(&checkpoint);
+        set.writer().append(&batches(set.end(), dice.below(30) as i64)).await.expect("appends");
+        let checkpoint = set.flusher().flush().await.expect("flushes");
+        set.flusher().checkpoint_durable(&checkpoint);
         if dice.below(3) == 0 {
-            compacted +=
-                u32::from(set.compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts").is_some());
+            compacted += u32::from(
+                set.compactor().compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts").is_some(),
+            );
         }
         if dice.below(20) == 0 {
-            let place =
-                set.read_entries(set.flushed().index.plus(-20).max(ailurus_model::Index(0)), set.end().index, 1);
+            let place = set.reader().read_entries(
+                set.flushed().index.plus(-20).max(ailurus_model::Index(0)),
+                set.end().index,
+                1,
+            );
             let start = place.await.expect("readable").first().map(|frame| frame.header().base(Term(1)));
-            set.truncate_prefix(start.unwrap_or_default()).await.expect("removes");
+            set.retention().truncate_prefix(start.unwrap_or_default()).await.expect("removes");
         }
     }
     stop.set(true);
@@ -104,7 +108,7 @@ async fn beside_readers(mut dice: Dice) {
         reader.await;
     }
     assert!(compacted > 5 && rounds.get() > 10, "{compacted} passes beside {} rounds", rounds.get());
-    set.close().await;
+    set.files().close().await;
 }
 
 /// Drained batches share a chunk of the tail, and a slice of it in the cache would keep the whole
@@ -119,9 +123,9 @@ fn small_reads_are_copied_into_the_cache() {
         for (count, copied) in [(1, true), (3, true), (1000, false)] {
             let (from, before) = (set.end(), shard.cache_stats());
             let frames = batches(from, count);
-            set.note_consumer(from.offset, from.offset);
-            set.append(&frames).await.expect("appends");
-            let read = set.read(from.offset, Offset(i64::MAX), 1 << 20, true).await.expect("readable");
+            set.reader().note_consumer(from.offset, from.offset);
+            set.writer().append(&frames).await.expect("appends");
+            let read = set.reader().read(from.offset, Offset(i64::MAX), 1 << 20, true).await.expect("readable");
             assert_eq!(shard.cache_stats().misses, before.misses);
             assert_eq!(read.batches.len() as i64, count);
             for (cached, frame) in read.batches.iter().zip(&frames) {
@@ -131,7 +135,7 @@ fn small_reads_are_copied_into_the_cache() {
             let payload: usize = read.batches.iter().map(Bytes::len).sum();
             assert!(shard.cache_stats().bytes - before.bytes > payload as u64, "its own memory counts, too");
         }
-        set.close().await;
+        set.files().close().await;
     };
     sim.run(main).finished();
 }
@@ -142,15 +146,15 @@ fn sequential_reads_are_read_ahead() {
     let main = async || {
         let model = Rc::new(RefCell::new(Model::new(1, tiny())));
         let set = open(&model).await;
-        set.append(&batches(Position::START, 2000)).await.expect("appends");
-        let checkpoint = set.flush().await.expect("flushes");
+        set.writer().append(&batches(Position::START, 2000)).await.expect("appends");
+        let checkpoint = set.flusher().flush().await.expect("flushes");
         let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
         let limits = SegmentLimits { cache_bytes: 1 << 20, ..SegmentLimits::tiny() };
         let cold = SegmentShard::with(limits.clone());
-        let set = SegmentSet::open(cold.clone(), dir(), REPLICA, tiny(), at).await.expect("opens");
+        let set = SegmentSet::open(cold.clone(), dir(), REPLICA, tiny(), at).await.map(Rc::new).expect("opens");
         let (mut from, mut reads) = (Offset(0), 0);
         while from < set.end().offset {
-            let read = set.read(from, Offset(i64::MAX), 1000, true).await.expect("readable");
+            let read = set.reader().read(from, Offset(i64::MAX), 1000, true).await.expect("readable");
             checked(&read.batches, from);
             (from, reads) = (read.next, reads + 1);
             ailurus_rt::sleep(Duration::from_millis(1)).await;
@@ -159,7 +163,7 @@ fn sequential_reads_are_read_ahead() {
         let stats = cold.cache_stats();
         assert!(stats.misses <= 3, "{} of {reads} reads had to wait for the disk", stats.misses);
         assert!(stats.bytes <= 1 << 20);
-        set.close().await;
+        set.files().close().await;
     };
     sim.run(main).finished();
 }
@@ -170,11 +174,11 @@ fn retention_returns_the_log_start_for_its_limits() {
     let main = async || {
         let model = Rc::new(RefCell::new(Model::new(1, tiny())));
         let set = open(&model).await;
-        set.append(&batches(Position::START, 300)).await.expect("appends");
+        set.writer().append(&batches(Position::START, 300)).await.expect("appends");
         let end = set.end().offset;
         let ask = async |config: LogConfig, now| {
             set.set_config(LogConfig { segment_bytes: 8 << 10, ..config });
-            set.retention(now, end, &|| 0).await.expect("readable").map(|start| start.offset.0)
+            set.retention().new_start(now, end, &|| 0).await.expect("readable").map(|start| start.offset.0)
         };
         let unlimited = LogConfig { retention_ms: None, ..tiny() };
         assert_eq!(ask(unlimited.clone(), i64::MAX).await, None);
@@ -189,7 +193,7 @@ fn retention_returns_the_log_start_for_its_limits() {
         assert_eq!(ask(by_time, 10_000).await, Some(300), "all of it, the growing one too");
         let before = set.size_bytes();
         let place = Position { index: ailurus_model::Index(start), offset: Offset(start), term: Term(1) };
-        set.truncate_prefix(place).await.expect("removes");
+        set.retention().truncate_prefix(place).await.expect("removes");
         assert!(set.size_bytes() >= 20 << 10 && set.size_bytes() < before);
         assert_eq!(set.start_offset(), Offset(start));
     };
@@ -201,15 +205,16 @@ fn a_drain_that_is_behind_writes_large_batches_in_fewer_pieces() {
     let writes = |is_behind, value_len| {
         let main = async move || {
             let config = LogConfig::default();
-            let set = SegmentSet::open(shard(), dir(), REPLICA, config, OpenAt::default()).await.expect("opens");
+            let set =
+                SegmentSet::open(shard(), dir(), REPLICA, config, OpenAt::default()).await.map(Rc::new).expect("opens");
             let frame = |n| {
                 let mut builder = BatchBuilder::new().at(Offset(n), Term(1));
                 builder.push(n, None, Some(&vec![7; value_len]), &[]);
                 Frame { term: Term(1), index: ailurus_model::Index(n), body: Body::Batch(builder.build()) }
             };
             let frames: Vec<Frame> = (0..40).map(frame).collect();
-            set.append_within(&frames, 0, &mut DrainRound::new(is_behind)).await.expect("appends");
-            set.close().await;
+            set.writer().append_within(&frames, 0, &mut DrainRound::new(is_behind)).await.expect("appends");
+            set.files().close().await;
             ailurus_rt::stats().disk(ailurus_rt::IoClass::Raft).writes
         };
         Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() }).run(main).finished()
@@ -224,26 +229,27 @@ fn a_tiny_segment_size_closes_few_segments_per_append() {
     let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
     let main = async || {
         let config = LogConfig { segment_bytes: 14, ..tiny() };
-        let set = SegmentSet::open(shard(), dir(), REPLICA, config, OpenAt::default()).await.expect("opens");
-        set.append(&batches(Position::START, 500)).await.expect("appends");
+        let set =
+            SegmentSet::open(shard(), dir(), REPLICA, config, OpenAt::default()).await.map(Rc::new).expect("opens");
+        set.writer().append(&batches(Position::START, 500)).await.expect("appends");
         assert_eq!(set.segments_count(), ROLLS_MAX + 1, "the last segment has all remaining batches");
-        let is_growing = || set.state.borrow().growing().is_some();
+        let is_growing = || set.files().list().growing().is_some();
         assert!(is_growing());
-        set.roll_if_due(0).await.expect("closes");
+        set.writer().roll_if_due(0).await.expect("closes");
         assert!(!is_growing(), "it is larger than it should be");
-        set.append(&batches(set.end(), 3)).await.expect("appends");
+        set.writer().append(&batches(set.end(), 3)).await.expect("appends");
         assert_eq!(set.segments_count(), ROLLS_MAX + 4, "a few are as large as they should be");
-        let read = set.read(Offset(0), Offset(i64::MAX), 1 << 20, true).await.expect("readable");
+        let read = set.reader().read(Offset(0), Offset(i64::MAX), 1 << 20, true).await.expect("readable");
         checked(&read.batches, Offset(0));
 
         let mut none_left = DrainRound::new(false);
         none_left.rolls_left = 0;
         let before = set.segments_count();
-        set.append_within(&batches(set.end(), 15_000), 0, &mut none_left).await.expect("appends");
-        let largest = set.state.borrow().closed().iter().map(|segment| segment.bytes).max().expect("some are closed");
+        set.writer().append_within(&batches(set.end(), 15_000), 0, &mut none_left).await.expect("appends");
+        let largest = set.files().list().closed().iter().map(|segment| segment.bytes).max().expect("some are closed");
         assert!((1 << 19..=1 << 20).contains(&largest), "{largest} bytes");
         assert!((2..=4).contains(&(set.segments_count() - before)), "{} segments", set.segments_count() - before);
-        set.close().await;
+        set.files().close().await;
     };
     sim.run(main).finished();
 }
@@ -254,9 +260,9 @@ fn lost_index_files_are_rewritten_and_unused_ones_removed() {
     let main = async || {
         let model = Rc::new(RefCell::new(Model::new(1, tiny())));
         let set = open(&model).await;
-        set.append(&batches(Position::START, 100)).await.expect("appends");
-        let checkpoint = set.flush().await.expect("flushes");
-        set.close().await;
+        set.writer().append(&batches(Position::START, 100)).await.expect("appends");
+        let checkpoint = set.flusher().flush().await.expect("flushes");
+        set.files().close().await;
         let first = SegmentName { base: Offset(0), term: Term(1) };
         let lost = dir().join(first.index());
         fs::remove_file(&lost).await.expect("was there");
@@ -268,14 +274,14 @@ fn lost_index_files_are_rewritten_and_unused_ones_removed() {
             fs::write(path, b"of what is gone").await.expect("written");
         }
         let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
-        let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.expect("opens");
+        let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.map(Rc::new).expect("opens");
         for path in &rubbish {
             assert!(!fs::exists(path).await.expect("known"), "{} was left", path.display());
         }
         assert!(!fs::exists(&lost).await.expect("known"), "not before it is needed");
-        set.read(Offset(0), Offset(i64::MAX), 100, true).await.expect("readable");
+        set.reader().read(Offset(0), Offset(i64::MAX), 100, true).await.expect("readable");
         assert!(fs::exists(&lost).await.expect("known"));
-        set.close().await;
+        set.files().close().await;
     };
     sim.run(main).finished();
 }
@@ -287,23 +293,24 @@ fn a_lack_of_file_handles_does_not_affect_index_files() {
     for gone in [false, true] {
         let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
         let main = async move || {
-            let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), OpenAt::default()).await.expect("opens");
-            set.append(&batches(Position::START, 100)).await.expect("appends");
-            let checkpoint = set.flush().await.expect("flushes");
-            set.close().await;
+            let set =
+                SegmentSet::open(shard(), dir(), REPLICA, tiny(), OpenAt::default()).await.map(Rc::new).expect("opens");
+            set.writer().append(&batches(Position::START, 100)).await.expect("appends");
+            let checkpoint = set.flusher().flush().await.expect("flushes");
+            set.files().close().await;
             let index_file = dir().join(SegmentName { base: Offset(0), term: Term(1) }.index());
             let before = fs::read(&index_file).await.expect("there");
             if gone {
                 fs::remove_file(&index_file).await.expect("was there");
             }
             let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
-            let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.expect("opens");
+            let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.map(Rc::new).expect("opens");
             // The segment file is opened first, its index file second.
             ailurus_rt::sim::with_disk(|disk| disk.lack_handles(1, 1));
-            let read = set.read(Offset(0), Offset(i64::MAX), 100, true).await.expect("readable");
+            let read = set.reader().read(Offset(0), Offset(i64::MAX), 100, true).await.expect("readable");
             checked(&read.batches, Offset(0));
             assert_eq!(fs::read(&index_file).await.expect("there, perhaps again"), before);
-            set.close().await;
+            set.files().close().await;
         };
         sim.run(main).finished();
     }
@@ -315,10 +322,11 @@ fn a_index_file_is_not_rewritten_from_a_damaged_segment() {
     let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
     let name = SegmentName { base: Offset(0), term: Term(1) };
     let fill = async move || {
-        let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), OpenAt::default()).await.expect("opens");
-        set.append(&batches(Position::START, 100)).await.expect("appends");
-        let checkpoint = set.flush().await.expect("flushes");
-        set.close().await;
+        let set =
+            SegmentSet::open(shard(), dir(), REPLICA, tiny(), OpenAt::default()).await.map(Rc::new).expect("opens");
+        set.writer().append(&batches(Position::START, 100)).await.expect("appends");
+        let checkpoint = set.flusher().flush().await.expect("flushes");
+        set.files().close().await;
         fs::remove_file(&dir().join(name.index())).await.expect("was there");
         let bytes = fs::read(&dir().join(name.log())).await.expect("readable");
         (checkpoint, bytes.len() as u64)
@@ -328,11 +336,12 @@ fn a_index_file_is_not_rewritten_from_a_damaged_segment() {
     assert!(sim.disk().flip_bit(dir().join(name.log()), bytes - 2, 0).expect("there"));
     let main = async move || {
         let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
-        let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.expect("opens");
-        let read = set.read(Offset(0), Offset(i64::MAX), 100, true).await.expect("what comes before is readable");
+        let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.map(Rc::new).expect("opens");
+        let read =
+            set.reader().read(Offset(0), Offset(i64::MAX), 100, true).await.expect("what comes before is readable");
         checked(&read.batches, Offset(0));
         assert!(!fs::exists(&dir().join(name.index())).await.expect("known"));
-        set.close().await;
+        set.files().close().await;
     };
     sim.run(main).finished();
 }
@@ -357,21 +366,21 @@ async fn on_real_files(log: PathBuf) {
         SegmentSet::open(SegmentShard::with(limits.clone()), log.clone(), REPLICA, config.clone(), OpenAt::default());
     let set = set.await.expect("opens");
     for _ in 0..16 {
-        set.append(&batches(set.end(), 1000)).await.expect("appends");
+        set.writer().append(&batches(set.end(), 1000)).await.expect("appends");
     }
-    let checkpoint = set.flush().await.expect("flushes");
-    set.checkpoint_durable(&checkpoint);
-    set.compact(Offset(10_000), &|_| None, NONE_ABORTED).await.expect("compacts").expect("it pays");
-    set.close().await;
+    let checkpoint = set.flusher().flush().await.expect("flushes");
+    set.flusher().checkpoint_durable(&checkpoint);
+    set.compactor().compact(Offset(10_000), &|_| None, NONE_ABORTED).await.expect("compacts").expect("it pays");
+    set.files().close().await;
     let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
-    let set = SegmentSet::open(SegmentShard::with(limits), log, REPLICA, config, at).await.expect("opens");
+    let set = SegmentSet::open(SegmentShard::with(limits), log, REPLICA, config, at).await.map(Rc::new).expect("opens");
     assert_eq!(set.end().offset, Offset(16_000));
     let (mut from, mut count) = (Offset(0), 0);
     while from < set.end().offset {
-        let read = set.read(from, Offset(i64::MAX), 1 << 20, true).await.expect("readable");
+        let read = set.reader().read(from, Offset(i64::MAX), 1 << 20, true).await.expect("readable");
         checked(&read.batches, from);
         (from, count) = (read.next, count + read.batches.len());
     }
     assert!((6_000..12_000).contains(&count), "{count} records are left");
-    set.close().await;
+    set.files().close().await;
 }

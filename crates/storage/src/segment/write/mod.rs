@@ -2,7 +2,11 @@
 //!
 //! Modules in reading order:
 //! - `blocks`: collects bytes into the whole blocks that direct I/O needs.
+//! - `roll`: decides when the growing segment is closed.
 //! - `append`: appends to the growing segment, and closes it.
+//! - `flush`: flushes the files, and returns their checkpoint.
 
 pub(super) mod append;
 pub(super) mod blocks;
+pub(super) mod flush;
+pub(super) mod roll;

@@ -1,0 +1,92 @@
+//! The directory of a log: operations on its files by name.
+
+use std::cell::{Cell, RefCell};
+use std::path::{Path, PathBuf};
+
+use ailurus_rt::fs;
+
+use super::SegmentError;
+
+/// The directory of a log, which need not exist yet.
+pub(crate) struct SegmentDir {
+    path: PathBuf,
+    /// Names of the temporary files of copies that were dropped.
+    abandoned: RefCell<Vec<String>>,
+    has_other_files: Cell<bool>,
+}
+
+impl SegmentDir {
+    pub(super) fn new(path: PathBuf) -> Self {
+        SegmentDir { path, abandoned: RefCell::default(), has_other_files: Cell::new(false) }
+    }
+
+    /// Returns the path of the directory.
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Returns the path of the file `name`.
+    pub(super) fn path_of(&self, name: &str) -> PathBuf {
+        self.path.join(name)
+    }
+
+    /// Flushes the names of the files.
+    pub(super) async fn sync(&self) -> Result<(), SegmentError> {
+        fs::sync_dir(&self.path).await.map_err(SegmentError::io("flush", &self.path))
+    }
+
+    /// Renames a file of the log, and replaces any file with the new name.
+    pub(super) async fn rename(&self, from: &str, to: &str) -> Result<(), SegmentError> {
+        let from = self.path_of(from);
+        fs::rename(&from, &self.path_of(to)).await.map_err(SegmentError::io("rename", &from))
+    }
+
+    /// Removes a file. A missing file is not an error.
+    pub(super) async fn remove_file(&self, name: &str) -> Result<(), SegmentError> {
+        remove_file(&self.path_of(name)).await
+    }
+
+    /// Returns the name and the size of each file.
+    pub(super) async fn names(&self) -> Result<Vec<(String, u64)>, SegmentError> {
+        let entries = fs::read_dir(&self.path).await.map_err(SegmentError::io("list", &self.path))?;
+        // A file name that is not valid UTF-8 does not belong to the storage layer.
+        Ok(entries.into_iter().filter_map(|entry| Some((entry.name.into_string().ok()?, entry.len))).collect())
+    }
+
+    /// Removes the files of copies that were dropped.
+    pub(crate) async fn remove_abandoned(&self) -> Result<(), SegmentError> {
+        for name in self.abandoned.take() {
+            self.remove_file(&name).await?;
+        }
+        Ok(())
+    }
+
+    /// Leaves the temporary file `name` to [`SegmentDir::remove_abandoned`].
+    pub(super) fn abandon(&self, name: String) {
+        self.abandoned.borrow_mut().push(name);
+    }
+
+    /// Returns whether the directory had a file that is not one of the segments' when it was
+    /// opened.
+    pub(crate) fn has_other_files(&self) -> bool {
+        self.has_other_files.get()
+    }
+
+    /// Records that a file was found that is not one of the segments'.
+    pub(super) fn note_other_file(&self) {
+        self.has_other_files.set(true);
+    }
+}
+
+/// Removes a file. A missing file is not an error.
+pub(crate) async fn remove_file(path: &Path) -> Result<(), SegmentError> {
+    absent_is_fine(fs::remove_file(path).await).map_err(SegmentError::io("remove", path))
+}
+
+/// Treats a missing file or directory as success, for operations that remove it.
+pub(crate) fn absent_is_fine(done: std::io::Result<()>) -> std::io::Result<()> {
+    match done {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
+        other => other,
+    }
+}

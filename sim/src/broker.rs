@@ -141,7 +141,7 @@ async fn read_log(log: &Rc<Log>) -> Content {
     let (mut next, end, mut found) = (log.log_start().offset, log.end_offset(), Vec::new());
     while next < end {
         let from = next;
-        for batch in log.read(from, end, 1 << 20, true).await.into_iter().flat_map(|read| read.batches) {
+        for batch in log.reader().read(from, end, 1 << 20, true).await.into_iter().flat_map(|read| read.batches) {
             let is_marker = Batches::new(&batch).flatten().any(|(header, _)| header.is_control());
             for record in records(&batch, &Limits::STORED).expect("a stored batch is valid").filter(|_| !is_marker) {
                 let record = record.expect("a stored record is valid");

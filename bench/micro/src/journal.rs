@@ -33,7 +33,7 @@ async fn open(config: StorageConfig, logs: i32) -> (DataDir, Rc<Storage>, Vec<Rc
 fn push(log: &Rc<Log>, batch: &Bytes) -> Index {
     let mut header = BatchHeader::parse(batch).expect("it was just built");
     (header.base_offset, header.partition_leader_epoch) = (log.end_offset().0, TERM.0);
-    log.append(TERM, Entry::Batch { header, bytes: batch.clone() }).expect("there is space")
+    log.writer().append(TERM, Entry::Batch { header, bytes: batch.clone() }).expect("there is space")
 }
 
 async fn until_durable(log: &Log, index: Index) {

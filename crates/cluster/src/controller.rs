@@ -432,7 +432,7 @@ struct Record {
 
 /// Reads some records at `from`, at least one, and none from `below` on.
 async fn read(log: &Rc<Log>, from: Offset, below: Offset) -> Result<Vec<Record>, ReplayError> {
-    let read = log.read(from, below, READ_BYTES, true).await;
+    let read = log.reader().read(from, below, READ_BYTES, true).await;
     let mut found = Vec::new();
     for batch in read.map_err(|_| ReplayError::Unreadable(from))?.batches {
         for record in records(&batch, &Limits::STORED)? {

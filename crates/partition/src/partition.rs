@@ -101,14 +101,14 @@ impl LogObserver {
             traffic: Cell::default(),
         });
         let source = state.producers.clone();
-        log.set_state_source(Rc::new(move |committed| producers::encode(&source.borrow(), committed).into()));
+        log.hooks().set_state_source(Rc::new(move |committed| producers::encode(&source.borrow(), committed).into()));
         let source = state.producers.clone();
-        log.set_producer_source(Rc::new(move |committed| source.borrow().last_batches(committed).collect()));
+        log.hooks().set_producer_source(Rc::new(move |committed| source.borrow().last_batches(committed).collect()));
         let source = state.producers.clone();
-        log.set_transaction_source(Rc::new(move |committed| source.borrow().transactions().decided(committed)));
+        log.hooks().set_transaction_source(Rc::new(move |committed| source.borrow().transactions().decided(committed)));
         let sink = state.producers.clone();
         // Without a state, all producers are unknown and may continue with any sequence number.
-        log.set_state_sink(Rc::new(move |copied| {
+        log.hooks().set_state_sink(Rc::new(move |copied| {
             *sink.borrow_mut() = copied.and_then(|copied| producers::decode(&copied)).unwrap_or_default();
         }));
         log.forget_recovered_state();
@@ -172,7 +172,7 @@ impl Partition {
         if is_news {
             // The checkpoint must record that batches may be missing, because the next start may
             // not detect it.
-            log.keep_state().await;
+            log.checkpointer().save_state().await;
         }
         let replica = host.open(log, founders);
         replica.observe(state.clone());
@@ -487,7 +487,7 @@ async fn rebuild(log: &Rc<Log>) -> Result<(Producers, bool), ailurus_storage::Re
         }
     };
     replay_deleted(log, from, &mut replay);
-    if !log.replay(from, replay).await? || lacks_deleted || log.may_have_lost() {
+    if !log.reader().replay(from, replay).await? || lacks_deleted || log.may_have_lost() {
         producers.note_loss();
     }
     let is_news = producers.is_incomplete() && !was_incomplete;

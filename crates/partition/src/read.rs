@@ -117,7 +117,7 @@ impl Partition {
 
     async fn aborted_among(&self, batches: &[Bytes], index: &AbortIndex) -> Result<Vec<AbortedTransaction>, ReadError> {
         let mut lookahead = self.lookahead.take().unwrap_or_default();
-        let aborted = self.replica().log().aborted_among(batches, index, &mut lookahead).await;
+        let aborted = lookahead.aborted_among(self.replica().log(), batches, index).await;
         if lookahead.count() <= LOOKAHEAD_KEPT_MAX {
             self.lookahead.set(Some(lookahead));
         }
@@ -159,12 +159,12 @@ impl Partition {
         }
         let mut read = Read { batches: Vec::new(), bytes: 0, high_watermark, log_start };
         if from >= below || (max_bytes == 0 && !at_least_one) {
-            self.replica().log().note_consumer(from, from);
+            self.replica().log().reader().note_consumer(from, from);
             return Ok(read);
         }
-        let found = self.replica().log().read(from, below, max_bytes, at_least_one).await;
+        let found = self.replica().log().reader().read(from, below, max_bytes, at_least_one).await;
         let found = found.map_err(|error| self.read_error(&error))?;
-        self.replica().log().note_consumer(from, found.next);
+        self.replica().log().reader().note_consumer(from, found.next);
         read.batches = found.batches;
         read.bytes = read.batches.iter().map(Bytes::len).sum();
         self.count_read(read.bytes);
@@ -177,7 +177,7 @@ impl Partition {
     /// # Errors
     /// An I/O error.
     pub async fn damage(&self, at: Option<Offset>) -> Result<Vec<Damage>, SegmentError> {
-        self.replica().log().damage(at).await
+        self.replica().log().repair().damage(at).await
     }
 
     /// Permanently removes the damaged records that [`Partition::damage`] returns, and returns
@@ -186,7 +186,7 @@ impl Partition {
     /// # Errors
     /// An I/O error, or the disk is full.
     pub async fn skip_damage(&self, at: Option<Offset>) -> Result<Vec<Damage>, SegmentError> {
-        let skipped = self.replica().log().skip_damage(at).await?;
+        let skipped = self.replica().log().repair().skip_damage(at).await?;
         for damage in &skipped {
             tracing::warn!(partition = %self.id(), from = %damage.from, to = %damage.to, "damaged records were removed");
         }
@@ -197,7 +197,9 @@ impl Partition {
     /// enough to decide whether a fetch waits.
     pub fn readable_bytes(&self, from: Offset) -> u64 {
         match self.fetchable_end() {
-            Some(high_watermark) if from < high_watermark => self.replica().log().bytes_between(from, high_watermark),
+            Some(high_watermark) if from < high_watermark => {
+                self.replica().log().reader().bytes_between(from, high_watermark)
+            }
             _ => 0,
         }
     }
@@ -205,7 +207,7 @@ impl Partition {
     /// Like [`Partition::readable_bytes`], for [`Partition::read_committed`].
     pub fn stable_bytes(&self, from: Offset) -> u64 {
         match self.fetchable_stable_end() {
-            Some(last_stable) if from < last_stable => self.replica().log().bytes_between(from, last_stable),
+            Some(last_stable) if from < last_stable => self.replica().log().reader().bytes_between(from, last_stable),
             _ => 0,
         }
     }
@@ -216,7 +218,7 @@ impl Partition {
     /// # Errors
     /// [`ReadError`].
     pub async fn offset_for_time(&self, timestamp: i64) -> Result<Option<OffsetAt>, ReadError> {
-        let found = self.replica().log().find_by_time(timestamp, self.readable_end()?).await;
+        let found = self.replica().log().reader().find_by_time(timestamp, self.readable_end()?).await;
         Ok(found.map_err(|error| self.read_error(&error))?.map(at))
     }
 
@@ -225,7 +227,7 @@ impl Partition {
     /// # Errors
     /// [`ReadError`].
     pub async fn offset_of_max_timestamp(&self) -> Result<Option<OffsetAt>, ReadError> {
-        let found = self.replica().log().max_timestamp(self.readable_end()?).await;
+        let found = self.replica().log().reader().max_timestamp(self.readable_end()?).await;
         Ok(found.map_err(|error| self.read_error(&error))?.map(at))
     }
 

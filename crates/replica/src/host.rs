@@ -220,7 +220,8 @@ impl Host {
         self.links.is_used.until(|is_used| is_used).await;
         loop {
             storage.damage_noted().until(|| (!storage.damages().is_empty()).then_some(())).await;
-            let damaged = self.replicas.all().into_iter().filter(|replica| !replica.log().known_damage().is_empty());
+            let damaged =
+                self.replicas.all().into_iter().filter(|replica| !replica.log().repair().known_damage().is_empty());
             damaged.for_each(|replica| self.copies.start(replica, Purpose::Repair, repair));
             rt::sleep_coarse(RETRY_AFTER).await;
         }

@@ -35,6 +35,7 @@ pub async fn refound(log: &Rc<Log>, node: NodeId, count: u16) -> Result<(), Stor
     assert!(count <= REFOUNDINGS_MAX, "no terms are left for refounding {count}");
     let own = Voter { node, replica: log.id().replica };
     let term = Term(i32::from(count) * TERMS_PER_FOUNDING).max(log.hard_state().term);
-    log.append(term, Entry::Control { payload: ControlEntry::Members(Membership::of_voters(&[own])).encode() })?;
-    log.until_durable(log.save_hard_state(HardState { term, vote: Some(own) })).await
+    log.writer()
+        .append(term, Entry::Control { payload: ControlEntry::Members(Membership::of_voters(&[own])).encode() })?;
+    log.until_durable(log.writer().save_hard_state(HardState { term, vote: Some(own) })).await
 }

@@ -458,7 +458,7 @@ impl Replica {
         }
         let term = self.leads_in()?;
         assert_eq!(base, self.next_offset(), "a proposal follows the log's end");
-        let index = self.log.append(term, entry)?;
+        let index = self.log.writer().append(term, entry)?;
         self.consensus.take(Event::Proposed { last: index });
         if self.log.frontiers().visible >= index {
             // Consumers may read the entry from memory, and the log does not notify the driver in
@@ -670,7 +670,7 @@ impl Replica {
     /// Passes the progress of the log to the core, and updates the role and the positions.
     pub(crate) fn advance(&self) {
         self.consensus.on_progress();
-        if let Some(start) = self.log.take_expired() {
+        if let Some(start) = self.log.retention().take_expired() {
             self.consensus.on_expired(start);
         }
         self.refresh();
@@ -745,7 +745,7 @@ impl Replica {
         }
         if let Some(start) = self.consensus.take_start(committed, positions.committed().next) {
             // This fails only if the log is offline, which ends the replica.
-            let _ = self.log.move_log_start(self.log.start_at(start));
+            let _ = self.log.writer().move_log_start(self.log.start_at(start));
         }
         // With `write.caching`, entries are visible before they are flushed.
         let visible = self.consensus.core().visible().min(frontiers.visible);

@@ -167,7 +167,7 @@ pub struct LogConfig {
     /// before it is flushed.
     pub internal: bool,
     /// Whether the log start is shared with other replicas. Retention then only reports expired
-    /// records, through [`crate::Log::take_expired`].
+    /// records, through `LogRetention::take_expired`.
     pub shares_start: bool,
 }
 

@@ -62,8 +62,9 @@ pub use log::aborts::{ABORTS_LISTED_MAX, Abort, AbortIndex, Decided, Unlisted};
 pub use log::epochs::{EpochRow, EpochTable};
 pub use log::frontiers::Frontiers;
 pub use log::{
-    AbortedRuns, CopiedState, FoundByTime, Log, LogRead, Lookahead, ProducerSource, SegmentCopy, StateSink,
-    StateSource, TransactionSource,
+    AbortedRuns, Checkpointer, CopiedState, CopyReceiver, CopySource, DamageRepair, FoundByTime, Log, LogHooks,
+    LogRead, LogReader, LogRetention, LogWriter, Lookahead, ProducerSource, SegmentCopy, StateSink, StateSource,
+    TransactionSource,
 };
 pub use offline::OfflineLog;
 pub use position::{LogStart, Position};

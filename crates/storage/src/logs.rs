@@ -81,7 +81,7 @@ impl ShardLogs {
     pub(crate) fn release(&self, log: &Rc<Log>) {
         self.forget(log.id().replica);
         self.departed.take();
-        log.end(EntryKind::LogReleased);
+        log.handover().end(EntryKind::LogReleased);
     }
 
     /// Returns whether the log of `replica` was removed but may still have data on the disk. A new
@@ -98,7 +98,7 @@ impl ShardLogs {
     /// Removes a log and its directory; see [`crate::Storage::remove_log`].
     pub(crate) async fn remove(&self, replica: ReplicaId) -> Result<(), StorageError> {
         let Some(log) = self.known.borrow_mut().remove(&replica) else { return Ok(()) };
-        log.end(EntryKind::LogRemoved);
+        log.handover().end(EntryKind::LogRemoved);
         self.removing.borrow_mut().insert(replica, log.clone());
         self.clear_away(&log).await
     }
@@ -109,10 +109,10 @@ impl ShardLogs {
         self.shared.journal.flush_all().await;
         // This must come first. Otherwise the task that holds the maintenance lock could wait for a
         // compaction that itself waits for another task.
-        log.segments.files().end_compaction().await;
-        let _maintenance = log.maintenance_lock.acquire(1).await;
+        log.segments().files().end_compaction().await;
+        let _maintenance = log.maintenance().lock().await;
         if self.removing.borrow().contains_key(&log.id().replica) {
-            log.segments.files().remove().await?;
+            log.segments().files().remove().await?;
             self.removing.borrow_mut().remove(&log.id().replica);
             self.note_removed(log.id().replica);
         }

@@ -66,15 +66,15 @@ impl Departure {
     /// The log is offline, or its segments cannot be flushed.
     pub async fn begin(storage: &Storage, log: Rc<Log>) -> Result<Departure, StorageError> {
         let (logs, frozen_log) = (storage.logs.clone(), FrozenLog(log.clone()));
-        log.segments.files().end_compaction().await;
+        log.segments().files().end_compaction().await;
         drain::drain_together(logs.shared(), std::slice::from_ref(&log)).await;
-        log.is_frozen.set(true);
-        let locks = [log.maintenance_lock.acquire(1).await, log.segments.files().lock().await?];
+        log.maintenance().set_frozen(true);
+        let locks = [log.maintenance().lock().await, log.segments().files().lock().await?];
         if log.failed() {
             return Err(StorageError::Offline);
         }
-        let checkpoint = log.flush_segments().await?;
-        log.finish_drain(checkpoint.clone());
+        let checkpoint = log.drainer().flush_segments().await?;
+        log.checkpointer().finish_drain(checkpoint.clone());
         storage.flush_all().await;
         let frozen = FrozenSegments { id: log.id(), config: log.config(), checkpoint, start: log.log_start() };
         Ok(Departure { logs, log: frozen_log, frozen, _locks: locks })
@@ -103,7 +103,7 @@ impl Departure {
     /// If the log is offline or has entries that are not durable.
     pub fn leave(self) -> (LogInTransit, Departed) {
         let log = self.log.0.clone();
-        let found = log.give_up(&self.frozen.checkpoint);
+        let found = log.handover().give_up(&self.frozen.checkpoint);
         self.logs.note_departed(&log);
         (LogInTransit { found, config: log.config(), committed: log.last_committed() }, Departed(self.logs, log))
     }
@@ -112,8 +112,8 @@ impl Departure {
 impl Drop for FrozenLog {
     fn drop(&mut self) {
         if !self.0.failed() {
-            self.0.segments.files().allow_compaction();
-            self.0.is_frozen.set(false);
+            self.0.segments().files().allow_compaction();
+            self.0.maintenance().set_frozen(false);
         }
     }
 }
@@ -145,7 +145,7 @@ impl Arrival {
         segments.set_config(transit.config.clone());
         let log = storage.assemble(transit.found, transit.config, (segments, checkpoint.clone()));
         log.committed(transit.committed);
-        log.enter_journal(checkpoint);
+        log.handover().enter_journal(checkpoint);
         log
     }
 }

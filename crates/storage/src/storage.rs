@@ -201,7 +201,7 @@ impl Storage {
         let id = LogId { replica, topic: checkpoint.topic, owner_epoch: found.last.0 };
         let log = Log::assemble(&self.shared, id, config, found, segments, at);
         self.logs.add(log.clone());
-        log.on_opened();
+        log.eraser().on_opened();
         log
     }
 
@@ -310,7 +310,7 @@ impl Storage {
         // There is no pause between these two steps, so no background task sees the log before the
         // journal has it.
         let log = self.assemble(found, config, (segments, at.clone()));
-        log.enter_journal(at);
+        log.handover().enter_journal(at);
         Ok(log)
     }
 
@@ -345,27 +345,27 @@ impl Storage {
         let Some(log) = self.log(replica) else { return Ok(()) };
         self.shared.journal.flush_all().await;
         drain::drain_together(&self.shared, std::slice::from_ref(&log)).await;
-        let maintenance = log.maintenance_lock.acquire(1).await;
+        let maintenance = log.maintenance().lock().await;
         if log.failed() {
             return Err(StorageError::Offline);
         }
-        let checkpoint = log.segments.flusher().flush().await?;
+        let checkpoint = log.segments().flusher().flush().await?;
         // Entries that are accepted after this point would be missing in the file.
-        if !log.leave(checkpoint.end) {
+        if !log.handover().leave(checkpoint.end) {
             return Err(StorageError::Full);
         }
-        let dir = log.segments.dir();
-        if let Err(error) = datadir::write_checkpoint_file(dir, &log.checkpoint_file(&checkpoint)).await {
+        let dir = log.segments().dir();
+        if let Err(error) = datadir::write_checkpoint_file(dir, &log.handover().checkpoint_file(&checkpoint)).await {
             // The file must not remain, because a shard that searches for the log would take it for
             // a released one.
             let _ = datadir::remove_checkpoint_file(dir).await;
-            log.stay();
+            log.handover().stay();
             return Err(error);
         }
         self.logs.forget(replica);
-        log.end(EntryKind::LogReleased);
+        log.handover().end(EntryKind::LogReleased);
         self.shared.journal.flush_all().await;
-        log.segments.files().close().await;
+        log.segments().files().close().await;
         drop(maintenance);
         Ok(())
     }
@@ -407,7 +407,7 @@ impl Storage {
             task.cancel().await;
         }
         for log in self.logs() {
-            log.segments.files().close().await;
+            log.segments().files().close().await;
         }
         self.shared.journal.close();
         let writer = self.writer.borrow_mut().take();

@@ -39,7 +39,7 @@ fn append(log: &Rc<Log>, term: i32) {
     }
     let bytes = builder.build();
     let header = BatchHeader::parse(&bytes).expect("it was just built");
-    log.append(Term(term), Entry::Batch { header, bytes }).expect("it is taken");
+    log.writer().append(Term(term), Entry::Batch { header, bytes }).expect("it is taken");
 }
 
 /// Writes a log with all kinds of journal entries, a removed log, and a released log that has no
@@ -48,22 +48,23 @@ async fn write() {
     let _dir = DataDir::open(&config(), 1).await.expect("it opens");
     let (storage, _) = Storage::open(config(), ShardId(0)).await.expect("it opens");
     let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
-    log.set_state_source(Rc::new(|_| Bytes::from_static(b"producers")));
-    log.save_hard_state(HardState { term: Term(1), vote: Some(Voter { node: NodeId(0), replica: ReplicaId(1) }) });
-    log.append(Term(1), Entry::Control { payload: Bytes::from_static(b"term start") }).expect("it is taken");
+    log.hooks().set_state_source(Rc::new(|_| Bytes::from_static(b"producers")));
+    log.writer()
+        .save_hard_state(HardState { term: Term(1), vote: Some(Voter { node: NodeId(0), replica: ReplicaId(1) }) });
+    log.writer().append(Term(1), Entry::Control { payload: Bytes::from_static(b"term start") }).expect("it is taken");
     (0..4).for_each(|_| append(&log, 1));
     storage.flush_all().await;
-    log.truncate_suffix(Index(5)).await.expect("nothing committed is cut");
+    log.writer().truncate_suffix(Index(5)).await.expect("nothing committed is cut");
     append(&log, 2);
     storage.flush_all().await;
     log.committed(log.frontiers().durable);
-    log.set_log_start(log.start_at(Offset(3))).await.expect("it is moved");
+    log.writer().set_log_start(log.start_at(Offset(3))).await.expect("it is moved");
     let gone = storage.create_log(id(2), LogConfig::keeping()).await.expect("it is created");
     append(&gone, 1);
     storage.remove_log(ReplicaId(2)).await.expect("it is removed");
     let released = storage.create_log(id(3), LogConfig::keeping()).await.expect("it is created");
     (0..3).for_each(|_| append(&released, 5));
-    released.append(Term(5), Entry::Control { payload: Bytes::from_static(b"kept") }).expect("it is taken");
+    released.writer().append(Term(5), Entry::Control { payload: Bytes::from_static(b"kept") }).expect("it is taken");
     storage.flush_all().await;
     released.committed(released.frontiers().durable);
     storage.release_log(ReplicaId(3)).await.expect("it is released");
@@ -86,11 +87,14 @@ async fn check(version: u32) {
     let released = storage.create_log(id(3), LogConfig::keeping()).await.expect("it is taken over");
     assert_eq!(released.id().owner_epoch, OwnerEpoch(1));
     assert_eq!(values(&released, Offset(0)).await.last().expect("it has records"), "4 in term 5");
-    assert_eq!(released.kept_controls(), Vec::from_iter((version >= 3).then_some((Index(6), "kept".into()))));
+    assert_eq!(
+        released.copy_source().kept_controls(),
+        Vec::from_iter((version >= 3).then_some((Index(6), "kept".into())))
+    );
 }
 
 async fn values(log: &Rc<Log>, from: Offset) -> Vec<String> {
-    let read = log.read(from, log.end_offset(), 1 << 20, true).await.expect("it reads");
+    let read = log.reader().read(from, log.end_offset(), 1 << 20, true).await.expect("it reads");
     let records = read.batches.iter().flat_map(|batch| {
         ailurus_record::records(batch, &ailurus_record::Limits::STORED).expect("it decodes").collect::<Vec<_>>()
     });

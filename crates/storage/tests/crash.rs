@@ -272,7 +272,7 @@ async fn contents(log: &Rc<Log>) -> Vec<Bytes> {
     let mut next = log.log_start().offset;
     let mut batches = Vec::new();
     while next < log.end_offset() {
-        let read = match log.read(next, log.end_offset(), 3000, true).await {
+        let read = match log.reader().read(next, log.end_offset(), 3000, true).await {
             Ok(read) => read,
             // Retention has moved the log start past this offset meanwhile.
             Err(ReadError::OutOfRange) if log.log_start().offset > next => {
@@ -367,13 +367,14 @@ fn batch(dice: &mut Dice, base: Offset, term: Term) -> (BatchHeader, Bytes) {
 fn append(dice: &mut Dice, log: &Rc<Log>, model: &mut Model, term: Term) {
     let truncations = log.frontiers().truncations;
     if dice.below(5) == 0 {
-        let index = log.append(term, Entry::Control { payload: Bytes::from_static(b"config") }).expect("it is taken");
+        let index =
+            log.writer().append(term, Entry::Control { payload: Bytes::from_static(b"config") }).expect("it is taken");
         model.ops.push(Op::Control { index, term, truncations });
         return;
     }
     let base = log.end_offset();
     let (header, bytes) = batch(dice, base, term);
-    let last = match log.append(term, Entry::Batch { header, bytes: bytes.clone() }) {
+    let last = match log.writer().append(term, Entry::Batch { header, bytes: bytes.clone() }) {
         // The dice have not chosen a commit for a long time.
         Err(ailurus_storage::StorageError::Stalled) if log.last_committed() < log.frontiers().durable => return,
         appended => appended.expect("it is taken"),
@@ -388,8 +389,8 @@ async fn search(dice: &mut Dice, log: &Rc<Log>, state: &State) {
     let served: Vec<(i64, i64)> =
         written.range(state.start.offset.0..).map(|(offset, (.., time))| (*offset, *time)).collect();
     let (wanted, end) = (dice.below(1100) as i64, log.end_offset());
-    let found = log.find_by_time(wanted, end).await;
-    let newest = log.max_timestamp(end).await;
+    let found = log.reader().find_by_time(wanted, end).await;
+    let newest = log.reader().max_timestamp(end).await;
     if log.failed() {
         return;
     }
@@ -463,14 +464,14 @@ async fn create(dice: &mut Dice, storage: &Rc<Storage>, world: &World, replica: 
     world.borrow_mut().insert(replica, Model::default());
     let config = Policy::of(replica).config(dice.below(2) == 0);
     let log = storage.create_log(id, config).await.expect("it is created");
-    log.set_producer_source(Rc::new(|_| Vec::new()));
+    log.hooks().set_producer_source(Rc::new(|_| Vec::new()));
 }
 
 async fn save_hard_state(dice: &mut Dice, world: &World, log: &Rc<Log>) {
     let term = log.last_term().max(log.hard_state().term);
     let voter = Voter { node: NodeId(dice.below(3) as i32), replica: ReplicaId(dice.below(3)) };
     let state = HardState { term: Term(term.0 + dice.below(2) as i32), vote: Some(voter) };
-    let ticket = log.save_hard_state(state);
+    let ticket = log.writer().save_hard_state(state);
     let count = change(world, log, |model| model.push(Op::Hard { state }));
     if dice.below(2) == 0 {
         log.until_durable(ticket).await.expect("the log is there");
@@ -489,7 +490,7 @@ async fn truncate(dice: &mut Dice, world: &World, log: &Rc<Log>) {
     }
     let to = firsts[dice.below(firsts.len() as u64) as usize];
     let count = change(world, log, |model| model.push(Op::Cut { to }));
-    log.truncate_suffix(to).await.expect("the log is there");
+    log.writer().truncate_suffix(to).await.expect("the log is there");
     change(world, log, |model| model.ack(count));
 }
 
@@ -501,7 +502,7 @@ async fn move_log_start(dice: &mut Dice, world: &World, log: &Rc<Log>) {
     if to > from {
         let start = log.start_at(Offset(from.0 + 1 + dice.below((to.0 - from.0) as u64) as i64));
         let count = change(world, log, |model| model.push(Op::Start { start }));
-        log.set_log_start(start).await.expect("the log is there");
+        log.writer().set_log_start(start).await.expect("the log is there");
         change(world, log, |model| model.ack(count));
     }
 }
@@ -539,7 +540,7 @@ fn live(seed: u64, liar: Liar) {
             let Some((_dir, storage, logs)) = open(liar).await else { return };
             for log in &logs {
                 log.set_config(Policy::of(log.id().replica.0).config(dice.below(2) == 0));
-                log.set_producer_source(Rc::new(|_| Vec::new()));
+                log.hooks().set_producer_source(Rc::new(|_| Vec::new()));
             }
             check_recovered(&logs, &world).await;
             for step in 0..dice.below(400) {

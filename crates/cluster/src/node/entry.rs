@@ -63,7 +63,7 @@ impl Entry<'_> {
         let latest = match controller::latest_state(&log).await {
             // Start with an empty state. The seeds provide the addresses, and the repair restores
             // the records.
-            Err(_) if may_repair && !log.known_damage().is_empty() => ClusterState::default(),
+            Err(_) if may_repair && !log.repair().known_damage().is_empty() => ClusterState::default(),
             latest => latest.inspect_err(log_offline)?,
         };
         let identity = stored.clone().complete(latest.broker(stored.node).and_then(|broker| broker.directory));

@@ -271,7 +271,11 @@ impl Cluster {
             let state =
                 (log.id().replica, replica.role(), replica.term(), ids(&members.voters), ids(&members.learners));
             let offsets = [replica.log_start(), log.drained().offset, replica.committed_end(), log.end_offset()];
-            format!("broker {node}: {state:?}, offsets {:?}, damage {:?}\n", offsets.map(|at| at.0), log.known_damage())
+            format!(
+                "broker {node}: {state:?}, offsets {:?}, damage {:?}\n",
+                offsets.map(|at| at.0),
+                log.repair().known_damage()
+            )
         };
         (0..self.setup.logs).flat_map(|log| self.replicas(log)).map(line).collect()
     }

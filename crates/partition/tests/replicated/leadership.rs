@@ -30,7 +30,7 @@ fn a_truncation_rolls_back_producers_epochs_waiters_and_checkpoints() {
         (1..8).for_each(|sequence| _ = cluster.append(0, 0, &Batch::of(1, sequence)));
         let lost = cluster.append(0, 0, &Batch::of(2, 0));
         let waiter = cluster.spawn(0, 0, async move |partition| partition.until_acked(lost, Acks::All).await);
-        cluster.run(0, 0, async |partition| partition.replica().log().keep_state().await);
+        cluster.run(0, 0, async |partition| partition.replica().log().checkpointer().save_state().await);
         successor(&mut cluster);
         cluster.produce(0, (0..count).map(Batch::plain));
         assert_eq!(cluster.until_some(|_| waiter.take()), AckOutcome::Unknown);
@@ -56,7 +56,7 @@ fn a_checkpoint_of_producers_survives_a_truncation() {
     cluster.run_for(SECOND);
     cluster.isolate(0);
     cluster.append(0, 0, &Batch::of(1, 1));
-    cluster.run(0, 0, async |partition| partition.replica().log().keep_state().await);
+    cluster.run(0, 0, async |partition| partition.replica().log().checkpointer().save_state().await);
     successor(&mut cluster);
     cluster.heal();
     cluster.until_caught_up(0);
@@ -70,7 +70,7 @@ fn a_start_knows_the_producers_of_batches_that_were_deleted_since_the_checkpoint
     (setup.storage.drain_idle, setup.storage.clean_interval) = (60 * SECOND, 60 * SECOND);
     let mut cluster = Cluster::new(1, setup);
     cluster.produce(0, [Batch::of(1, 0)]);
-    cluster.run(0, 0, async |partition| partition.replica().log().keep_state().await);
+    cluster.run(0, 0, async |partition| partition.replica().log().checkpointer().save_state().await);
     cluster.produce(0, [Batch::of(1, 1), Batch::of(2, 0), Batch::of(2, 1)]);
     cluster.delete_records(0, 3);
     cluster.run_for(10 * MS);

@@ -27,7 +27,7 @@ fn expire(cluster: &mut Cluster, nodes: &[usize], expires: bool) {
 fn trim_alone(cluster: &mut Cluster, node: usize, start: i64) {
     cluster.run(node, 0, async move |partition| {
         let log = partition.replica().log();
-        log.set_log_start(log.start_at(Offset(start))).await.unwrap();
+        log.writer().set_log_start(log.start_at(Offset(start))).await.unwrap();
     });
 }
 

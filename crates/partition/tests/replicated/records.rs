@@ -72,7 +72,7 @@ impl Content {
         let number = |bytes: bytes::Bytes| u64::from_le_bytes(*bytes.first_chunk().unwrap());
         let (mut records, mut next) = (Records::new(), start);
         while next < end {
-            let read = partition.replica().log().read(next, end, 1 << 20, true).await?;
+            let read = partition.replica().log().reader().read(next, end, 1 << 20, true).await?;
             assert!(read.next > next, "a read of {next}..{end} returns nothing");
             for record in read.batches.iter().flat_map(|batch| ailurus_record::records(batch, &Limits::STORED).unwrap())
             {

@@ -299,7 +299,7 @@ fn a_follower_knows_the_aborts_that_only_its_leader_has_deleted() {
     cluster.run(0, 0, async |partition| {
         // A release with local retention moves the start without an entry.
         let log = partition.replica().log();
-        log.set_log_start(log.start_at(Offset(60))).await.unwrap();
+        log.writer().set_log_start(log.start_at(Offset(60))).await.unwrap();
         partition.expire_producers(rt::unix_ms(), i64::MAX);
     });
     cluster.run_for(SECOND);

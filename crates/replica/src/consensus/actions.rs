@@ -100,7 +100,7 @@ impl Consensus {
 
     fn save(&self, state: HardState) {
         let vote = state.vote.map(|vote| self.locate(vote).expect("a candidate has sent a row, so it has a route"));
-        let ticket = self.log.save_hard_state(ailurus_storage::HardState { term: state.term, vote });
+        let ticket = self.log.writer().save_hard_state(ailurus_storage::HardState { term: state.term, vote });
         self.saving.set(Some((ticket, state)));
     }
 
@@ -121,7 +121,7 @@ impl Consensus {
 
     /// Appends a control entry in the current term, and returns its index.
     pub(super) fn append_control(&self, control: &ControlEntry) -> Result<Index, StorageError> {
-        let index = self.log.append(self.core().term(), Entry::Control { payload: control.encode() })?;
+        let index = self.log.writer().append(self.core().term(), Entry::Control { payload: control.encode() })?;
         self.note_control(index, control);
         Ok(index)
     }
@@ -131,7 +131,7 @@ impl Consensus {
         if header.offset != expected {
             return Err(Failure::Diverged { index: frame.index, found: header.offset, expected });
         }
-        self.log.append_replicated(frame)?;
+        self.log.writer().append_replicated(frame)?;
         if let Content::Control { payload, .. } = &frame.body {
             self.note_control(frame.index, &ControlEntry::decode(payload).expect("received entries are checked"));
         }
@@ -165,7 +165,7 @@ impl Consensus {
     }
 
     fn truncate(&self, last: Index) -> Result<(), StorageError> {
-        self.log.begin_truncation(last.next())?;
+        self.log.writer().begin_truncation(last.next())?;
         self.starts.borrow_mut().on_truncated(last);
         if let Some(observer) = self.observer.get().filter(|_| !rt::planted!("keep the producers of truncated batches"))
         {

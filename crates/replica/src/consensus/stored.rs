@@ -15,7 +15,7 @@ use crate::membership::Membership;
 /// Returns the control entries that still matter: those that the checkpoint keeps, and those of the
 /// tail.
 pub(super) fn controls(log: &Log) -> Vec<(Index, ControlEntry)> {
-    let mut payloads = log.kept_controls();
+    let mut payloads = log.copy_source().kept_controls();
     log.visit_tail(Index(-1), |frame, _| {
         if let Body::Control { payload, .. } = &frame.body {
             payloads.push((frame.index, payload.clone()));

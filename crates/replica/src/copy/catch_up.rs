@@ -94,7 +94,7 @@ impl CatchUp<'_> {
     /// Copies the entries up to the end of the leader's segment. `response` has the first of them.
     async fn extend(&mut self, from: Position, mut response: PieceResponse) -> Result<bool, CopyError> {
         let log = self.replica.log();
-        let mut copy = log.begin_extension().await?;
+        let mut copy = log.copy_receiver().begin_extension().await?;
         if copy.end().index != from.index {
             return Err(CopyError::Outdated);
         }
@@ -118,14 +118,14 @@ impl CatchUp<'_> {
         };
         copy.finish().await?;
         rt::rare!("replica: a follower installs a copied segment");
-        self.install(copy.end(), log.extend(copy, state)).await.map(|()| is_last)
+        self.install(copy.end(), log.copy_receiver().extend(copy, state)).await.map(|()| is_last)
     }
 
     /// Lets the log continue at `first`, because the leader has deleted the entries before it.
     async fn restart(&self, first: Position, log_start: Offset, state: CopiedState) -> Result<(), CopyError> {
         rt::rare!("replica: a follower's log starts in the middle");
         let log = self.replica.log();
-        self.install(first, async { log.restart_at(first, state).await.map(|()| true) }).await?;
+        self.install(first, async { log.copy_receiver().restart_at(first, state).await.map(|()| true) }).await?;
         self.replica.consensus().adopt_start(log_start);
         Ok(())
     }

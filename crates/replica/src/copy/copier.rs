@@ -152,7 +152,7 @@ impl<'a> Copier<'a> {
         if is_missed && !rt::planted!("copy across removed tombstones") {
             return Err(CopyError::MissedTombstones);
         }
-        if log.tombstones_removed_below() > from.offset.max(piece.compacted_below) {
+        if log.copy_source().tombstones_removed_below() > from.offset.max(piece.compacted_below) {
             return Err(CopyError::Unavailable("it has values that this replica has deleted".to_owned()));
         }
         self.compacted_below = self.compacted_below.min(piece.compacted_below);
@@ -184,11 +184,12 @@ impl<'a> Copier<'a> {
     /// Like [`Copier::replace`], but returns `None` if the segment has changed during the copy.
     async fn try_replace(&mut self, at: Offset, keeps_readable: bool) -> Result<Option<Offset>, CopyError> {
         let log = self.replica.log();
-        let mut copy = log.begin_replacement(at).await?.ok_or(CopyError::Outdated)?;
+        let mut copy = log.copy_receiver().begin_replacement(at).await?.ok_or(CopyError::Outdated)?;
         let until = copy.until().expect("a replacement ends where its segment ends");
         while copy.end().index < until.index {
             if keeps_readable
-                && let Ok(own) = log.read_piece(copy.end(), Some(until), self.piece_bytes() as usize).await
+                && let Ok(own) =
+                    log.copy_source().read_piece(copy.end(), Some(until), self.piece_bytes() as usize).await
             {
                 // Compaction may not have seen the tombstones of a damaged batch.
                 self.compacted_below = Offset::ZERO;
@@ -204,13 +205,13 @@ impl<'a> Copier<'a> {
             }
         }
         copy.finish().await?;
-        Ok(log.replace_segment(copy).await?.then_some(until.offset))
+        Ok(log.copy_receiver().replace_segment(copy).await?.then_some(until.offset))
     }
 }
 
 /// Deletes the records before `end` as the source has done, and leaves them out of `copy`.
 async fn skip_deleted(log: &Rc<Log>, copy: &mut SegmentCopy, end: Position) -> Result<(), StorageError> {
-    log.set_log_start(log.start_at(end.offset)).await?;
+    log.writer().set_log_start(log.start_at(end.offset)).await?;
     let (tombstones_removed_below, compacted_below) = Default::default();
     copy.append(&Piece { frames: Vec::new(), end, ends_segment: false, tombstones_removed_below, compacted_below })
         .await

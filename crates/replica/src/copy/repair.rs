@@ -10,10 +10,10 @@ use crate::replica::Replica;
 /// Returns the last error if some of the damage remains.
 pub(crate) async fn repair(replica: &Replica, throttle: &Throttle) -> Result<(), CopyError> {
     let (log, mut result) = (replica.log(), Ok(()));
-    for damage in log.known_damage() {
+    for damage in log.repair().known_damage() {
         let _turn = throttle.turn(log).await;
         // The repair of earlier damage may have replaced the same segment.
-        if log.known_damage().contains(&damage) {
+        if log.repair().known_damage().contains(&damage) {
             result = from_any_member(replica, &damage, throttle).await.and(result);
         }
     }

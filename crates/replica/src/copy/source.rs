@@ -24,15 +24,18 @@ pub(crate) async fn answer(replica: &Replica, request: PieceRequest) -> PieceRes
 }
 
 async fn from_log(log: &Rc<Log>, request: PieceRequest) -> PieceResponse {
-    let deleted =
-        |first| PieceResponse::Deleted { first, log_start: log.log_start().offset, state: log.state_at(first) };
+    let deleted = |first| PieceResponse::Deleted {
+        first,
+        log_start: log.log_start().offset,
+        state: log.copy_source().state_at(first),
+    };
     if request.from.index < log.first_boundary().index {
         return deleted(log.first_boundary());
     }
     match read(log, request).await {
         Ok(piece) => PieceResponse::Piece {
             is_last: piece.end.index >= log.drained().index,
-            state: (piece.ends_segment && request.until.is_none()).then(|| log.state_at(piece.end)),
+            state: (piece.ends_segment && request.until.is_none()).then(|| log.copy_source().state_at(piece.end)),
             piece,
         },
         // Damage in deleted records is never repaired, so the other replica continues after it.
@@ -53,7 +56,7 @@ fn boundary_at(log: &Log, offset: Offset) -> Position {
 
 async fn read(log: &Rc<Log>, request: PieceRequest) -> Result<Piece, ReadError> {
     let bytes = request.bytes.min(PIECE_BYTES_MAX) as usize;
-    let mut piece = log.read_piece(request.from, request.until, bytes).await?;
+    let mut piece = log.copy_source().read_piece(request.from, request.until, bytes).await?;
     // Entries that are in a segment of the other replica may still be in the tail here.
     if let Some(until) = request.until.filter(|_| piece.end == request.from) {
         add_from_tail(log, &mut piece, until, bytes);

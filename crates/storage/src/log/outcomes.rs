@@ -13,8 +13,8 @@ use ailurus_model::Offset;
 use ailurus_record::{BatchHeader, Outcome};
 use bytes::Bytes;
 
-use super::Log;
 use super::aborts::{Abort, AbortIndex};
+use super::replica_log::Log;
 use crate::error::ReadError;
 use crate::segment::SegmentError;
 use crate::segment::compaction::TransactionOutcomes;
@@ -44,54 +44,6 @@ pub struct Lookahead {
     searched: BTreeMap<i64, Range<Offset>>,
 }
 
-impl Log {
-    /// Returns a number that changes whenever stored batches are removed or replaced.
-    pub fn revision(&self) -> u64 {
-        self.segments.revision() + u64::from(self.frontiers().truncations)
-    }
-
-    /// Returns the aborted transactions that have one of `batches`, ordered by offset. The batches
-    /// are the result of one read below the last stable offset. The result is valid only if the
-    /// [`Log::revision`] is the same as before that read.
-    ///
-    /// A transaction of which compaction has left nothing is not returned, because a consumer that
-    /// never sees the marker would skip all later records of the producer.
-    ///
-    /// # Errors
-    /// As [`Log::read`], for the batches between these and a marker.
-    pub async fn aborted_among(
-        self: &Rc<Self>,
-        batches: &[Bytes],
-        index: &AbortIndex,
-        lookahead: &mut Lookahead,
-    ) -> Result<AbortedRuns, ReadError> {
-        let listed = |producer_id, offset| index.find(producer_id, offset).map(|abort: &Abort| abort.first);
-        let (mut aborted, mut undecided, mut end) = (AbortedRuns::new(), BTreeMap::new(), Offset::ZERO);
-        for batch in batches {
-            let header = BatchHeader::parse(batch)?;
-            let (producer_id, base) = (header.producer_id, Offset(header.base_offset));
-            end = header.next_offset();
-            if header.is_control() {
-                let first = undecided.remove(&producer_id);
-                let first = first.into_iter().chain(listed(producer_id, base)).min();
-                let is_abort = |_: &Offset| Outcome::of(batch) == Some(Outcome::Abort);
-                aborted.extend(first.filter(is_abort).map(|first| (producer_id, first)));
-            } else if header.is_transactional() {
-                undecided.entry(producer_id).or_insert(base);
-            }
-        }
-        for (producer_id, first) in undecided {
-            if let Some(first) = listed(producer_id, first) {
-                aborted.push((producer_id, first));
-            } else if lookahead.is_aborted(self, producer_id, end..index.search_end(first)).await? {
-                aborted.push((producer_id, first));
-            }
-        }
-        aborted.sort_unstable_by_key(|(_, first)| *first);
-        Ok(aborted)
-    }
-}
-
 /// The outcomes for one pass of compaction.
 pub(super) struct LogOutcomes {
     log: Rc<Log>,
@@ -118,7 +70,7 @@ impl LogOutcomes {
         let (mut lookahead, range) = (self.lookahead.take(), batch.next_offset()..self.index.search_end(base));
         let is_aborted = lookahead.is_aborted(&self.log, producer_id, range).await;
         self.lookahead.set(lookahead);
-        let path = || self.log.segments.dir().to_owned();
+        let path = || self.log.segments().dir().to_owned();
         is_aborted.or_else(|error| match error {
             // The batch is before the log start. It can supersede only other deleted records.
             ReadError::OutOfRange => Ok(false),
@@ -133,13 +85,54 @@ impl LogOutcomes {
 }
 
 impl Lookahead {
+    /// Returns the aborted transactions that have one of `batches`, ordered by offset. The batches
+    /// are the result of one read below the last stable offset. The result is valid only if the
+    /// [`Log::revision`] is the same as before that read.
+    ///
+    /// A transaction of which compaction has left nothing is not returned, because a consumer that
+    /// never sees the marker would skip all later records of the producer.
+    ///
+    /// # Errors
+    /// As `LogReader::read`, for the batches between these and a marker.
+    pub async fn aborted_among(
+        &mut self,
+        log: &Log,
+        batches: &[Bytes],
+        index: &AbortIndex,
+    ) -> Result<AbortedRuns, ReadError> {
+        let listed = |producer_id, offset| index.find(producer_id, offset).map(|abort: &Abort| abort.first);
+        let (mut aborted, mut undecided, mut end) = (AbortedRuns::new(), BTreeMap::new(), Offset::ZERO);
+        for batch in batches {
+            let header = BatchHeader::parse(batch)?;
+            let (producer_id, base) = (header.producer_id, Offset(header.base_offset));
+            end = header.next_offset();
+            if header.is_control() {
+                let first = undecided.remove(&producer_id);
+                let first = first.into_iter().chain(listed(producer_id, base)).min();
+                let is_abort = |_: &Offset| Outcome::of(batch) == Some(Outcome::Abort);
+                aborted.extend(first.filter(is_abort).map(|first| (producer_id, first)));
+            } else if header.is_transactional() {
+                undecided.entry(producer_id).or_insert(base);
+            }
+        }
+        for (producer_id, first) in undecided {
+            if let Some(first) = listed(producer_id, first) {
+                aborted.push((producer_id, first));
+            } else if self.is_aborted(log, producer_id, end..index.search_end(first)).await? {
+                aborted.push((producer_id, first));
+            }
+        }
+        aborted.sort_unstable_by_key(|(_, first)| *first);
+        Ok(aborted)
+    }
+
     /// Returns the number of markers and searches that are remembered.
     pub fn count(&self) -> usize {
         self.markers.len() + self.searched.len()
     }
 
     /// Returns whether the first marker of a producer in `range` is an abort.
-    async fn is_aborted(&mut self, log: &Rc<Log>, producer_id: i64, range: Range<Offset>) -> Result<bool, ReadError> {
+    async fn is_aborted(&mut self, log: &Log, producer_id: i64, range: Range<Offset>) -> Result<bool, ReadError> {
         if range.is_empty() {
             return Ok(false);
         }
@@ -157,7 +150,7 @@ impl Lookahead {
     /// Reads on after the window until the next marker of the producer, or the end of `range`.
     async fn search(
         &mut self,
-        log: &Rc<Log>,
+        log: &Log,
         producer_id: i64,
         range: Range<Offset>,
     ) -> Result<Option<Outcome>, ReadError> {
@@ -169,7 +162,7 @@ impl Lookahead {
             self.forget_before(range.start);
         }
         while found.is_none() && next < range.end {
-            let read = log.read(next, committed, STEP_BYTES, true).await?;
+            let read = log.reader().read(next, committed, STEP_BYTES, true).await?;
             if read.next == next {
                 break;
             }

@@ -1,12 +1,10 @@
 //! Reads a log: recent entries from its tail in memory, older ones from segments.
 
-use std::rc::Rc;
-
 use ailurus_model::{Index, Offset, Term};
 use ailurus_record::{BatchHeader, Limits, RecordTime, record};
 use bytes::Bytes;
 
-use super::Log;
+use super::replica_log::Log;
 use super::state::LogState;
 use crate::Background;
 use crate::error::ReadError;
@@ -25,7 +23,20 @@ pub struct LogRead {
 /// The offset, timestamp and term of a record that was found by its timestamp.
 pub type FoundByTime = (Offset, i64, Term);
 
+/// Reads the batches of one log.
+#[derive(Clone, Copy)]
+pub struct LogReader<'a> {
+    log: &'a Log,
+}
+
 impl Log {
+    /// Returns the reader of batches.
+    pub fn reader(&self) -> LogReader<'_> {
+        LogReader { log: self }
+    }
+}
+
+impl LogReader<'_> {
     /// Reads whole batches, beginning with the one that contains `from`. All batches end at or
     /// before the offset `below`, and together they have at most `max_bytes`. With `at_least_one`,
     /// the first batch is returned even if it is larger. The result is empty if `from` is at or
@@ -36,7 +47,7 @@ impl Log {
     /// [`ReadError::Damaged`] if the first batch is damaged. If a later batch is damaged, the
     /// batches before it are returned without an error. Otherwise an error of the disk.
     pub async fn read(
-        self: &Rc<Self>,
+        self,
         from: Offset,
         below: Offset,
         max_bytes: usize,
@@ -50,13 +61,17 @@ impl Log {
             if bytes >= max_bytes && !first {
                 break;
             }
-            let drained = self.drained().offset;
+            let drained = self.log.drained().offset;
             let before = read.next;
             if read.next < drained {
                 // Boxed, because each read from the tail would otherwise copy the large future.
-                let part =
-                    Box::pin(self.segments.reader().read(read.next, below.min(drained), max_bytes - bytes, first))
-                        .await;
+                let part = Box::pin(self.log.segments().reader().read(
+                    read.next,
+                    below.min(drained),
+                    max_bytes - bytes,
+                    first,
+                ))
+                .await;
                 let part = match part {
                     // The next read begins at the damage and returns the error.
                     Err(SegmentError::Damaged(_)) if !read.batches.is_empty() => break,
@@ -67,7 +82,7 @@ impl Log {
                 read.next = part.next;
             } else {
                 self.check_range(read.next)?;
-                self.state.borrow().read_tail(below, max_bytes.saturating_sub(bytes), first, &mut read);
+                read_tail(&self.log.state(), below, max_bytes.saturating_sub(bytes), first, &mut read);
                 break;
             }
             if read.next == before {
@@ -79,16 +94,16 @@ impl Log {
 
     /// Records that a consumer has read the offsets `from..to`, or waits at `from` if they are
     /// equal. Drained batches stay in memory for the consumers that have not read them yet.
-    pub fn note_consumer(&self, from: Offset, to: Offset) {
-        self.segments.reader().note_consumer(from, to);
+    pub fn note_consumer(self, from: Offset, to: Offset) {
+        self.log.segments().reader().note_consumer(from, to);
     }
 
     /// Returns the approximate size in bytes of the batches that a read of `from..below` would
     /// find. The number may be a little too high for the growing segment, and closed segments count
     /// completely. This is cheap and precise enough to decide whether a fetch waits.
-    pub fn bytes_between(&self, from: Offset, below: Offset) -> u64 {
-        let state = self.state.borrow();
-        let drained = if from < state.drained().offset.min(below) { self.segments.bytes_from(from) } else { 0 };
+    pub fn bytes_between(self, from: Offset, below: Offset) -> u64 {
+        let state = self.log.state();
+        let drained = if from < state.drained().offset.min(below) { self.log.segments().bytes_from(from) } else { 0 };
         let entries = state.tail.entries().iter().skip(state.tail.place_of(from));
         let batches = entries.take_while(|entry| entry.end_offset <= below).filter_map(|entry| entry.batch());
         drained + batches.map(|batch| batch.len() as u64).sum::<u64>()
@@ -97,28 +112,24 @@ impl Log {
     /// Returns the first readable record below `below` whose timestamp is `timestamp` or later.
     ///
     /// # Errors
-    /// As [`Log::read`], but damaged batches are skipped.
-    pub async fn find_by_time(
-        self: &Rc<Self>,
-        timestamp: i64,
-        below: Offset,
-    ) -> Result<Option<FoundByTime>, ReadError> {
-        self.check_open_for_read()?;
-        let start = self.log_start().offset;
+    /// As [`LogReader::read`], but damaged batches are skipped.
+    pub async fn find_by_time(self, timestamp: i64, below: Offset) -> Result<Option<FoundByTime>, ReadError> {
+        self.log.check_open_for_read()?;
+        let start = self.log.log_start().offset;
         let mut searched = start;
         while let Some(drained) = self.drained_since(searched, below) {
-            if let Some(found) = self.segments.time_search().find_by_time(timestamp, searched, drained).await? {
+            if let Some(found) = self.log.segments().time_search().find_by_time(timestamp, searched, drained).await? {
                 return Ok(Some((found.offset, found.timestamp, found.term)));
             }
             searched = drained;
         }
-        self.check_open_for_read()?;
+        self.log.check_open_for_read()?;
         for (batch, _) in self.candidates(below, |max| max >= timestamp) {
             let found = record::find_by_time(&batch, timestamp, start, &Limits::STORED, &Background).await;
             if let Some(found) = or_start(&batch, start, found)?
                 && found.offset < below
             {
-                return Ok(Some(self.state.borrow().found(found)));
+                return Ok(Some(with_term(&self.log.state(), found)));
             }
         }
         Ok(None)
@@ -127,18 +138,18 @@ impl Log {
     /// Returns the first readable record below `below` that has the largest timestamp (KIP-734).
     ///
     /// # Errors
-    /// As [`Log::read`], but damaged batches are skipped.
-    pub async fn max_timestamp(self: &Rc<Self>, below: Offset) -> Result<Option<FoundByTime>, ReadError> {
-        self.check_open_for_read()?;
-        let start = self.log_start().offset;
+    /// As [`LogReader::read`], but damaged batches are skipped.
+    pub async fn max_timestamp(self, below: Offset) -> Result<Option<FoundByTime>, ReadError> {
+        self.log.check_open_for_read()?;
+        let start = self.log.log_start().offset;
         let (mut searched, mut best) = (start, None::<FoundByTime>);
         while let Some(drained) = self.drained_since(searched, below) {
-            let found = self.segments.time_search().find_max_timestamp(searched, drained).await?;
+            let found = self.log.segments().time_search().find_max_timestamp(searched, drained).await?;
             let found = found.map(|found| (found.offset, found.timestamp, found.term));
             best = found.filter(|found| best.is_none_or(|best| found.1 > best.1)).or(best);
             searched = drained;
         }
-        self.check_open_for_read()?;
+        self.log.check_open_for_read()?;
         let range = start..below;
         let is_whole = |batch: &Bytes| {
             BatchHeader::parse(batch)
@@ -157,15 +168,15 @@ impl Log {
             };
             let found =
                 or_start(&batch, start, found)?.filter(|found| best.is_none_or(|best| found.timestamp > best.1));
-            best = found.map(|found| self.state.borrow().found(found)).or(best);
+            best = found.map(|found| with_term(&self.log.state(), found)).or(best);
         }
         Ok(best)
     }
 
     /// Returns the batches of the tail that begin before `below` and whose largest timestamp is
     /// `wanted`, each with this timestamp.
-    fn candidates(&self, below: Offset, wanted: impl Fn(i64) -> bool) -> Vec<(Bytes, i64)> {
-        let state = self.state.borrow();
+    fn candidates(self, below: Offset, wanted: impl Fn(i64) -> bool) -> Vec<(Bytes, i64)> {
+        let state = self.log.state();
         let entries = state.tail.entries().iter().take_while(|entry| entry.offset() < below);
         let entries = entries.filter(|entry| entry.max_timestamp >= 0 && wanted(entry.max_timestamp));
         entries.filter_map(|entry| Some((entry.batch()?.clone(), entry.max_timestamp))).collect()
@@ -175,21 +186,17 @@ impl Log {
     /// follows `from` to the log's end. Returns false if damaged batches were skipped.
     ///
     /// # Errors
-    /// As [`Log::read`], but damaged batches are skipped.
-    pub async fn replay(
-        self: &Rc<Self>,
-        from: Index,
-        mut visit: impl FnMut(&BatchHeader, &[u8]),
-    ) -> Result<bool, ReadError> {
+    /// As [`LogReader::read`], but damaged batches are skipped.
+    pub async fn replay(self, from: Index, mut visit: impl FnMut(&BatchHeader, &[u8])) -> Result<bool, ReadError> {
         /// Maximum size of the batches in memory at a time, in bytes.
         const STEP_BYTES: usize = 1 << 20;
         // There may be nothing to read, but an offline log must not be taken for an empty one.
-        self.check_open_for_read()?;
-        let start = self.log_start();
-        let mut next = if from <= start.index { start.offset } else { self.offset_after(Index(from.0 - 1)) };
+        self.log.check_open_for_read()?;
+        let start = self.log.log_start();
+        let mut next = if from <= start.index { start.offset } else { self.log.offset_after(Index(from.0 - 1)) };
         let mut whole = true;
-        while next < self.end_offset() {
-            let read = match self.read(next, self.end_offset(), STEP_BYTES, true).await {
+        while next < self.log.end_offset() {
+            let read = match self.read(next, self.log.end_offset(), STEP_BYTES, true).await {
                 Err(ReadError::Damaged(damage)) => {
                     (whole, next) = (false, damage.to);
                     continue;
@@ -211,39 +218,34 @@ impl Log {
     /// Returns the end of the drained entries, or `below` if that is earlier. Returns `None` if
     /// this is not after `searched`. Callers must ask again after each search in segments, because
     /// entries may have been drained from the tail meanwhile.
-    fn drained_since(&self, searched: Offset, below: Offset) -> Option<Offset> {
-        Some(self.drained().offset.min(below)).filter(|drained| searched < *drained)
+    fn drained_since(self, searched: Offset, below: Offset) -> Option<Offset> {
+        Some(self.log.drained().offset.min(below)).filter(|drained| searched < *drained)
     }
 
-    pub(super) fn check_open_for_read(&self) -> Result<(), ReadError> {
-        if self.failed() { Err(ReadError::Offline) } else { Ok(()) }
-    }
-
-    fn check_range(&self, offset: Offset) -> Result<(), ReadError> {
-        self.check_open_for_read()?;
-        let state = self.state.borrow();
+    fn check_range(self, offset: Offset) -> Result<(), ReadError> {
+        self.log.check_open_for_read()?;
+        let state = self.log.state();
         let inside = (state.start().offset..=state.end_offset).contains(&offset);
         if inside { Ok(()) } else { Err(ReadError::OutOfRange) }
     }
 }
 
-impl LogState {
-    /// Reads batches of the tail from `read.next` on, up to `max_bytes`.
-    fn read_tail(&self, below: Offset, max_bytes: usize, at_least_one: bool, read: &mut LogRead) {
-        let mut bytes = 0;
-        for entry in self.tail.entries().iter().skip(self.tail.place_of(read.next)) {
-            let Some(batch) = entry.batch() else { continue };
-            let fits = bytes + batch.len() <= max_bytes || (at_least_one && bytes == 0);
-            if entry.end_offset > below || !fits {
-                break;
-            }
-            bytes += batch.len();
-            read.batches.push(batch.clone());
-            read.next = entry.end_offset;
+/// Reads batches of the tail from `read.next` on, up to `max_bytes`.
+fn read_tail(state: &LogState, below: Offset, max_bytes: usize, at_least_one: bool, read: &mut LogRead) {
+    let mut bytes = 0;
+    for entry in state.tail.entries().iter().skip(state.tail.place_of(read.next)) {
+        let Some(batch) = entry.batch() else { continue };
+        let fits = bytes + batch.len() <= max_bytes || (at_least_one && bytes == 0);
+        if entry.end_offset > below || !fits {
+            break;
         }
+        bytes += batch.len();
+        read.batches.push(batch.clone());
+        read.next = entry.end_offset;
     }
+}
 
-    fn found(&self, found: RecordTime) -> FoundByTime {
-        (found.offset, found.timestamp, self.epochs.term_of(found.offset).unwrap_or(self.start().term))
-    }
+/// Adds the term to a record that was found in the tail.
+fn with_term(state: &LogState, found: RecordTime) -> FoundByTime {
+    (found.offset, found.timestamp, state.epochs.term_of(found.offset).unwrap_or(state.start().term))
 }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::controls::KeptControls;
 use super::epochs::EpochTable;
 use super::frontiers::Frontiers;
-use super::spans::Spans;
+use super::journal_progress::JournalProgress;
 use super::tail::Tail;
 use crate::entry::HardState;
 use crate::journal::format::EntryKind;
@@ -51,43 +51,16 @@ pub(super) struct LogState {
     pub(super) tail: Tail,
     /// Approximate time at which the oldest entry of the tail was appended, in ms since 1970.
     pub(super) tail_since_ms: i64,
-    /// Memory in bytes that the shard's budget for tails counts for this log.
-    pub(super) charged: u64,
     /// The last index that was durable before the latest flush of the log. If it is not committed,
     /// the commits lag behind the disk, and the log is stalled.
     pub(super) durable_before: Index,
-    /// Uncommitted bytes of the log if it is stalled, otherwise 0.
-    pub(super) stalled: u64,
-    /// Cost of the tail when it was last compared with the size at which the tail is drained.
-    pub(super) cost: u64,
-    /// The index after which a leader still has to send the entries.
-    pub(super) hold: Option<Index>,
-    /// Whether `hold` blocks the drains that are due to the tail's size or to idleness.
-    pub(super) held_back: bool,
-    /// Bytes that a drain would take from the tail, if they make it a large one. Otherwise 0.
-    pub(super) ready_bytes: u64,
     pub(super) epochs: EpochTable,
     /// The latest control entries before `drained`.
     pub(super) controls: KeptControls,
     pub(super) hard_state: HardState,
-    /// Sequence number of the last journal entry.
-    pub(super) sequence: u64,
-    /// Sequence number of the last durable journal entry.
-    pub(super) durable_sequence: u64,
+    pub(super) journal: JournalProgress,
     /// Entries before this position are flushed in segments and no longer in the tail.
     drained: Position,
-    pub(super) spans: Spans,
-    /// Sequence number of the journal file that holds the last durable checkpoint, or of an older
-    /// file.
-    pub(super) checkpoint_file: u64,
-    /// Sequence number of the journal file that holds the durable entry that removed or released
-    /// the log.
-    pub(super) end_file: Option<u64>,
-    /// Checkpoints that are not durable yet, each with the sequence number of its journal entry.
-    pub(super) checkpoints: VecDeque<(u64, SegmentCheckpoint)>,
-    pub(super) last_checkpoint: SegmentCheckpoint,
-    /// Size of the last checkpoint entry in bytes; 0 if none was written since the log was opened.
-    pub(super) checkpoint_bytes: u64,
     /// The producer state in the checkpoint that recovery found, and the last index that it
     /// includes.
     pub(super) recovered: Option<(Index, Bytes)>,
@@ -131,25 +104,12 @@ impl LogState {
             end_offset: end.offset,
             tail,
             tail_since_ms,
-            charged: 0,
             durable_before: committed,
-            stalled: 0,
-            cost: 0,
-            hold: None,
-            held_back: false,
-            ready_bytes: 0,
             epochs,
             controls: checkpoint.controls,
             hard_state: checkpoint.hard_state,
-            sequence: found.last.1,
-            durable_sequence: found.last.1,
+            journal: JournalProgress::recovered(found.last.1, last, segment_checkpoint),
             drained: checkpoint.drained,
-            spans: Spans::anywhere(last),
-            checkpoint_file: 0,
-            end_file: None,
-            checkpoints: VecDeque::new(),
-            last_checkpoint: segment_checkpoint,
-            checkpoint_bytes: 0,
             recovered: checkpoint.state,
             last_append: rt::now(),
         }
@@ -237,9 +197,8 @@ impl LogState {
     pub(super) fn on_copied(&mut self, checkpoint: Checkpoint, segments: SegmentCheckpoint) {
         let (end, last) = (checkpoint.drained, checkpoint.drained.index.plus(-1));
         assert!(last > self.committed, "a copy ends at {end}, but entries up to {} are committed", self.committed);
-        assert!(self.checkpoints.is_empty(), "a checkpoint of the old log follows that of the new one");
+        self.journal.on_copied(segments);
         self.tail.truncate_suffix(self.drained.index);
-        self.spans = Spans::default();
         self.frontiers = Frontiers { truncations: self.frontiers.truncations + 1, ..Frontiers::all_at(last) };
         (self.committed, self.durable_before) = (last, last);
         (self.drained, self.end_offset) = (end, end.offset);
@@ -249,15 +208,13 @@ impl LogState {
         }
         (self.epochs, self.controls, self.recovered) = (checkpoint.epochs, checkpoint.controls, checkpoint.state);
         trim_epochs(&mut self.epochs, self.start, end);
-        self.last_checkpoint = segments;
     }
 
     /// Records that the journal entries up to `sequence` are durable.
     pub(super) fn on_journal_durable(&mut self, sequence: u64) {
-        assert!(sequence <= self.sequence, "entry {sequence} is durable, but the last one is {}", self.sequence);
-        self.durable_sequence = self.durable_sequence.max(sequence);
+        self.journal.on_durable(sequence);
         while let Some((sequence, start)) = self.starts.front().copied()
-            && sequence <= self.durable_sequence
+            && self.journal.is_durable(sequence)
         {
             assert!(start.index >= self.durable_start.index, "log starts become durable in order");
             self.durable_start = start;

@@ -12,8 +12,8 @@ use ailurus_rt as rt;
 
 use crate::Log;
 use crate::disk_error::disk_failed;
-use crate::log::hold::Hold;
-use crate::log::maintenance::Drained;
+use crate::log::budget::Hold;
+use crate::log::maintenance::drain::Drained;
 use crate::logs::ShardLogs;
 use crate::segment::{DrainRound, PendingFlush};
 use crate::shared::SharedStorage;
@@ -69,9 +69,9 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
 /// ones if they fill a round, and the largest ones while all tails together are too large.
 fn due(shared: &SharedStorage, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     let mut logs: Vec<(u64, &Rc<Log>)> =
-        logs.iter().filter(|log| log.is_drainable()).map(|log| (log.tail_cost(), log)).collect();
+        logs.iter().filter(|log| log.drainer().is_drainable()).map(|log| (log.drainer().tail_cost(), log)).collect();
     let (now, is_crowded) = (rt::now(), logs.len() > CROWD);
-    let due_drain = |cost, log: &Log| log.due_drain(now, idle_max(shared, log, cost, is_crowded));
+    let due_drain = |cost, log: &Rc<Log>| log.drainer().due_drain(now, idle_max(shared, log, cost, is_crowded));
     let mut excess = shared.excess_bytes();
     if excess == 0 {
         logs.retain(|(cost, log)| due_drain(*cost, log).is_some());
@@ -112,7 +112,7 @@ async fn drain_round(shared: &Rc<SharedStorage>, logs: &[(Rc<Log>, Hold)]) -> bo
     let (mut drained, mut round, mut finished) = (Vec::new(), DrainRound::new(is_behind), false);
     let mut open_files = Vec::new();
     for (log, hold) in logs {
-        match log.drain(*hold, &mut round).await {
+        match log.drainer().drain(*hold, &mut round).await {
             Ok(Some(one)) => {
                 shared.count(|counts| {
                     counts.logs += 1;
@@ -120,9 +120,9 @@ async fn drain_round(shared: &Rc<SharedStorage>, logs: &[(Rc<Log>, Hold)]) -> bo
                 });
                 // The kernel may forget a failed write of a file that is closed before its flush.
                 if shared.volume.is_none() || drained.len() < FLUSH_EACH_MAX {
-                    open_files.extend(one.log.segments.flusher().open_unflushed());
+                    open_files.extend(one.log.segments().flusher().open_unflushed());
                 }
-                drained.push((one.log.segments.flusher().begin_flush(), one));
+                drained.push((one.log.segments().flusher().begin_flush(), one));
             }
             Ok(None) => {}
             Err(error) if error.is_passing() => {
@@ -142,7 +142,7 @@ async fn drain_round(shared: &Rc<SharedStorage>, logs: &[(Rc<Log>, Hold)]) -> bo
         }
         rt::yield_if_needed().await;
     }
-    let files: usize = drained.iter().map(|(_, one)| one.log.segments.flusher().unflushed_files()).sum();
+    let files: usize = drained.iter().map(|(_, one)| one.log.segments().flusher().unflushed_files()).sum();
     let flushed = match &shared.volume {
         Some(volume) if files > FLUSH_EACH_MAX => flush_file_system(shared, volume, drained).await,
         Some(_) => flush_each(shared, drained).await,
@@ -173,7 +173,7 @@ async fn flush_at_once(shared: &SharedStorage, drained: Vec<(PendingFlush, Drain
 
 /// Flushes the files and directories of one log. Returns whether its drain is complete.
 async fn flush_one(one: Drained) -> bool {
-    one.log.flush_segments().await.map(|checkpoint| one.log.finish_drain(checkpoint)).is_ok()
+    one.log.drainer().flush_segments().await.map(|checkpoint| one.log.checkpointer().finish_drain(checkpoint)).is_ok()
 }
 
 async fn flush_file_system(
@@ -188,8 +188,8 @@ async fn flush_file_system(
     }
     shared.count(|counts| counts.fs_flushes += 1);
     for (pending, one) in drained {
-        match one.log.segments.flusher().end_flush(pending) {
-            Some(checkpoint) => one.log.finish_drain(checkpoint),
+        match one.log.segments().flusher().end_flush(pending) {
+            Some(checkpoint) => one.log.checkpointer().finish_drain(checkpoint),
             // A compaction changed the files meanwhile, so the started flush does not cover them.
             // This log is flushed separately.
             None => _ = flush_one(one).await,
@@ -205,7 +205,7 @@ async fn make_space(logs: &ShardLogs) -> bool {
         return false;
     }
     let turn = shared.retiring.acquire(1).await;
-    shared.journal.set_live_bytes(logs.all().iter().map(|log| log.live_bytes()).sum());
+    shared.journal.set_live_bytes(logs.all().iter().map(|log| log.recycler().live_bytes()).sum());
     let Some(oldest) = shared.journal.wants_space() else { return true };
     if !retire_files(logs, oldest, turn).await {
         rt::sleep(FULL_RETRY).await;
@@ -223,16 +223,16 @@ pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> b
     let mut needing = logs.all();
     needing.extend(logs.removing());
     needing.extend(logs.departed());
-    needing.retain(|log| log.needs(last));
+    needing.retain(|log| log.recycler().needs(last));
     let (small, large): (Vec<_>, Vec<_>) = needing.iter().cloned().partition(|log| is_small(shared, log, last));
     drain_together(shared, &large).await;
     shared.journal.flush_all().await;
-    for log in small.iter().chain(&large).filter(|log| log.needs(last)) {
+    for log in small.iter().chain(&large).filter(|log| log.recycler().needs(last)) {
         renew(shared, log, last).await;
         rt::yield_if_needed().await;
     }
     shared.journal.flush_all().await;
-    if needing.iter().any(|log| log.needs(last)) {
+    if needing.iter().any(|log| log.recycler().needs(last)) {
         return false;
     }
     shared.journal.retire_before(last + 1);
@@ -246,14 +246,14 @@ pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> b
 /// and entries that are few or cannot be drained. For a removed log, writes the entry again that
 /// records the removal. The journal keeps that entry as long as the log's directory may exist.
 async fn renew(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) {
-    if log.repeat_end() {
+    if log.handover().repeat_end() {
         return;
     }
-    let _maintenance = log.maintenance_lock.acquire(1).await;
-    let carried = log.carry_forward(oldest);
-    match log.checkpoint().await {
+    let _maintenance = log.maintenance().lock().await;
+    let carried = log.recycler().carry_forward(oldest);
+    match log.checkpointer().checkpoint().await {
         Ok(()) => {}
-        Err(_) if log.failed() => log.repeat_checkpoint(),
+        Err(_) if log.failed() => log.checkpointer().repeat_checkpoint(),
         Err(error) => tracing::warn!(%error, replica = %log.id().replica, "a checkpoint could not be written"),
     }
     shared.count(|counts| {
@@ -262,7 +262,8 @@ async fn renew(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) {
     });
 }
 
-fn is_small(shared: &SharedStorage, log: &Log, oldest: u64) -> bool {
-    let reach = log.reach(oldest);
-    !log.is_drainable() || reach.is_none_or(|reach| log.tail_cost_until(reach) <= shared.config.carry_bytes_max)
+fn is_small(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) -> bool {
+    let reach = log.recycler().reach(oldest);
+    !log.drainer().is_drainable()
+        || reach.is_none_or(|reach| log.recycler().tail_cost_until(reach) <= shared.config.carry_bytes_max)
 }

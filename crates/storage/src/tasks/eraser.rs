@@ -40,10 +40,10 @@ pub(crate) async fn erase_in_logs(logs: Rc<ShardLogs>) {
     loop {
         shared.erasures.until_logs_are_due().await;
         let mut due = logs.all();
-        due.retain(|log| log.is_due_for_erasure());
+        due.retain(|log| log.eraser().is_due_for_erasure());
         let mut undrained: Vec<Rc<Log>> = Vec::new();
         for log in &due {
-            if log.drop_deleted().await {
+            if log.eraser().drop_deleted().await {
                 undrained.push(log.clone());
             }
             rt::yield_if_needed().await;
@@ -54,7 +54,7 @@ pub(crate) async fn erase_in_logs(logs: Rc<ShardLogs>) {
         // One large segment per round, so that other logs wait for one copy at most.
         let mut may_copy_large = true;
         for log in due {
-            log.erase_before_start(&mut may_copy_large).await;
+            log.eraser().erase_before_start(&mut may_copy_large).await;
             rt::yield_if_needed().await;
         }
         rt::sleep(shared.config.erase_within_min / PAUSE_SHARE).await;
@@ -93,7 +93,7 @@ pub(crate) async fn erase_in_journal(logs: Rc<ShardLogs>, journaled: Option<Vec<
 async fn has_deleted(logs: &ShardLogs, journaled: Vec<Journaled>) -> bool {
     for Journaled { replica, from, has_dropped } in journaled {
         let Some(log) = logs.get(replica).filter(|_| !has_dropped) else { return true };
-        if from < log.log_start().offset || log.segments.eraser().is_rewritten_from(from).await {
+        if from < log.log_start().offset || log.segments().eraser().is_rewritten_from(from).await {
             return true;
         }
         rt::yield_if_needed().await;

@@ -71,10 +71,10 @@ pub(crate) async fn clean(logs: Rc<ShardLogs>) {
 /// retention process only closed segments.
 async fn close_overdue(logs: &ShardLogs) {
     let mut overdue = logs.all();
-    overdue.retain(|log| log.is_overdue(rt::unix_ms()));
+    overdue.retain(|log| log.drainer().is_overdue(rt::unix_ms()));
     for part in overdue.chunks(OVERDUE_MAX) {
         if drain_together(logs.shared(), part).await {
-            part.iter().filter(|log| log.dirty_permille() > 0).for_each(|log| log.compact_soon());
+            part.iter().filter(|log| log.compactor().dirty_permille() > 0).for_each(|log| log.compact_soon());
         }
         rt::yield_if_needed().await;
     }
@@ -85,7 +85,7 @@ async fn close_overdue(logs: &ShardLogs) {
 async fn retain(logs: &ShardLogs) {
     let mut moved = false;
     for log in logs.all() {
-        if or_warn(&log, log.retain(rt::unix_ms()).await).unwrap_or(false) {
+        if or_warn(&log, log.retention().retain(rt::unix_ms()).await).unwrap_or(false) {
             tracing::debug!(partition = %log.id().topic, start = %log.log_start().offset, "retention deletes records");
             moved = true;
         }
@@ -95,8 +95,8 @@ async fn retain(logs: &ShardLogs) {
         logs.shared().journal.flush_all().await;
     }
     for log in logs.all() {
-        or_warn(&log, log.drop_before_start().await);
-        or_warn(&log, log.segments.files().dir().remove_abandoned().await);
+        or_warn(&log, log.retention().drop_before_start().await);
+        or_warn(&log, log.segments().files().dir().remove_abandoned().await);
         rt::yield_if_needed().await;
     }
 }
@@ -112,7 +112,7 @@ pub(crate) async fn follow_shared_starts(logs: Rc<ShardLogs>) {
         shared.start_moved.set(false);
         shared.journal.flush_all().await;
         for log in logs.all() {
-            or_warn(&log, log.drop_before_start().await);
+            or_warn(&log, log.retention().drop_before_start().await);
             rt::yield_if_needed().await;
         }
     }
@@ -129,11 +129,11 @@ pub(crate) async fn compact(logs: Rc<ShardLogs>) {
         }
         worked = false;
         let mut dirty: Vec<(Reverse<u64>, Rc<Log>)> =
-            logs.all().into_iter().map(|log| (Reverse(log.dirty_permille()), log)).collect();
+            logs.all().into_iter().map(|log| (Reverse(log.compactor().dirty_permille()), log)).collect();
         dirty.retain(|(dirty, _)| dirty.0 > 0);
         dirty.sort_by_key(|(dirty, _)| *dirty);
         for (_, log) in dirty {
-            if or_warn(&log, log.compact().await).unwrap_or(false) {
+            if or_warn(&log, log.compactor().compact().await).unwrap_or(false) {
                 tracing::debug!(partition = %log.id().topic, "log compacted");
                 worked = true;
             }
@@ -151,9 +151,9 @@ pub(crate) async fn compact_at_once(logs: Rc<ShardLogs>, loaded_whole: bool) {
     loop {
         let notified = shared.compact.notified();
         let candidates = logs.all().into_iter().filter(|log| log.is_loaded_whole() == loaded_whole);
-        let wanted: Vec<_> = candidates.filter(|log| log.to_compact.take()).collect();
+        let wanted: Vec<_> = candidates.filter(|log| log.maintenance().take_compaction_request()).collect();
         for log in &wanted {
-            while or_warn(log, log.compact_if_it_pays(rt::unix_ms()).await).unwrap_or(false) {
+            while or_warn(log, log.compactor().compact_if_it_pays(rt::unix_ms()).await).unwrap_or(false) {
                 tracing::debug!(partition = %log.id().topic, "log compacted");
                 rt::yield_if_needed().await;
             }

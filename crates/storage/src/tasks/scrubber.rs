@@ -67,7 +67,7 @@ impl Scrubber {
                 self.counts.update(|counts| ScrubCounts { bytes: counts.bytes + bytes, ..counts });
                 throttle.spend(bytes).await;
             };
-            if let Err(error) = log.segments.checker().scrub(segment, pace).await {
+            if let Err(error) = log.segments().checker().scrub(segment, pace).await {
                 tracing::warn!(%replica, topic = %log.id().topic, %error, "a segment failed the scrubber's check");
                 self.counts.update(|counts| ScrubCounts { errors: counts.errors + 1, ..counts });
             }
@@ -81,7 +81,7 @@ impl Scrubber {
 async fn segments_from_random_place(logs: &ShardLogs) -> Vec<(ReplicaId, ListedSegment)> {
     let (mut segments, mut ends, mut total) = (Vec::new(), Vec::new(), 0);
     for log in logs.all() {
-        for segment in log.segments.checker().list() {
+        for segment in log.segments().checker().list() {
             total += OPEN_BYTES + segment.bytes;
             ends.push(total);
             segments.push((log.id().replica, segment));

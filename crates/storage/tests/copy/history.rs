@@ -27,8 +27,8 @@ pub(crate) async fn log_of(storage: &Storage, replica: u64, config: LogConfig) -
     let topic = TopicIdPartition { topic: TopicId(7), partition: PartitionId(0) };
     let id = LogId { replica: ReplicaId(replica), topic, owner_epoch: OwnerEpoch(1) };
     let log = storage.create_log(id, config).await.expect("the log opens");
-    log.set_state_source(Rc::new(|offset| offset.to_string().into()));
-    log.set_producer_source(Rc::new(|_| Vec::new()));
+    log.hooks().set_state_source(Rc::new(|offset| offset.to_string().into()));
+    log.hooks().set_producer_source(Rc::new(|_| Vec::new()));
     log
 }
 
@@ -152,7 +152,9 @@ impl History {
 
     /// Appends entries through the journal and commits them.
     pub(crate) async fn commit(&self, storage: &Storage, log: &Rc<Log>, places: Range<usize>) {
-        self.frames[places.clone()].iter().for_each(|frame| _ = log.append_replicated(frame).expect("it is taken"));
+        self.frames[places.clone()]
+            .iter()
+            .for_each(|frame| _ = log.writer().append_replicated(frame).expect("it is taken"));
         storage.flush_all().await;
         log.committed(self.last(places.end));
     }
@@ -176,7 +178,7 @@ impl History {
         let mut from = self.place(log.first_boundary());
         loop {
             let until = self.at.get(from + 1 + below(30)).copied();
-            let piece = log.read_piece(self.at[from], until, below(3000)).await?;
+            let piece = log.copy_source().read_piece(self.at[from], until, below(3000)).await?;
             let end = self.place(piece.end);
             assert!(until.is_none_or(|until| piece.end.index <= until.index));
             let (clean, expired) = (piece.compacted_below, piece.tombstones_removed_below);
@@ -206,10 +208,10 @@ impl History {
 
     /// Checks what a consumer reads up to the place `end`, where the committed entries end.
     pub(crate) async fn check_records(&self, log: &Rc<Log>, end: usize) -> Result<(), ReadError> {
-        let (start, expired_before) = (log.log_start().offset, log.tombstones_removed_below());
+        let (start, expired_before) = (log.log_start().offset, log.copy_source().tombstones_removed_below());
         let (mut next, mut found) = (start, Vec::new());
         while next < self.at[end].offset {
-            let read = log.read(next, self.at[end].offset, 2000, true).await?;
+            let read = log.reader().read(next, self.at[end].offset, 2000, true).await?;
             found.extend(read.batches.iter().map(|batch| BatchHeader::parse(batch).expect("it is valid").base_offset));
             next = read.next;
         }
@@ -217,7 +219,7 @@ impl History {
         for place in (0..end).rev().take_while(|place| self.at[place + 1].offset > start) {
             let Some((key, deletes)) = self.keys[place] else { continue };
             let is_superseded = *latest.entry(key).or_insert(place) != place;
-            let has_expired = deletes && self.at[place + 1].offset <= log.tombstones_removed_below();
+            let has_expired = deletes && self.at[place + 1].offset <= log.copy_source().tombstones_removed_below();
             match found.contains(&self.at[place].offset.0) {
                 true => {
                     assert!(!compact || !self.stays_deleted(log, place, expired_before), "a deleted key has returned")

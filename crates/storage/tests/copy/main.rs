@@ -59,11 +59,12 @@ async fn filled(mut copy: SegmentCopy, history: &History, to: usize) -> SegmentC
 }
 
 async fn extension(log: &Rc<Log>, history: &History, to: usize) -> SegmentCopy {
-    filled(log.begin_extension().await.expect("it begins"), history, to).await
+    filled(log.copy_receiver().begin_extension().await.expect("it begins"), history, to).await
 }
 
 async fn replacement(log: &Rc<Log>, history: &History, at: Offset) -> SegmentCopy {
-    filled(log.begin_replacement(at).await.expect("it begins").expect("there is a segment"), history, 0).await
+    filled(log.copy_receiver().begin_replacement(at).await.expect("it begins").expect("there is a segment"), history, 0)
+        .await
 }
 
 #[test]
@@ -77,18 +78,18 @@ fn a_follower_copies_a_compacted_log() {
         let follower = log_of(&storage, 2, LogConfig { delete_retention_ms: 1 << 40, ..config(true) }).await;
         history.commit(&storage, &follower, 0..1).await;
         while follower.last_committed() < history.last(120) {
-            let (mut copy, mut ends) = (follower.begin_extension().await.expect("it begins"), false);
+            let (mut copy, mut ends) = (follower.copy_receiver().begin_extension().await.expect("it begins"), false);
             while !ends {
-                let piece = leader.read_piece(copy.end(), None, below(600)).await.expect("it reads");
+                let piece = leader.copy_source().read_piece(copy.end(), None, below(600)).await.expect("it reads");
                 copy.append(&piece).await.expect("it fits");
                 ends = piece.ends_segment;
             }
-            let state = leader.state_at(copy.end());
+            let state = leader.copy_source().state_at(copy.end());
             assert!(state.controls.iter().all(|(index, _)| *index < copy.end().index));
-            assert!(follower.extend(copy, state).await.expect("it is added"));
+            assert!(follower.copy_receiver().extend(copy, state).await.expect("it is added"));
         }
-        assert!(follower.tombstones_removed_below() >= leader.tombstones_removed_below());
-        assert_eq!(follower.kept_controls(), history.state(120).controls);
+        assert!(follower.copy_source().tombstones_removed_below() >= leader.copy_source().tombstones_removed_below());
+        assert_eq!(follower.copy_source().kept_controls(), history.state(120).controls);
         history.check_epochs(&follower, 120);
         history.check_records(&follower, 120).await.expect("it reads");
         assert_eq!(history.check_pieces(&follower).await.expect("it reads"), 120);
@@ -113,9 +114,19 @@ fn a_crash_at_every_step_leaves_one_whole_log() {
                 let (_dir, storage) = open(1).await;
                 let log = log_of(&storage, 1, config(false)).await;
                 log.committed(same.last(1));
-                assert!(log.extend(extension(&log, &same, 10).await, same.state(10)).await.expect("it is added"));
-                assert!(log.replace_segment(replacement(&log, &same, Offset(0)).await).await.expect("it is replaced"));
-                log.restart_at(same.at[30], same.state(30)).await.expect("it restarts");
+                assert!(
+                    log.copy_receiver()
+                        .extend(extension(&log, &same, 10).await, same.state(10))
+                        .await
+                        .expect("it is added")
+                );
+                assert!(
+                    log.copy_receiver()
+                        .replace_segment(replacement(&log, &same, Offset(0)).await)
+                        .await
+                        .expect("it is replaced")
+                );
+                log.copy_receiver().restart_at(same.at[30], same.state(30)).await.expect("it restarts");
             });
             sim.disk().crash();
             sim.crash_after(1 << 40);
@@ -165,20 +176,23 @@ fn damaged_segments_are_replaced() {
         let repair = move || async move {
             let (_dir, storage) = open(1).await;
             let (log, other) = (log_of(&storage, 1, config(false)).await, log_of(&storage, 2, config(false)).await);
-            let mut copy = other.begin_extension().await.expect("it begins");
+            let mut copy = other.copy_receiver().begin_extension().await.expect("it begins");
             while copy.end() != history.at[60] {
-                match log.read_piece(copy.end(), None, 500).await {
+                match log.copy_source().read_piece(copy.end(), None, 500).await {
                     Err(ReadError::Damaged(damage)) => {
-                        assert_eq!(log.known_damage(), [(*damage).clone()]);
+                        assert_eq!(log.repair().known_damage(), [(*damage).clone()]);
                         assert!(
-                            log.replace_segment(replacement(&log, &history, damage.from).await).await.expect("done")
+                            log.copy_receiver()
+                                .replace_segment(replacement(&log, &history, damage.from).await)
+                                .await
+                                .expect("done")
                         );
-                        assert_eq!(log.known_damage(), []);
+                        assert_eq!(log.repair().known_damage(), []);
                     }
                     piece => copy.append(&piece.expect("it reads")).await.expect("it fits"),
                 }
             }
-            assert!(other.extend(copy, history.state(60)).await.expect("it is added"));
+            assert!(other.copy_receiver().extend(copy, history.state(60)).await.expect("it is added"));
             history.check_records(&log, 60).await.expect("it reads");
             history.check_records(&other, 60).await.expect("it reads");
         };
@@ -190,11 +204,11 @@ fn damaged_segments_are_replaced() {
 fn lost_control_entries_leave_the_positions_right() {
     with_log(2, false, async |_, log, history| {
         for to in (1..=40).chain([80, 120]) {
-            let mut copy = log.begin_extension().await.expect("it begins");
+            let mut copy = log.copy_receiver().begin_extension().await.expect("it begins");
             let mut piece = history.piece(history.place(copy.end())..to, Offset(0));
             piece.frames.retain(|frame| matches!(frame.body, Body::Batch(_)));
             copy.append(&piece).await.expect("it fits");
-            assert!(log.extend(copy, history.state(to)).await.expect("it is added"));
+            assert!(log.copy_receiver().extend(copy, history.state(to)).await.expect("it is added"));
             assert_eq!(log.start_at(log.end_offset()), history.at[to]);
         }
         for header in history.frames.iter().map(Frame::header).filter(|header| header.batch.is_some()) {
@@ -210,11 +224,17 @@ fn later_segments_are_compacted_again_after_a_replacement() {
         log.set_config(LogConfig { delete_retention_ms: 1 << 40, ..config(true) });
         history.commit(&storage, &log, 0..120).await;
         rest().await;
-        let clean = async || log.read_piece(Position::START, None, 0).await.expect("it reads").compacted_below;
+        let clean =
+            async || log.copy_source().read_piece(Position::START, None, 0).await.expect("it reads").compacted_below;
         let before = clean().await;
         // Without merges, each pass leaves the later segments as they are.
         log.set_config(LogConfig { segment_bytes: 1, compact: false, ..log.config() });
-        assert!(log.replace_segment(replacement(&log, &history, Offset(0)).await).await.expect("it is replaced"));
+        assert!(
+            log.copy_receiver()
+                .replace_segment(replacement(&log, &history, Offset(0)).await)
+                .await
+                .expect("it is replaced")
+        );
         assert_eq!(clean().await, Offset(0));
         log.set_config(LogConfig { compact: true, ..log.config() });
         rest().await;
@@ -230,15 +250,15 @@ fn the_first_boundary_can_be_read_wherever_the_log_starts() {
         for end in 1..=60 {
             history.commit(&storage, &log, end - 1..end).await;
             let start = Offset(history.at[end].offset.0 - below(end) as i64).max(log.log_start().offset);
-            log.set_log_start(log.start_at(start)).await.expect("it moves");
+            log.writer().set_log_start(log.start_at(start)).await.expect("it moves");
             history.check_epochs(&log, end);
             rt::sleep(Duration::from_millis([25, 100][below(2)])).await;
             history.check_epochs(&log, end);
             history.check_pieces(&log).await.expect("it reads");
         }
         rest().await;
-        assert_eq!(log.kept_controls(), history.state(60).controls);
-        assert!(matches!(log.read_piece(Position::START, None, 0).await, Err(ReadError::OutOfRange)));
+        assert_eq!(log.copy_source().kept_controls(), history.state(60).controls);
+        assert!(matches!(log.copy_source().read_piece(Position::START, None, 0).await, Err(ReadError::OutOfRange)));
     });
 }
 
@@ -261,11 +281,14 @@ fn invalid_pieces_are_refused() {
             spoil(&mut piece);
             assert!(matches!(copy.append(&piece).await, Err(StorageError::Segment(SegmentError::InvalidCopy { .. }))));
         }
-        assert!(log.extend(filled(copy, &history, 20).await, history.state(20)).await.expect("it is added"));
-        let mut copy = log.begin_replacement(Offset(0)).await.expect("it begins").expect("there is a segment");
+        assert!(
+            log.copy_receiver().extend(filled(copy, &history, 20).await, history.state(20)).await.expect("it is added")
+        );
+        let mut copy =
+            log.copy_receiver().begin_replacement(Offset(0)).await.expect("it begins").expect("there is a segment");
         copy.append(&history.piece(0..21, Offset(0))).await.expect_err("it is too long");
-        log.replace_segment(copy).await.expect_err("it is not complete");
-        log.restart_at(history.at[20], history.state(20)).await.expect_err("it is committed");
+        log.copy_receiver().replace_segment(copy).await.expect_err("it is not complete");
+        log.copy_receiver().restart_at(history.at[20], history.state(20)).await.expect_err("it is committed");
         assert_eq!(history.check_pieces(&log).await.expect("it reads"), 20);
     });
 }
@@ -276,12 +299,12 @@ fn outdated_copies_change_nothing_and_are_removed() {
         let (short, long) = (extension(&log, &history, 5).await, extension(&log, &history, 50).await);
         assert_eq!(files("tmp").len(), 2);
         history.commit(&storage, &log, 0..5).await;
-        assert!(!log.extend(short, history.state(5)).await.expect("it is committed already"));
+        assert!(!log.copy_receiver().extend(short, history.state(5)).await.expect("it is committed already"));
         let copy = replacement(&log, &history, Offset(0)).await;
-        assert!(!log.extend(long, history.state(50)).await.expect("entries were drained"));
-        log.restart_at(history.at[9], history.state(9)).await.expect("it restarts");
-        assert!(!log.replace_segment(copy).await.expect("the segment is gone"));
-        assert!(log.begin_replacement(Offset(0)).await.expect("there is no segment").is_none());
+        assert!(!log.copy_receiver().extend(long, history.state(50)).await.expect("entries were drained"));
+        log.copy_receiver().restart_at(history.at[9], history.state(9)).await.expect("it restarts");
+        assert!(!log.copy_receiver().replace_segment(copy).await.expect("the segment is gone"));
+        assert!(log.copy_receiver().begin_replacement(Offset(0)).await.expect("there is no segment").is_none());
         rest().await;
         assert!(files("tmp").is_empty());
     });
@@ -292,9 +315,14 @@ fn a_full_disk_refuses_a_copy_and_leaves_the_log_online() {
     with_log(1, false, async |_, log, history| {
         let copy = extension(&log, &history, 120).await;
         with_disk(|disk| disk.set_faults(DiskFaults { space: Some(disk.used()), ..DiskFaults::default() }));
-        assert!(log.extend(copy, history.state(120)).await.expect_err("there is no space").is_full());
+        assert!(log.copy_receiver().extend(copy, history.state(120)).await.expect_err("there is no space").is_full());
         with_disk(|disk| disk.set_faults(DiskFaults::default()));
-        assert!(log.extend(extension(&log, &history, 120).await, history.state(120)).await.expect("it is added"));
+        assert!(
+            log.copy_receiver()
+                .extend(extension(&log, &history, 120).await, history.state(120))
+                .await
+                .expect("it is added")
+        );
     });
 }
 
@@ -303,14 +331,14 @@ fn a_log_can_be_removed_or_shut_down_during_a_copy() {
     with_log(60, false, async |storage, log, history| {
         history.commit(&storage, &log, 0..10).await;
         let copying = rt::spawn(rt::TaskClass::Raft, async move {
-            let mut copy = log.begin_extension().await?;
+            let mut copy = log.copy_receiver().begin_extension().await?;
             copy.append(&history.piece(10..20, Offset(0))).await?;
-            log.extend(copy, history.state(20)).await?;
-            if let Some(mut copy) = log.begin_replacement(history.at[10].offset).await? {
+            log.copy_receiver().extend(copy, history.state(20)).await?;
+            if let Some(mut copy) = log.copy_receiver().begin_replacement(history.at[10].offset).await? {
                 copy.append(&history.piece(10..20, Offset(0))).await?;
-                log.replace_segment(copy).await?;
+                log.copy_receiver().replace_segment(copy).await?;
             }
-            log.restart_at(history.at[30], history.state(30)).await
+            log.copy_receiver().restart_at(history.at[30], history.state(30)).await
         });
         rt::sleep(Duration::from_micros(rt::random_below(6000))).await;
         let removes = below(2) == 0;
@@ -332,9 +360,13 @@ fn a_checkpoint_may_wait_for_a_copy_whose_log_is_removed() {
     with_log(60, false, async |storage, log, history| {
         history.commit(&storage, &log, 0..10).await;
         let (copy, extended) = (extension(&log, &history, 20).await, log.clone());
-        let extending = rt::spawn(rt::TaskClass::Raft, async move { extended.extend(copy, history.state(20)).await });
+        let extending =
+            rt::spawn(
+                rt::TaskClass::Raft,
+                async move { extended.copy_receiver().extend(copy, history.state(20)).await },
+            );
         rt::sleep(Duration::from_micros(rt::random_below(1500))).await;
-        let keeping = rt::spawn(rt::TaskClass::Raft, async move { log.keep_state().await });
+        let keeping = rt::spawn(rt::TaskClass::Raft, async move { log.checkpointer().save_state().await });
         rt::sleep(Duration::from_micros(1)).await;
         storage.remove_log(ReplicaId(1)).await.expect("it is removed");
         keeping.await;
@@ -348,7 +380,8 @@ fn a_replacement_can_be_cancelled_at_any_time() {
     with_log(1, false, async |storage, log, history| {
         history.commit(&storage, &log, 0..20).await;
         for micros in (0..3000).step_by(70) {
-            let replace = async { log.replace_segment(replacement(&log, &history, Offset(0)).await).await };
+            let replace =
+                async { log.copy_receiver().replace_segment(replacement(&log, &history, Offset(0)).await).await };
             let replaced = rt::timeout(Duration::from_micros(micros), replace).await;
             assert!(!matches!(replaced, Ok(Err(_))), "{replaced:?}");
             history.check_records(&log, 20).await.expect("it reads");

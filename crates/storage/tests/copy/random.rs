@@ -49,13 +49,13 @@ impl Follower {
     fn check_jump(&self) {
         let Follower { history, promised, log, .. } = self;
         let Some(Jump { old, to, restarts }) = promised.jump.take() else { return };
-        let (appended, expired) = (log.frontiers().appended, log.tombstones_removed_below());
+        let (appended, expired) = (log.frontiers().appended, log.copy_source().tombstones_removed_below());
         if log.last_committed() < history.last(to) {
             assert_eq!(appended, old.0, "the old log has its whole tail");
             assert!(log.config().compact || expired == old.1);
             return;
         }
-        assert_eq!((appended, log.kept_controls()), (history.last(to), history.state(to).controls));
+        assert_eq!((appended, log.copy_source().kept_controls()), (history.last(to), history.state(to).controls));
         match restarts {
             true => assert_eq!((log.log_start(), log.first_boundary()), (history.at[to], history.at[to])),
             false => assert!(log.config().compact || expired == history.at[to].offset),
@@ -72,7 +72,7 @@ impl Follower {
             assert_eq!(state, log.offset_after(index).to_string());
         }
         let known = log.last_committed();
-        log.keep_state().await;
+        log.checkpointer().save_state().await;
         assert_eq!(log.last_committed(), known, "the segments prove no more than was known at once");
         let end = promised.committed.get();
         log.committed(history.last(end));
@@ -87,15 +87,17 @@ impl Follower {
         let to = ENTRIES.min(from + 1 + below([2, 20][below(2)]));
         match below(24) {
             0..6 if from < to => {
-                log.truncate_suffix(history.at[from].index).await?;
-                history.frames[from..to].iter().try_for_each(|frame| log.append_replicated(frame).map(drop))?;
+                log.writer().truncate_suffix(history.at[from].index).await?;
+                history.frames[from..to]
+                    .iter()
+                    .try_for_each(|frame| log.writer().append_replicated(frame).map(drop))?;
                 storage.flush_all().await;
                 promised.committed.set(from + below(to - from + 1));
                 log.committed(history.last(promised.committed.get()));
             }
             6..12 if from < to => self.jump(to, false).await?,
             12 if from < to && below(2) == 0 => self.jump(to, true).await?,
-            13 => _ = log.move_log_start(log.start_at(self.some_offset()))?,
+            13 => _ = log.writer().move_log_start(log.start_at(self.some_offset()))?,
             14..20 => self.replace().await?,
             _ => rt::sleep(Duration::from_millis(rt::random_below(60))).await,
         }
@@ -111,24 +113,28 @@ impl Follower {
     async fn jump(&self, to: usize, restarts: bool) -> Result<(), StorageError> {
         let Follower { history, promised, log, storage } = self;
         for _ in 0..below(3) * below(20) {
-            log.append(Term(1000), Entry::Control { payload: vec![2; 20].into() })?;
+            log.writer().append(Term(1000), Entry::Control { payload: vec![2; 20].into() })?;
         }
-        log.save_hard_state(HardState { term: Term(promised.term.get().0 + 1), vote: None });
+        log.writer().save_hard_state(HardState { term: Term(promised.term.get().0 + 1), vote: None });
         storage.flush_all().await;
         promised.term.set(log.hard_state().term);
         let (before, received) = (log.frontiers(), Rc::new(Cell::new(None)));
         let sink = received.clone();
-        log.set_state_sink(Rc::new(move |state| sink.set(state)));
-        promised.jump.set(Some(Jump { old: (before.appended, log.tombstones_removed_below()), to, restarts }));
+        log.hooks().set_state_sink(Rc::new(move |state| sink.set(state)));
+        promised.jump.set(Some(Jump {
+            old: (before.appended, log.copy_source().tombstones_removed_below()),
+            to,
+            restarts,
+        }));
         if restarts {
             let (other, start) = (log.clone(), log.start_at(self.some_offset()));
-            let _retention = rt::spawn(rt::TaskClass::Fetch, async move { other.move_log_start(start) });
-            log.restart_at(history.at[to], history.state(to)).await?;
+            let _retention = rt::spawn(rt::TaskClass::Fetch, async move { other.writer().move_log_start(start) });
+            log.copy_receiver().restart_at(history.at[to], history.state(to)).await?;
         } else {
-            let mut copy = log.begin_extension().await?;
-            assert_eq!(log.kept_controls(), history.state(promised.committed.get()).controls);
+            let mut copy = log.copy_receiver().begin_extension().await?;
+            assert_eq!(log.copy_source().kept_controls(), history.state(promised.committed.get()).controls);
             self.fill(&mut copy, to).await?;
-            assert!(log.extend(copy, history.state(to)).await?);
+            assert!(log.copy_receiver().extend(copy, history.state(to)).await?);
         }
         assert_eq!((log.frontiers().truncations, log.last_committed()), (before.truncations + 1, history.last(to)));
         assert_eq!(received.take(), history.state(to).producers);
@@ -140,11 +146,13 @@ impl Follower {
         // and the drain in `begin_replacement` may lower it.
         let is_settled = self.log.drained().index > self.log.log_start().index;
         let first = if is_settled { self.log.first_boundary().offset } else { Offset::ZERO };
-        let Some(mut copy) = self.log.begin_replacement(self.some_offset()).await? else { return Ok(()) };
+        let Some(mut copy) = self.log.copy_receiver().begin_replacement(self.some_offset()).await? else {
+            return Ok(());
+        };
         assert!(copy.end().offset >= first, "positions before the first boundary may be estimates");
         let until = self.history.place(copy.until().expect("it is a replacement"));
         self.fill(&mut copy, until).await?;
-        self.log.replace_segment(copy).await.map(drop)
+        self.log.copy_receiver().replace_segment(copy).await.map(drop)
     }
 
     async fn fill(&self, copy: &mut SegmentCopy, to: usize) -> Result<(), StorageError> {
@@ -152,7 +160,7 @@ impl Follower {
             let from = self.history.place(copy.end());
             let places = from..to.min(from + 1 + below(10));
             let piece = match self.log.config().compact {
-                true => self.history.piece(places, self.log.tombstones_removed_below()),
+                true => self.history.piece(places, self.log.copy_source().tombstones_removed_below()),
                 // Without compaction only copies move this offset, so its exact value is known.
                 false => Piece { tombstones_removed_below: Offset(i64::MAX), ..self.history.piece(places, Offset(0)) },
             };
@@ -172,7 +180,7 @@ impl Follower {
             }
             self.check_jump();
             self.history.check_epochs(&self.log, self.promised.committed.get());
-            assert_eq!(self.log.known_damage(), []);
+            assert_eq!(self.log.repair().known_damage(), []);
         }
     }
 }
@@ -185,7 +193,7 @@ async fn read(history: Rc<History>, log: Rc<Log>, faults: bool) {
             Err(ReadError::OutOfRange) => assert!(log.first_boundary() != first || log.log_start() != first),
             Err(error) => assert!(faults && !matches!(error, ReadError::Damaged(_)), "{error}"),
         }
-        let read = log.read(log.log_start().offset, log.end_offset(), 4000, true).await;
+        let read = log.reader().read(log.log_start().offset, log.end_offset(), 4000, true).await;
         assert!(faults || matches!(read, Ok(_) | Err(ReadError::OutOfRange)), "{read:?}");
         rt::sleep(Duration::from_millis(rt::random_below(30))).await;
     }

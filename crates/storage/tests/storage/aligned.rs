@@ -38,10 +38,12 @@ fn large_batches_are_aligned_with_their_segment() {
             for _ in 0..2 {
                 let from = log.end_offset();
                 for len in SIZES {
-                    log.append(TERM, Entry::Control { payload: "between".into() }).expect("it is taken");
+                    log.writer().append(TERM, Entry::Control { payload: "between".into() }).expect("it is taken");
                     commit(&log, append(&log, len)).await;
                 }
-                in_memory.extend(log.read(from, log.end_offset(), usize::MAX, true).await.expect("it reads").batches);
+                in_memory.extend(
+                    log.reader().read(from, log.end_offset(), usize::MAX, true).await.expect("it reads").batches,
+                );
                 until(|| log.drained().offset == log.end_offset()).await;
             }
             assert_eq!(in_memory.len(), 2 * SIZES.len());

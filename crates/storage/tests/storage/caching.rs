@@ -128,12 +128,17 @@ fn a_flush_for_one_log_includes_cached_entries_of_others() {
             storage.flush_all().await;
             let takes: [&dyn Fn(); 4] = [
                 &|| _ = append(&plain, 10),
-                &|| _ = plain.save_hard_state(HardState { term: TERM, vote: None }),
-                &|| _ = log.append(TERM, Entry::Control { payload: Bytes::from_static(b"term") }).expect("it is taken"),
+                &|| _ = plain.writer().save_hard_state(HardState { term: TERM, vote: None }),
+                &|| {
+                    _ = log
+                        .writer()
+                        .append(TERM, Entry::Control { payload: Bytes::from_static(b"term") })
+                        .expect("it is taken")
+                },
                 &|| {
                     log.committed(log.frontiers().durable);
                     let end = log.offset_after(log.last_committed());
-                    _ = log.move_log_start(log.start_at(end)).expect("it is taken");
+                    _ = log.writer().move_log_start(log.start_at(end)).expect("it is taken");
                 },
             ];
             for take in takes {

@@ -23,7 +23,7 @@ async fn write(log: &Rc<Log>, timestamp: i64, key: &str, value: Option<&str>) {
     builder.push(timestamp, Some(key.as_bytes()), value.map(str::as_bytes), &[]);
     let bytes = builder.build();
     let header = BatchHeader::parse(&bytes).expect("it was just built");
-    let last = log.append(TERM, Entry::Batch { header, bytes }).expect("it is taken");
+    let last = log.writer().append(TERM, Entry::Batch { header, bytes }).expect("it is taken");
     commit(log, last).await;
 }
 
@@ -31,7 +31,7 @@ async fn write(log: &Rc<Log>, timestamp: i64, key: &str, value: Option<&str>) {
 async fn records(log: &Rc<Log>) -> Vec<(i64, String, Option<String>)> {
     let (mut next, mut found) = (log.log_start().offset, Vec::new());
     while next < log.end_offset() {
-        let read = log.read(next, log.end_offset(), 1 << 20, true).await.expect("it reads");
+        let read = log.reader().read(next, log.end_offset(), 1 << 20, true).await.expect("it reads");
         next = read.next;
         for batch in read.batches {
             for record in ailurus_record::records(&batch, &ailurus_record::Limits::STORED).expect("it decodes") {
@@ -144,7 +144,7 @@ fn append_now(log: &Rc<Log>) -> Index {
     builder.push(rt::unix_ms(), None, Some(b"value"), &[]);
     let bytes = builder.build();
     let header = BatchHeader::parse(&bytes).expect("it was just built");
-    log.append(TERM, Entry::Batch { header, bytes }).expect("it is taken")
+    log.writer().append(TERM, Entry::Batch { header, bytes }).expect("it is taken")
 }
 
 #[test]
@@ -263,7 +263,7 @@ fn the_growing_segment_of_a_topic_is_not_compacted() {
             let (_dir, storage, _) = open_with(each_second()).await.expect("it opens");
             let config = LogConfig { compact: true, delete: false, ..LogConfig::default() };
             let log = storage.create_log(id(1), config).await.expect("it is created");
-            log.set_producer_source(Rc::new(|_| Vec::new()));
+            log.hooks().set_producer_source(Rc::new(|_| Vec::new()));
             for round in 0..400 {
                 write(&log, rt::unix_ms(), "key", Some(&format!("{round:0700}"))).await;
                 rt::sleep(Duration::from_millis(50)).await;
@@ -289,7 +289,7 @@ fn a_small_compacted_log_is_compacted_in_time() {
             .run(move || async move {
                 let (_dir, storage, _) = open_with(each_second()).await.expect("it opens");
                 let log = storage.create_log(id(1), config).await.expect("it is created");
-                log.set_producer_source(Rc::new(|_| Vec::new()));
+                log.hooks().set_producer_source(Rc::new(|_| Vec::new()));
                 let mut newest = BTreeMap::new();
                 for round in 0..1059 {
                     let (key, value) = (format!("key {}", round % KEYS), format!("{round:0len$}"));

@@ -26,7 +26,7 @@ fn run<F: Future<Output = ()> + 'static>(test: impl FnOnce() -> F + 'static) {
 
 async fn create(storage: &Storage, replica: u64, config: LogConfig) -> Rc<Log> {
     let log = storage.create_log(id(replica), config).await.expect("it is created");
-    log.set_producer_source(Rc::new(|_| Vec::new()));
+    log.hooks().set_producer_source(Rc::new(|_| Vec::new()));
     log
 }
 
@@ -37,7 +37,8 @@ fn append_secrets(log: &Rc<Log>, numbers: Range<u32>) -> Index {
         builder.push(rt::unix_ms(), Some(b"key"), Some(format!("secret {number:04}").as_bytes()), &[]);
     }
     let bytes = builder.build();
-    log.append(TERM, Entry::Batch { header: BatchHeader::parse(&bytes).expect("it was just built"), bytes })
+    log.writer()
+        .append(TERM, Entry::Batch { header: BatchHeader::parse(&bytes).expect("it was just built"), bytes })
         .expect("it is taken")
 }
 
@@ -46,7 +47,7 @@ async fn write(log: &Rc<Log>, numbers: Range<u32>) {
 }
 
 async fn trim(log: &Rc<Log>, offset: i64) {
-    log.set_log_start(log.start_at(Offset(offset))).await.expect("it moves");
+    log.writer().set_log_start(log.start_at(Offset(offset))).await.expect("it moves");
 }
 
 fn secrets_in(bytes: &[u8]) -> impl Iterator<Item = u32> {
@@ -70,7 +71,7 @@ async fn on_disk() -> Vec<u32> {
 
 /// Returns the numbers of the records in the batches from the log start on.
 async fn served(log: &Rc<Log>) -> Vec<u32> {
-    let read = log.read(log.log_start().offset, log.end_offset(), 1 << 20, true).await.expect("it reads");
+    let read = log.reader().read(log.log_start().offset, log.end_offset(), 1 << 20, true).await.expect("it reads");
     assert!(read.batches.iter().all(|batch| ailurus_record::crc_ok(batch)));
     read.batches.iter().flat_map(|batch| secrets_in(batch)).collect()
 }
@@ -100,11 +101,11 @@ async fn delete_in_every_way(storage: &Storage, erase_within: Duration, is_drain
     trim(&logs[4], 4).await;
     // A control entry after the last record keeps the segment from being deleted as a whole.
     let end = logs[5].start_at(Offset(6));
-    commit(&logs[5], logs[5].append(TERM, Entry::Control { payload: "c".into() }).expect("it is taken")).await;
-    logs[5].set_log_start(end).await.expect("it moves");
+    commit(&logs[5], logs[5].writer().append(TERM, Entry::Control { payload: "c".into() }).expect("it is taken")).await;
+    logs[5].writer().set_log_start(end).await.expect("it moves");
     let next = logs[6].frontiers().appended.next();
     append_secrets(&logs[6], 66..69);
-    logs[6].truncate_suffix(next).await.expect("it is truncated");
+    logs[6].writer().truncate_suffix(next).await.expect("it is truncated");
     [15, 33, 34, 35, 44, 45].into_iter().chain(60..66).collect()
 }
 
@@ -299,7 +300,7 @@ fn erasure_does_not_hide_damage() {
         trim(&log, 1).await;
         rt::sleep(WITHIN).await;
         assert_eq!((storage.damages().len(), on_disk().await), (1, vec![0, 1]));
-        log.skip_damage(None).await.expect("it is removed");
+        log.repair().skip_damage(None).await.expect("it is removed");
         rt::sleep(WITHIN).await;
         assert_eq!(on_disk().await, [1]);
     });
@@ -315,12 +316,12 @@ fn a_divided_batch_keeps_its_tombstones_unchanged() {
         builder.push(7, Some(b"b"), None, &[]);
         let bytes = builder.build();
         let header = BatchHeader::parse(&bytes).expect("it was just built");
-        commit(&log, log.append(TERM, Entry::Batch { header, bytes }).expect("it is taken")).await;
+        commit(&log, log.writer().append(TERM, Entry::Batch { header, bytes }).expect("it is taken")).await;
         trim(&log, 1).await;
         rt::sleep(WITHIN).await;
-        let read = log.read(Offset(1), Offset(2), 1000, true).await.expect("it reads");
+        let read = log.reader().read(Offset(1), Offset(2), 1000, true).await.expect("it reads");
         let header = BatchHeader::parse(&read.batches[0]).expect("it is a batch");
         assert_eq!((header.records_count, header.last_offset(), header.delete_horizon()), (1, Offset(1), None));
-        assert_eq!(log.find_by_time(0, Offset(2)).await.expect("it reads"), Some((Offset(1), 7, TERM)));
+        assert_eq!(log.reader().find_by_time(0, Offset(2)).await.expect("it reads"), Some((Offset(1), 7, TERM)));
     });
 }

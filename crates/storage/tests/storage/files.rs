@@ -22,7 +22,7 @@ fn removing_a_log_ends_its_compaction() {
             builder.push(1, Some(&round.to_le_bytes()), Some(&[7; 500]), &[]);
             let bytes = builder.build();
             let header = BatchHeader::parse(&bytes).expect("it was just built");
-            let last = log.append(TERM, Entry::Batch { header, bytes }).expect("it is taken");
+            let last = log.writer().append(TERM, Entry::Batch { header, bytes }).expect("it is taken");
             commit(&log, last).await;
         }
         until(|| storage.stats().tail_bytes == 0).await;
@@ -34,7 +34,7 @@ fn removing_a_log_ends_its_compaction() {
         let config_of_all = StorageConfig { compaction_map_bytes: 1 << 20, ..tiny() };
         let (_dir, storage, logs) = open_with(config_of_all).await.expect("it opens");
         logs[0].set_config(config(true));
-        logs[0].set_producer_source(Rc::new(|_| Vec::new()));
+        logs[0].hooks().set_producer_source(Rc::new(|_| Vec::new()));
         let dir = format!("/data/topics/{}/1-1", TopicId(7));
         let is_compacting = async || {
             let names = rt::fs::read_dir(dir.as_ref()).await.expect("it is there");
@@ -189,7 +189,7 @@ fn a_missing_segment_is_reported_as_damage() {
         let (_dir, _storage, logs) = open().await;
         let (mut next, end) = (Offset(0), logs[0].end_offset());
         let damage = loop {
-            match logs[0].read(next, end, 1000, true).await {
+            match logs[0].reader().read(next, end, 1000, true).await {
                 Ok(read) => next = read.next,
                 Err(ReadError::Damaged(damage)) => break damage,
                 Err(other) => panic!("{other}"),
@@ -198,9 +198,9 @@ fn a_missing_segment_is_reported_as_damage() {
         };
         assert_eq!(damage.from, next);
         assert!(!logs[0].failed());
-        let behind = logs[0].read(damage.to, end, 1000, true).await.expect("the remaining records are served");
+        let behind = logs[0].reader().read(damage.to, end, 1000, true).await.expect("the remaining records are served");
         assert!(!behind.batches.is_empty());
-        let found = logs[0].find_by_time(next.0, end).await.expect("searches").expect("there are later ones");
+        let found = logs[0].reader().find_by_time(next.0, end).await.expect("searches").expect("there are later ones");
         assert_eq!(found.0, damage.to, "what is missing is passed over");
     })
     .finished();
@@ -222,9 +222,9 @@ fn only_the_log_with_missing_segments_is_offline() {
         let (_dir, storage, logs) = open().await;
         assert_eq!(storage.stats().logs_offline, 1);
         assert!(logs[0].failed() && !logs[1].failed());
-        assert!(matches!(logs[0].append(TERM, batch(Offset(30), 10)), Err(StorageError::Offline)));
+        assert!(matches!(logs[0].writer().append(TERM, batch(Offset(30), 10)), Err(StorageError::Offline)));
         let behind = logs[0].frontiers().appended.next();
-        assert!(matches!(logs[0].replay(behind, |_, _| ()).await, Err(ReadError::Offline)));
+        assert!(matches!(logs[0].reader().replay(behind, |_, _| ()).await, Err(ReadError::Offline)));
         // The other log still works while the journal recycles its files many times.
         for _ in 0..400 {
             storage.until_space().await;
@@ -259,7 +259,7 @@ fn an_unreadable_segment_does_not_block_searches_and_retention() {
             let (_dir, _storage, logs) = open().await;
             let last = append(&logs[0], 10);
             commit(&logs[0], last).await;
-            assert!(logs[0].find_by_time(0, logs[0].end_offset()).await.expect("searches").is_some());
+            assert!(logs[0].reader().find_by_time(0, logs[0].end_offset()).await.expect("searches").is_some());
             let (retention_ms, retention_bytes) = if by_time { (Some(1), None) } else { (None, Some(10_000)) };
             logs[0].set_config(LogConfig { delete: true, retention_ms, retention_bytes, ..LogConfig::keeping() });
             until(|| logs[0].log_start().offset > Offset(15)).await;
@@ -304,7 +304,7 @@ fn retention_does_not_wait_for_a_compaction() {
         let config = StorageConfig { compaction_map_bytes: 1 << 20, ..tiny() };
         let (_dir, _storage, logs) = open_with(config).await.expect("it opens");
         let compact = LogConfig { compact: true, min_cleanable_dirty_permille: 0, ..LogConfig::keeping() };
-        logs[1].set_producer_source(Rc::new(|_| Vec::new()));
+        logs[1].hooks().set_producer_source(Rc::new(|_| Vec::new()));
         let full = logs[1].size_bytes();
         logs[1].set_config(compact);
         rt::sleep(Duration::from_millis(300)).await;
@@ -339,7 +339,7 @@ fn a_log_of_the_broker_does_not_wait_for_a_compaction() {
         let config = StorageConfig { compaction_map_bytes: 1 << 20, ..tiny() };
         let (_dir, _storage, logs) = open_with(config).await.expect("it opens");
         let compact = LogConfig { compact: true, min_cleanable_dirty_permille: 0, ..LogConfig::keeping() };
-        logs.iter().for_each(|log| log.set_producer_source(Rc::new(|_| Vec::new())));
+        logs.iter().for_each(|log| log.hooks().set_producer_source(Rc::new(|_| Vec::new())));
         let (own, full) = (logs[0].size_bytes(), logs[1].size_bytes());
         logs[1].set_config(compact.clone());
         rt::sleep(Duration::from_millis(300)).await;
@@ -414,7 +414,7 @@ fn file_names_survive_a_crash_after_a_first_drain_on_a_full_disk() {
             // again.
             let recycled = storage.stats().journal.recycled;
             for _ in 0..100 {
-                busy.save_hard_state(HardState { term: TERM, vote: None });
+                busy.writer().save_hard_state(HardState { term: TERM, vote: None });
                 rt::sleep(Duration::from_secs(1)).await;
             }
             assert!(storage.stats().journal.recycled > recycled, "{:?}", storage.stats());
@@ -438,7 +438,7 @@ pub(crate) async fn until_recycled(storage: &Rc<Storage>, log: &Rc<Log>, files: 
     let deadline = rt::now() + Duration::from_secs(60);
     while storage.stats().journal.recycled < files {
         assert!(rt::now() < deadline, "the journal sets nothing free: {:?}", storage.stats());
-        log.save_hard_state(HardState { term: TERM, vote: None });
+        log.writer().save_hard_state(HardState { term: TERM, vote: None });
         rt::sleep(Duration::from_millis(1)).await;
     }
 }
@@ -496,7 +496,7 @@ fn a_journal_full_of_checkpoints_grows() {
             let (_dir, storage, _) = open().await;
             for replica in 1..=60 {
                 let log = storage.create_log(id(replica), LogConfig::keeping()).await.expect("it is created");
-                log.set_state_source(Rc::new(|_| Bytes::from_static(&[7; 4000])));
+                log.hooks().set_state_source(Rc::new(|_| Bytes::from_static(&[7; 4000])));
                 let last = append(&log, 100);
                 commit(&log, last).await;
             }
@@ -536,7 +536,7 @@ fn damage_in_a_growing_segment_can_be_removed() {
     assert!(sim.disk().flip_bit(file.finished(), 2900, 3).expect("the file is there"));
     sim.run(|| async {
         let (_dir, _storage, logs) = open().await;
-        let skipped = logs[0].skip_damage(Some(Offset(2))).await.expect("there is space");
+        let skipped = logs[0].repair().skip_damage(Some(Offset(2))).await.expect("there is space");
         assert_eq!(skipped.iter().map(|damage| (damage.from, damage.to)).collect::<Vec<_>>(), [(Offset(2), Offset(3))]);
         assert_eq!(offsets(&logs[0]).await, [0, 1, 3, 4]);
     })

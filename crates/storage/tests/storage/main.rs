@@ -65,7 +65,7 @@ fn batch(base: Offset, len: usize) -> Entry {
 }
 
 fn append(log: &Rc<Log>, len: usize) -> Index {
-    log.append(TERM, batch(log.end_offset(), len)).expect("it is taken")
+    log.writer().append(TERM, batch(log.end_offset(), len)).expect("it is taken")
 }
 
 /// Waits until `index` is durable, and commits it as a single replica would.
@@ -87,7 +87,7 @@ async fn offsets(log: &Rc<Log>) -> Vec<i64> {
     let mut next = log.log_start().offset;
     let mut found = Vec::new();
     while next < log.end_offset() {
-        let read = log.read(next, log.end_offset(), 4000, true).await.expect("it reads");
+        let read = log.reader().read(next, log.end_offset(), 4000, true).await.expect("it reads");
         next = read.next;
         for bytes in read.batches {
             let header = BatchHeader::parse(&bytes).expect("it was stored");
@@ -188,7 +188,7 @@ fn logs_survive_a_change_of_the_number_of_shards() {
                     for replica in 1..=8u64 {
                         let storage = &storages[replica as usize % usize::from(shards)];
                         let log = storage.log(ReplicaId(replica)).expect("it was opened");
-                        let ticket = log.save_hard_state(HardState {
+                        let ticket = log.writer().save_hard_state(HardState {
                             term: Term(log.end_offset().0 as i32 + 1),
                             vote: Some(Voter { node: NodeId(0), replica: ReplicaId(replica) }),
                         });
@@ -238,7 +238,7 @@ fn a_released_log_is_taken_over_with_a_higher_owner_epoch() {
             let last = append(&log, 700);
             commit(&log, last).await;
         }
-        log.set_state_source(Rc::new(|_| Bytes::from_static(b"producers")));
+        log.hooks().set_state_source(Rc::new(|_| Bytes::from_static(b"producers")));
         assert!(matches!(second.create_log(id(1), LogConfig::keeping()).await, Err(StorageError::NotHere(_))));
         first.release_log(ReplicaId(1)).await.expect("it is released");
         assert!(log.failed() && first.log(ReplicaId(1)).is_none());
@@ -287,7 +287,7 @@ fn a_log_is_released_with_all_its_entries_or_not_at_all() {
             let releasing = first.clone();
             let release = rt::spawn(rt::TaskClass::Cluster, async move { releasing.release_log(ReplicaId(1)).await });
             let mut taken = 2;
-            while let Ok(last) = log.append(TERM, batch(log.end_offset(), 100)) {
+            while let Ok(last) = log.writer().append(TERM, batch(log.end_offset(), 100)) {
                 taken += 1;
                 commit(&log, last).await;
                 rt::sleep(Duration::from_micros(100)).await;
@@ -395,7 +395,7 @@ fn a_truncation_leaves_the_state_of_the_committed_entries() {
     sim.run(|| async {
         let (_dir, storage, _) = open().await;
         let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
-        log.set_state_source(Rc::new(|committed| Bytes::from(committed.to_string())));
+        log.hooks().set_state_source(Rc::new(|committed| Bytes::from(committed.to_string())));
         let first = append(&log, 100);
         commit(&log, first).await;
         append(&log, 5000);
@@ -403,7 +403,7 @@ fn a_truncation_leaves_the_state_of_the_committed_entries() {
         // at the second entry, which is then truncated.
         until(|| storage.stats().drain.logs > 0).await;
         storage.flush_all().await;
-        log.truncate_suffix(Index(1)).await.expect("nothing committed is cut");
+        log.writer().truncate_suffix(Index(1)).await.expect("nothing committed is cut");
         assert_eq!(log.end_offset(), Offset(1));
         assert_eq!(log.frontiers().truncations, 1);
     })
@@ -430,7 +430,7 @@ fn a_disk_that_was_full_at_any_moment_takes_records_again() {
                 let free = rt::random_below(24 << 10);
                 rt::sim::with_disk(|disk| disk.set_faults(faults(Some(disk.used() + free))));
                 for _ in 0..rt::random_below(20) {
-                    let _may_be_full = log.append(TERM, batch(log.end_offset(), 100));
+                    let _may_be_full = log.writer().append(TERM, batch(log.end_offset(), 100));
                     log.committed(log.frontiers().durable);
                     rt::sleep(Duration::from_millis(2)).await;
                 }
@@ -455,7 +455,7 @@ fn a_full_disk_refuses_clients_and_resumes_by_itself() {
             let mut refused = false;
             for _ in 0..2000 {
                 storage.until_space().await;
-                match filler.append(TERM, batch(filler.end_offset(), 1000)) {
+                match filler.writer().append(TERM, batch(filler.end_offset(), 1000)) {
                     Ok(last) => commit(&filler, last).await,
                     Err(StorageError::Full) => {
                         refused = true;
@@ -502,7 +502,7 @@ fn retention_during_a_drain_deletes_only_old_records() {
                     rt::sleep(Duration::from_millis(rt::random_below(20))).await;
                     let mut next = log.log_start().offset;
                     while next < log.end_offset() {
-                        next = match log.read(next, log.end_offset(), 4000, true).await {
+                        next = match log.reader().read(next, log.end_offset(), 4000, true).await {
                             Ok(read) => read.next,
                             Err(ReadError::OutOfRange) if next < log.log_start().offset => log.log_start().offset,
                             Err(error) => panic!("round {round}: {next} of {}: {error}", log.log_start().offset),
@@ -538,7 +538,7 @@ fn all_shards_together_accept_only_entries_that_fit() {
             }
             for _ in 0..300 {
                 for log in &logs {
-                    if let Ok(last) = log.append(TERM, batch(log.end_offset(), 4000)) {
+                    if let Ok(last) = log.writer().append(TERM, batch(log.end_offset(), 4000)) {
                         commit(log, last).await;
                     }
                 }
@@ -567,7 +567,7 @@ fn a_full_disk_without_a_reserve_recovers() {
             }
             let mut taken = 0;
             let refused = loop {
-                match log.append(TERM, batch(log.end_offset(), 1000)) {
+                match log.writer().append(TERM, batch(log.end_offset(), 1000)) {
                     Ok(last) => commit(&log, last).await,
                     Err(error) => break error,
                 }
@@ -624,7 +624,7 @@ fn only_the_log_with_a_failed_segment_is_offline() {
         rt::fs::create_dir_all(topic.as_ref()).await.expect("it is made");
         rt::fs::write_durably(format!("{topic}/1-1").as_ref(), b"in the way").await.expect("it is written");
         until(|| broken.failed()).await;
-        assert!(matches!(broken.append(TERM, batch(Offset(1), 10)), Err(StorageError::Offline)));
+        assert!(matches!(broken.writer().append(TERM, batch(Offset(1), 10)), Err(StorageError::Offline)));
         // The other log still works while the journal recycles its files many times.
         for _ in 0..400 {
             storage.until_space().await;
@@ -710,15 +710,15 @@ fn records_are_found_by_time_in_segments_and_in_the_tail() {
             }
             let end = log.end_offset();
             for wanted in 0..35 {
-                let found = log.find_by_time(wanted, end).await.expect("it reads");
+                let found = log.reader().find_by_time(wanted, end).await.expect("it reads");
                 assert_eq!(found, Some((Offset(wanted), wanted, TERM)));
             }
-            assert_eq!(log.find_by_time(35, end).await.expect("it reads"), None);
-            assert_eq!(log.find_by_time(20, Offset(20)).await.expect("it reads"), None);
-            assert_eq!(log.max_timestamp(end).await.expect("it reads"), Some((Offset(34), 34, TERM)));
-            assert_eq!(log.max_timestamp(Offset(20)).await.expect("it reads"), Some((Offset(19), 19, TERM)));
+            assert_eq!(log.reader().find_by_time(35, end).await.expect("it reads"), None);
+            assert_eq!(log.reader().find_by_time(20, Offset(20)).await.expect("it reads"), None);
+            assert_eq!(log.reader().max_timestamp(end).await.expect("it reads"), Some((Offset(34), 34, TERM)));
+            assert_eq!(log.reader().max_timestamp(Offset(20)).await.expect("it reads"), Some((Offset(19), 19, TERM)));
             let mut seen = Vec::new();
-            log.replay(Index(28), |header, _| seen.push(header.base_offset)).await.expect("it reads");
+            log.reader().replay(Index(28), |header, _| seen.push(header.base_offset)).await.expect("it reads");
             assert_eq!(seen, (28..35).collect::<Vec<_>>());
         })
         .finished();
@@ -757,8 +757,8 @@ fn a_search_by_time_finds_entries_that_are_drained_meanwhile() {
             let searching = log.clone();
             let search = rt::spawn(rt::TaskClass::Fetch, async move {
                 match newest {
-                    true => searching.max_timestamp(below).await,
-                    false => searching.find_by_time(wanted.0, below).await,
+                    true => searching.reader().max_timestamp(below).await,
+                    false => searching.reader().find_by_time(wanted.0, below).await,
                 }
             });
             assert!(storage.stats().tail_bytes > 0, "it is not drained when the search begins");
@@ -784,7 +784,7 @@ fn a_compacted_log_keeps_the_newest_of_each_key() {
             ..LogConfig::default()
         };
         let log = storage.create_log(id(1), config).await.expect("it is created");
-        log.set_producer_source(Rc::new(|_| Vec::new()));
+        log.hooks().set_producer_source(Rc::new(|_| Vec::new()));
         for round in 0..600u64 {
             storage.until_space().await;
             let mut builder = BatchBuilder::new().at(log.end_offset(), TERM);
@@ -792,7 +792,7 @@ fn a_compacted_log_keeps_the_newest_of_each_key() {
             builder.push(1, Some(format!("key {}", round % 5).as_bytes()), Some(value.as_bytes()), &[]);
             let bytes = builder.build();
             let header = BatchHeader::parse(&bytes).expect("it was just built");
-            let last = log.append(TERM, Entry::Batch { header, bytes }).expect("it is taken");
+            let last = log.writer().append(TERM, Entry::Batch { header, bytes }).expect("it is taken");
             commit(&log, last).await;
         }
         until(|| storage.stats().tail_bytes == 0).await;
@@ -800,7 +800,7 @@ fn a_compacted_log_keeps_the_newest_of_each_key() {
         let mut newest = std::collections::BTreeMap::new();
         let mut next = Offset(0);
         while next < log.end_offset() {
-            let read = log.read(next, log.end_offset(), 10_000, true).await.expect("it reads");
+            let read = log.reader().read(next, log.end_offset(), 10_000, true).await.expect("it reads");
             assert!(read.next > next);
             next = read.next;
             for batch in read.batches {
@@ -835,7 +835,10 @@ fn retention_moves_the_log_start_durably() {
         until(|| log.log_start().offset > Offset(100) && log.size_bytes() < 48 << 10).await;
         let start = log.log_start().offset.0;
         assert_eq!(offsets(&log).await, (start..200).collect::<Vec<_>>());
-        assert!(matches!(log.read(Offset(0), Offset(200), 1, true).await, Err(ailurus_storage::ReadError::OutOfRange)));
+        assert!(matches!(
+            log.reader().read(Offset(0), Offset(200), 1, true).await,
+            Err(ailurus_storage::ReadError::OutOfRange)
+        ));
     })
     .finished();
     sim.crash();
@@ -862,16 +865,16 @@ fn the_size_of_a_range_near_the_end_is_estimated_well() {
             until(|| storage.stats().tail_bytes == 0).await;
             let end = log.end_offset();
             for left in [1, 2, 10] {
-                let bytes = log.bytes_between(Offset(end.0 - left), end);
+                let bytes = log.reader().bytes_between(Offset(end.0 - left), end);
                 let least = 500 * left as u64;
                 assert!((least..least + 200 * left as u64 + 2000).contains(&bytes), "{left} batches: {bytes} bytes");
             }
-            assert_eq!(log.bytes_between(end, end), 0);
+            assert_eq!(log.reader().bytes_between(end, end), 0);
             log.set_config(LogConfig { segment_bytes: 4 << 10, ..config });
             let last = append(&log, 500);
             commit(&log, last).await;
             until(|| storage.stats().tail_bytes == 0).await;
-            assert!(log.bytes_between(Offset(0), log.end_offset()) >= 41 * 500, "closed segments count whole");
+            assert!(log.reader().bytes_between(Offset(0), log.end_offset()) >= 41 * 500, "closed segments count whole");
         })
         .finished();
 }
@@ -885,8 +888,8 @@ fn after_shutdown_appends_and_waits_fail() {
             let last = append(&log, 100);
             storage.shutdown().await;
             assert_eq!(log.frontiers().durable, last, "what was taken before is committed");
-            assert!(matches!(log.append(TERM, batch(Offset(1), 10)), Err(StorageError::Offline)));
-            let ticket = log.save_hard_state(HardState { term: Term(9), vote: None });
+            assert!(matches!(log.writer().append(TERM, batch(Offset(1), 10)), Err(StorageError::Offline)));
+            let ticket = log.writer().save_hard_state(HardState { term: Term(9), vote: None });
             assert!(matches!(log.until_durable(ticket).await, Err(StorageError::Offline)));
         })
         .finished();

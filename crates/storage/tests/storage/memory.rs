@@ -38,9 +38,9 @@ async fn write_and_drain(storage: &Storage, log: &Rc<Log>) {
 
 /// Reads from `from` to the end of the log like a consumer.
 async fn consume(log: &Rc<Log>, from: Offset) {
-    let read = log.read(from, log.end_offset(), usize::MAX, true).await.expect("it reads");
+    let read = log.reader().read(from, log.end_offset(), usize::MAX, true).await.expect("it reads");
     assert_eq!(read.next, log.end_offset());
-    log.note_consumer(from, read.next);
+    log.reader().note_consumer(from, read.next);
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn drained_batches_stay_in_memory_until_the_last_consumer_has_read_them() {
 fn batches_for_a_consumer_that_has_left_are_dropped_and_no_more_are_kept() {
     with_logs(1, async |storage, logs| {
         let log = &logs[0];
-        log.note_consumer(log.end_offset(), log.end_offset());
+        log.reader().note_consumer(log.end_offset(), log.end_offset());
         write_and_drain(storage, log).await;
         rt::sleep(Duration::from_secs(9)).await;
         assert!(storage.stats().cache.bytes > 1 << 20, "the consumer may only be slow");
@@ -98,7 +98,8 @@ fn thousands_of_slow_logs_write_no_file_for_each_record() {
     with_logs(1100, async |storage, logs| {
         let (written, elected) = logs.split_at(10);
         let control = || Entry::Control { payload: Bytes::from_static(b"leader") };
-        let ends: Vec<Index> = logs.iter().map(|log| log.append(TERM, control()).expect("it is taken")).collect();
+        let ends: Vec<Index> =
+            logs.iter().map(|log| log.writer().append(TERM, control()).expect("it is taken")).collect();
         for (log, end) in logs.iter().zip(ends) {
             commit(log, end).await;
         }

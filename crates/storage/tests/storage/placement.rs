@@ -75,7 +75,7 @@ fn uncommitted_entries_can_be_truncated_after_a_change_of_the_shards() {
             let (_dir, storages, log) = open_on(2).await;
             assert_eq!(offsets(&log).await, (0..all).collect::<Vec<_>>());
             assert_eq!(log.frontiers().durable, log.frontiers().appended);
-            log.truncate_suffix(Index(COMMITTED)).await.expect("no committed entry is removed");
+            log.writer().truncate_suffix(Index(COMMITTED)).await.expect("no committed entry is removed");
             truncated.set(true);
             append(&log, 10);
             storages[1].flush_all().await;
@@ -114,7 +114,7 @@ fn a_replica_that_returns_begins_with_an_empty_log() {
         sim.run(|| async {
             let (_dir, storage, _) = open().await;
             let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
-            log.save_hard_state(HardState {
+            log.writer().save_hard_state(HardState {
                 term: Term(9),
                 vote: Some(Voter { node: NodeId(1), replica: ReplicaId(1) }),
             });
@@ -201,7 +201,7 @@ async fn check_later_log(log: &Rc<Log>, end: i64) {
     assert_eq!(log.last_of_term(TERM), Some((TERM, Index(end + 6))));
     assert_eq!(log.last_of_term(Term(0)), None);
     assert_eq!(offsets(log).await, (100..end).collect::<Vec<_>>());
-    assert!(matches!(log.read(Offset(99), Offset(end), 1, true).await, Err(ReadError::OutOfRange)));
+    assert!(matches!(log.reader().read(Offset(99), Offset(end), 1, true).await, Err(ReadError::OutOfRange)));
 }
 
 /// A replica that is added later does not get entries that were deleted before. Its log begins

@@ -39,7 +39,7 @@ fn damage_is_found_without_a_reader() {
         until(|| storage.stats().scrub.passes == 1).await;
         assert_eq!((storage.damages().len(), storage.stats().cache), (files.len(), cache));
         for (_, damage) in storage.damages() {
-            let read = logs[0].read(damage.from, damage.to, 1000, true).await;
+            let read = logs[0].reader().read(damage.from, damage.to, 1000, true).await;
             assert!(matches!(read, Err(ReadError::Damaged(read)) if read.to_string() == damage.to_string()));
         }
     })
@@ -113,13 +113,13 @@ fn files_that_change_during_a_pass_are_not_taken_for_damaged() {
                 let config = LogConfig { segment_bytes: 4 << 10, retention_bytes, ..LogConfig::keeping() };
                 let config = LogConfig { compact, delete: !compact, ..config };
                 let log = storage.create_log(id(replica), config).await.expect("it is created");
-                log.set_producer_source(Rc::new(|_| Vec::new()));
+                log.hooks().set_producer_source(Rc::new(|_| Vec::new()));
                 for key in 0..200 {
                     let mut builder = BatchBuilder::new().at(log.end_offset(), TERM);
                     builder.push(0, Some(&[key % 5]), Some(&[key; 500]), &[]);
                     let bytes = builder.build();
                     let header = BatchHeader::parse(&bytes).expect("it was just built");
-                    commit(&log, log.append(TERM, Entry::Batch { header, bytes }).expect("it is taken")).await;
+                    commit(&log, log.writer().append(TERM, Entry::Batch { header, bytes }).expect("it is taken")).await;
                     assert_eq!(storage.damages(), []);
                 }
                 assert!(log.size_bytes() < 200 * 500, "files were removed or replaced");

@@ -6,7 +6,7 @@ use super::*;
 /// Appends to log 1 until it refuses more. Returns the number of batches.
 async fn stall(log: &Rc<Log>) -> i64 {
     loop {
-        match log.append(TERM, batch(log.end_offset(), 1000)) {
+        match log.writer().append(TERM, batch(log.end_offset(), 1000)) {
             Ok(last) => log.progress().until(|| (log.frontiers().durable >= last).then_some(())).await,
             Err(StorageError::Stalled) => return log.end_offset().0,
             Err(error) => panic!("{error}"),
@@ -35,11 +35,14 @@ fn busy_beside(stalled: u64) -> (Duration, ailurus_storage::StorageStats) {
                 commit(&busy, last).await;
             }
             let result = (begun.elapsed(), storage.stats());
-            let is_refused =
-                |log: &Rc<Log>| matches!(log.append(TERM, batch(log.end_offset(), 10)), Err(StorageError::Stalled));
+            let is_refused = |log: &Rc<Log>| {
+                matches!(log.writer().append(TERM, batch(log.end_offset(), 10)), Err(StorageError::Stalled))
+            };
             assert!(logs.iter().all(is_refused));
             for log in &logs {
-                log.append(TERM, Entry::Control { payload: Bytes::new() }).expect("a new term can always begin");
+                log.writer()
+                    .append(TERM, Entry::Control { payload: Bytes::new() })
+                    .expect("a new term can always begin");
                 // The other replicas are back.
                 commit(log, log.frontiers().appended).await;
                 let last = append(log, 10);

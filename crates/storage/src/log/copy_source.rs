@@ -1,0 +1,83 @@
+//! Reads a log for another replica, which copies its segments.
+
+use ailurus_model::{Index, Offset};
+use bytes::Bytes;
+
+use super::replica_log::Log;
+use crate::error::ReadError;
+use crate::position::Position;
+use crate::segment::{Piece, PieceRange, SegmentError};
+
+/// The state of a log that a receiver cannot derive from the entries that it copies.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct CopiedState {
+    /// See [`CopySource::kept_controls`].
+    pub controls: Vec<(Index, Bytes)>,
+    /// The encoded producer state, if the log has one.
+    pub producers: Option<Bytes>,
+}
+
+/// The side of a copy that has the entries.
+#[derive(Clone, Copy)]
+pub struct CopySource<'a> {
+    log: &'a Log,
+}
+
+impl Log {
+    /// Returns the operations for a replica that copies this log.
+    pub fn copy_source(&self) -> CopySource<'_> {
+        CopySource { log: self }
+    }
+}
+
+impl CopySource<'_> {
+    /// Returns the latest control entry of each kind that has left the tail, with its index, in the
+    /// order of the log. The kind is the first byte. Entries that start a term are not kept.
+    pub fn kept_controls(self) -> Vec<(Index, Bytes)> {
+        self.log.state().controls.entries().to_vec()
+    }
+
+    /// Returns the offset after the last tombstone that has expired in this log, or that may have
+    /// expired before it was copied here; 0 if there is none. A tombstone that a later record of
+    /// its key supersedes does not count, because that record deletes the same values.
+    pub fn tombstones_removed_below(self) -> Offset {
+        self.log.segments().markers().tombstones_removed_below()
+    }
+
+    /// Returns the state for a replica whose copy of this log ends at `end`.
+    pub fn state_at(self, end: Position) -> CopiedState {
+        let clamped = |(index, payload): (Index, Bytes)| (index.min(end.index.plus(-1)), payload);
+        let controls = self.kept_controls().into_iter().map(clamped).collect();
+        CopiedState { controls, producers: self.log.hooks().state_at(|| end.offset) }
+    }
+
+    /// Reads drained entries from `from` on, without the cache: the first one, and further ones up
+    /// to `max_bytes`. The piece ends at `until`, at the end of the drained entries, or at the end
+    /// of a segment at the latest. It ends after `from` if that is before the first two.
+    ///
+    /// # Errors
+    /// [`ReadError::OutOfRange`] if `from` is before the stored entries, or if `from` or `until`
+    /// lies inside an entry; [`ReadError::Damaged`] if the next records are damaged.
+    pub async fn read_piece(
+        self,
+        from: Position,
+        until: Option<Position>,
+        max_bytes: usize,
+    ) -> Result<Piece, ReadError> {
+        loop {
+            self.log.check_open_for_read()?;
+            let version = || (self.log.segments().revision(), self.tombstones_removed_below());
+            let (before, drained) = (version(), self.log.drained());
+            let until = until.filter(|until| until.index < drained.index).unwrap_or(drained);
+            let range = PieceRange { from, until, stored_from: self.log.first_boundary().index };
+            return match self.log.segments().pieces().try_piece(range, max_bytes).await {
+                _ if version() != before => continue,
+                Ok(piece) => {
+                    Ok(Piece { ends_segment: piece.ends_segment || piece.end.index >= drained.index, ..piece })
+                }
+                Err(SegmentError::Damaged(damage)) => Err(self.log.segments().pieces().damaged(*damage).into()),
+                Err(other) => Err(other.into()),
+            };
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Compacts a log: gives the compaction of its segments the facts about producers and transactions.
+
+use std::rc::Rc;
+
+use ailurus_base::HashMap;
+use ailurus_model::Offset;
+
+use crate::log::aborts::Decided;
+use crate::log::outcomes::LogOutcomes;
+use crate::log::replica_log::Log;
+use crate::segment::SegmentError;
+
+/// Compacts one log.
+#[derive(Clone, Copy)]
+pub(crate) struct LogCompactor<'a> {
+    log: &'a Rc<Log>,
+}
+
+impl Log {
+    /// Returns the operations of the compaction tasks.
+    pub(crate) fn compactor(self: &Rc<Self>) -> LogCompactor<'_> {
+        LogCompactor { log: self }
+    }
+}
+
+impl LogCompactor<'_> {
+    /// Returns the uncompacted share of the records that compaction may rewrite, in thousandths.
+    pub(crate) fn dirty_permille(self) -> u64 {
+        if self.log.failed() { 0 } else { self.log.segments().compactor().dirty_permille() }
+    }
+
+    /// Runs one pass of compaction if it is worth its cost. Returns false if it is not; nothing was
+    /// written then.
+    ///
+    /// # Errors
+    /// [`SegmentError`]. The log is offline if its files are in an uncertain state afterwards.
+    pub(crate) async fn compact_if_it_pays(self, now_ms: i64) -> Result<bool, SegmentError> {
+        let pays = self.log.segments().compactor().compaction_pays(self.decided().below, now_ms).await;
+        if self.log.failed() || !pays.map_err(|error| self.log.failed_with_segments(error))? {
+            return Ok(false);
+        }
+        self.compact().await
+    }
+
+    /// Runs one pass of compaction. Returns false if nothing was compacted.
+    ///
+    /// # Errors
+    /// [`SegmentError`]. The log is offline if its files are in an uncertain state afterwards.
+    pub(crate) async fn compact(self) -> Result<bool, SegmentError> {
+        let source = self.log.hooks().producer_source();
+        let Some(source) = source.filter(|_| !self.log.failed()) else { return Ok(false) };
+        self.log.checkpointer().checkpoint_closed().await?;
+        let Decided { below, aborts } = self.decided();
+        let outcomes = LogOutcomes::new(self.log, aborts);
+        let producers: HashMap<i64, Offset> = source(self.log.committed_end()).into_iter().collect();
+        let segments = self.log.segments();
+        let revision = segments.revision();
+        let report =
+            segments.compactor().compact(below, &|producer| producers.get(&producer).copied(), &outcomes).await;
+        if segments.revision() != revision {
+            self.log.erasure().erase_from_journal_soon();
+        }
+        Ok(report.map_err(|error| self.log.failed_with_segments(error))?.is_some())
+    }
+
+    fn decided(self) -> Decided {
+        self.log.hooks().decided(self.log.committed_end())
+    }
+}

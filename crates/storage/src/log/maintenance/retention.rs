@@ -1,0 +1,131 @@
+//! Retention: deletes records by age and size, and everything before the log start.
+//!
+//! Segments are deleted as a whole, the tail batch by batch. So a log that is written slowly need
+//! not be drained for its retention. This costs entries in the shared journal, but no file and no
+//! flush of its own.
+
+use std::rc::Rc;
+
+use ailurus_model::{Index, Offset};
+
+use crate::config::LogConfig;
+use crate::log::replica_log::Log;
+use crate::log::state::LogState;
+use crate::log::tail::TailEntry;
+use crate::position::{LogStart, Position};
+use crate::segment::SegmentError;
+
+/// Applies retention to one log.
+#[derive(Clone, Copy)]
+pub struct LogRetention<'a> {
+    log: &'a Rc<Log>,
+}
+
+impl Log {
+    /// Returns the operations of retention.
+    pub fn retention(self: &Rc<Self>) -> LogRetention<'_> {
+        LogRetention { log: self }
+    }
+}
+
+impl LogRetention<'_> {
+    /// Moves the log start according to retention by time and size. Returns false if it did not
+    /// move. The move is durable after the next flush of the journal. Then
+    /// [`LogRetention::drop_before_start`] can delete the records. A log that shares its start only
+    /// records the result for [`LogRetention::take_expired`].
+    ///
+    /// # Errors
+    /// [`SegmentError`]. The log is offline if its files are uncertain afterwards.
+    pub(crate) async fn retain(self, now_ms: i64) -> Result<bool, SegmentError> {
+        if self.log.failed() {
+            return Ok(false);
+        }
+        let high_watermark = self.log.offset_after(self.log.state().committed());
+        let in_segments =
+            self.log.segments().retention().new_start(now_ms, high_watermark, &|| self.undrained_bytes()).await;
+        let in_segments = in_segments.map_err(|error| self.log.failed_with_segments(error))?;
+        let end = self.log.segments().end();
+        // Records in the tail can only be deleted if all segments before it are deleted.
+        let reaches_tail = match in_segments {
+            Some(start) => start.index >= end.index,
+            None => self.log.segments().start_offset() == end.offset,
+        };
+        let expired = if reaches_tail { self.expired_in_tail(now_ms) } else { None };
+        let Some(start) = expired.or(in_segments).filter(|start| start.offset > self.log.log_start().offset) else {
+            return Ok(false);
+        };
+        if self.log.borrow_config().shares_start {
+            self.log.maintenance().set_expired(Some(start.offset));
+            self.log.progress().notify_all();
+            return Ok(false);
+        }
+        // This fails only if the log has gone offline meanwhile, which was reported then.
+        Ok(self.log.writer().move_log_start(start).is_ok())
+    }
+
+    /// Returns the offset before which retention has found all records expired, if the log
+    /// [shares its start](LogConfig::shares_start). Each result is returned once. The next round of
+    /// retention repeats it unless the log start has moved.
+    pub fn take_expired(self) -> Option<Offset> {
+        self.log.maintenance().take_expired()
+    }
+
+    /// Returns the number of bytes that the tail will add to the segments. Entries that a drain has
+    /// already written there are not counted again.
+    fn undrained_bytes(self) -> u64 {
+        let written = self.log.segments().end().index;
+        let state = self.log.state();
+        let entries = state.tail.entries().iter().filter(|entry| entry.frame.index >= written);
+        entries.map(|entry| entry.frame.encoded_len()).sum()
+    }
+
+    /// Returns the position after the expired batches at the front of the tail.
+    fn expired_in_tail(self, now_ms: i64) -> Option<LogStart> {
+        let (config, state) = (self.log.borrow_config(), self.log.state());
+        let upto = state.committed();
+        let committed = state.tail.entries().iter().take_while(|entry| entry.last <= upto);
+        // Control entries hold no records. They are deleted together with the next batch.
+        let batches = committed.filter(|entry| entry.batch().is_some());
+        batches.take_while(|entry| is_expired(&state, entry, &config, now_ms)).last().map(TailEntry::end)
+    }
+
+    /// Removes segments and tail entries that lie completely before the durable log start. Removed
+    /// tail entries are never drained.
+    ///
+    /// # Errors
+    /// As [`LogRetention::retain`].
+    pub(crate) async fn drop_before_start(self) -> Result<(), SegmentError> {
+        let in_segments = self.log.segments().start_offset() < self.log.state().durable_start().offset;
+        if self.log.failed() || !(in_segments || tail_end_before_start(&self.log.state()).is_some()) {
+            return Ok(());
+        }
+        let _maintenance = self.log.maintenance().lock().await;
+        // These positions must be read after the lock is acquired: a drain that was in progress has
+        // moved the end.
+        let (start, end) = (self.log.state().durable_start(), self.log.segments().end());
+        let in_tail = tail_end_before_start(&self.log.state()).filter(|place| place.index > end.index);
+        let upto = in_tail.unwrap_or(if start.index < end.index { start } else { end });
+        self.log
+            .segments()
+            .retention()
+            .truncate_prefix(upto)
+            .await
+            .map_err(|error| self.log.failed_with_segments(error))?;
+        // The next segment begins after the removed tail entries, which the checkpoint must record.
+        if in_tail.is_some() { self.log.checkpointer().checkpoint().await } else { Ok(()) }
+    }
+}
+
+fn is_expired(state: &LogState, entry: &TailEntry, config: &LogConfig, now_ms: i64) -> bool {
+    // For a batch without timestamps the time of the append counts.
+    let youngest_ms = if entry.max_timestamp >= 0 { entry.max_timestamp } else { state.tail_since_ms };
+    let too_old = config.retention_ms.is_some_and(|limit| now_ms.saturating_sub(youngest_ms) > limit);
+    config.delete && (too_old || config.retention_bytes == Some(0))
+}
+
+/// Returns the position after the last tail entry that lies completely before the durable log
+/// start.
+fn tail_end_before_start(state: &LogState) -> Option<Position> {
+    let start: Index = state.durable_start().index;
+    state.tail.entries().iter().take_while(|entry| entry.last < start).last().map(TailEntry::end)
+}

@@ -48,14 +48,14 @@ const STEPS: &[Step] = &[
     Step {
         name: "raft",
         about: "the consensus core under attack for 10^10 steps, without a violation; all planted bugs are found",
-        command: "AILURUS_RAFT_STEPS=10000000000 AILURUS_RAFT_BUGS=all AILURUS_RAFT_THREADS=2 cargo test --release -p ailurus-raft --test attack -- --nocapture",
+        command: "AILURUS_RAFT_STEPS=10000000000 AILURUS_RAFT_BUGS=all AILURUS_RAFT_THREADS=2 cargo test --release -p ailurus-raft --test attack --test planted -- --nocapture --skip search::",
         minutes_max: 240,
         summary: raft,
     },
     Step {
         name: "raft-search",
         about: "every state of three replicas of the consensus core within bounds, without a violation",
-        command: "AILURUS_RAFT_SEARCH=all cargo test --release -p ailurus-raft --test search -- --nocapture",
+        command: "AILURUS_RAFT_SEARCH=all cargo test --release -p ailurus-raft --test search --test planted -- --nocapture --skip attack::",
         minutes_max: 60,
         summary: raft,
     },

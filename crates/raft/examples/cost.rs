@@ -1,8 +1,7 @@
 //! Measures what the core costs: CPU time per commit, CPU time of idle logs, and memory.
 //!
 //! `cargo run --release -p ailurus-raft --example cost`. All three replicas of each log run in this
-//! thread, without disks, sockets and the content of entries. The checks for planted bugs are
-//! compiled in, which the broker does not have.
+//! thread, without disks, sockets and the content of entries.
 
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a program beside the broker")]
 

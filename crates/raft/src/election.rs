@@ -4,7 +4,6 @@ use ailurus_model::{ReplicaId, Term};
 
 use crate::event::Action;
 use crate::message::{Body, HardState};
-use crate::planted::planted;
 use crate::state::{Raft, Role, Turn};
 use crate::terms::EntryId;
 
@@ -20,7 +19,7 @@ impl Raft {
             turn.act(Action::Changed { term: self.hard_state.term, leader: None });
         }
         self.role = Role::PreCandidate(vec![self.id]);
-        if self.is_majority(&[self.id]) || planted!("S18") {
+        if self.is_majority(&[self.id]) {
             return self.begin_election(turn, false);
         }
         let (term, last) = (Term(self.hard_state.term.0 + 1), self.log.last());
@@ -45,8 +44,7 @@ impl Raft {
 
     /// Returns whether a log that ends with `last` has everything that can be committed here.
     fn is_up_to_date(&self, last: EntryId) -> bool {
-        let own = self.log.last();
-        last >= own || planted!("compare terms") && last.term == own.term
+        last >= self.log.last()
     }
 
     /// Counts the promise of another voter to vote for this replica in `term`.
@@ -102,7 +100,7 @@ impl Raft {
     /// has a log that is more up to date. The answer is sent once the vote is durable (S11).
     pub(crate) fn vote(&mut self, turn: &mut Turn<'_>, from: ReplicaId, last: EntryId) {
         let HardState { term, vote } = self.hard_state;
-        let is_free = vote.is_none_or(|vote| vote == from) || planted!("second vote");
+        let is_free = vote.is_none_or(|vote| vote == from);
         if !is_free || !self.is_up_to_date(last) {
             return turn.send(from, term, Body::Vote { granted: false });
         }
@@ -118,7 +116,7 @@ impl Raft {
     pub(crate) fn on_vote(&mut self, turn: &mut Turn<'_>, from: ReplicaId) {
         let Role::Candidate { votes, .. } = &mut self.role else { return };
         // Without its own vote, this candidate has not asked for others in this term.
-        if !votes.is_empty() && (!votes.contains(&from) || planted!("repeated vote")) {
+        if !votes.is_empty() && !votes.contains(&from) {
             votes.push(from);
             self.count_votes(turn);
         }

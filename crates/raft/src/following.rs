@@ -5,7 +5,6 @@ use ailurus_model::{Index, ReplicaId};
 use crate::event::Action;
 use crate::members::MembersHistory;
 use crate::message::{Append, Appended, Body, Position};
-use crate::planted::planted;
 use crate::state::{Raft, Role, Turn};
 use crate::terms::TermTable;
 
@@ -33,26 +32,23 @@ impl Raft {
         self.hear_leader(turn, from);
         let previous = append.previous;
         // The leader has all entries that are committed here (S20).
-        let own = self.log.at(previous.index).filter(|own| *own == previous || planted!("S19"));
+        let own = self.log.at(previous.index).filter(|own| *own == previous);
         if previous.index > self.committed && own.is_none() {
             let candidate = self.log.shared(previous).unwrap_or(self.log.base());
             let position = Position::Differs { candidate };
-            if planted!("impatient") {
-                self.election_at = turn.now;
-            }
             let answer = Appended { position, attempt: append.attempt, round: append.round };
             return turn.send(from, self.hard_state.term, Body::Appended(answer));
         }
         let last = append.entries.last().map_or(previous.index, |span| span.last);
         let is_new = self.take_entries(turn, append, last);
         self.agreed = self.agreed.max(last);
-        let committed = append.committed.min(if planted!("S10") { self.log.last().index } else { self.agreed });
+        let committed = append.committed.min(self.agreed);
         if committed > self.committed {
             self.on_committed(turn, committed);
         }
         self.unanswered = Some((append.attempt, append.round));
         // A repeated message is answered at once. A slow disk must not look like a dead replica.
-        if !is_new && !planted!("silent disk") || self.options.early_answers {
+        if !is_new || self.options.early_answers {
             self.answer(turn);
         }
     }
@@ -62,8 +58,8 @@ impl Raft {
     /// (S1).
     fn take_entries(&mut self, turn: &mut Turn<'_>, append: &Append, last: Index) -> bool {
         let known = append.previous.index.max(self.committed);
-        let same = if planted!("S1") { known } else { self.log.agrees_until(known, &append.entries) };
-        if same >= last && !planted!("S2") {
+        let same = self.log.agrees_until(known, &append.entries);
+        if same >= last {
             return false;
         }
         if same < self.log.last().index {
@@ -82,12 +78,8 @@ impl Raft {
 
     fn truncate(&mut self, turn: &mut Turn<'_>, last: Index) {
         self.log.truncate(last);
-        if !planted!("S13") {
-            self.members.truncate(last);
-        }
-        if !planted!("S4") {
-            self.flushed = self.flushed.min(last);
-        }
+        self.members.truncate(last);
+        self.flushed = self.flushed.min(last);
         self.truncations += 1;
         turn.act(Action::Truncate { last });
     }
@@ -107,7 +99,7 @@ impl Raft {
     pub(crate) fn on_copied(&mut self, turn: &mut Turn<'_>, log: &TermTable, members: &MembersHistory) -> bool {
         let last = log.last();
         // Entries after the last one of the copy may count as durable here, and must not be lost.
-        let has_last = self.log.at(last.index) == Some(last) && !planted!("S3");
+        let has_last = self.log.at(last.index) == Some(last);
         if matches!(self.role, Role::Leader(_)) || last.index <= self.committed || has_last {
             return false;
         }
@@ -117,7 +109,7 @@ impl Raft {
         }
         self.log.clone_from(log);
         self.members.clone_from(members);
-        self.flushed = if planted!("copy not flushed") { last.index } else { Index(-1) };
+        self.flushed = Index(-1);
         self.truncations += 1;
         turn.act(Action::Replace);
         self.on_committed(turn, last.index);

@@ -5,7 +5,6 @@ use ailurus_model::{Index, ReplicaId};
 
 use crate::event::{Action, Control, Event};
 use crate::message::{Appended, Body};
-use crate::planted::planted;
 use crate::progress::Progress;
 use crate::reads::{Read, Reads};
 use crate::state::{Leadership, Raft, Role, Turn};
@@ -88,16 +87,13 @@ impl Raft {
                 || leadership.progress(*voter).is_some_and(|peer| peer.heard_at + self.options.election_timeout > now)
         };
         let members = self.members.current();
-        members.is_majority(members.voters.iter().filter(|voter| hears(voter)).count()) || planted!("deaf leader")
+        members.is_majority(members.voters.iter().filter(|voter| hears(voter)).count())
     }
 
     /// Sends a message to every member, which also tells that this leader still leads.
     fn begin_round(&mut self, turn: &mut Turn<'_>) {
         let Role::Leader(leadership) = &mut self.role else { return };
         leadership.round += 1;
-        if planted!("reads move the timer") {
-            leadership.next_round_at = self.options.round_after(turn.now);
-        }
         for place in 0..leadership.peers.len() {
             self.contact(turn, place);
         }
@@ -133,7 +129,7 @@ impl Raft {
         let Role::Leader(leadership) = &self.role else { return };
         let term_start = leadership.term_start;
         let flushed = self.reached_by_majority(self.flushed, |peer| peer.flushed);
-        if (flushed >= term_start || planted!("S9")) && flushed > self.committed {
+        if flushed >= term_start && flushed > self.committed {
             self.on_committed(turn, flushed);
             self.note_change();
         }
@@ -144,7 +140,7 @@ impl Raft {
                 turn.act(Action::Visible(in_memory));
             }
         }
-        let is_removed = !self.members.current().is_voter(self.id) && !planted!("S14");
+        let is_removed = !self.members.current().is_voter(self.id);
         if is_removed && self.committed >= self.members.changed_at() {
             // The change is committed, so the others can go on without this replica (S14).
             self.follow(turn, self.hard_state.term, None);
@@ -168,7 +164,7 @@ impl Raft {
         };
         // Before the first entry of the term is committed, the leader does not know the end of what
         // earlier leaders committed.
-        let index = if planted!("early read") { self.committed } else { self.committed.max(leadership.term_start) };
+        let index = self.committed.max(leadership.term_start);
         let is_first = leadership.reads.first().is_none();
         leadership.reads.add(Read { token, round: leadership.round + 1, index });
         if is_first {
@@ -194,8 +190,8 @@ impl Raft {
 
     pub(crate) fn on_transfer(&mut self, turn: &mut Turn<'_>, to: ReplicaId) {
         let until = turn.now + self.options.election_timeout;
-        let are_members_committed = self.committed >= self.members.changed_at() || planted!("S15");
-        let is_possible = are_members_committed && self.members.current().is_voter(to);
+        // No transfer begins while the members change (S15).
+        let is_possible = self.members_are_committed() && self.members.current().is_voter(to);
         match &mut self.role {
             Role::Leader(leadership) if is_possible && to != self.id && leadership.transfer.is_none() => {
                 leadership.transfer = Some((to, until));
@@ -211,7 +207,7 @@ impl Raft {
     fn hand_over(&mut self, turn: &mut Turn<'_>) {
         let Role::Leader(leadership) = &mut self.role else { return };
         let Some((to, _)) = leadership.transfer else { return };
-        let has_all = |peer: &Progress| peer.appended == self.log.last().index || planted!("early transfer");
+        let has_all = |peer: &Progress| peer.appended == self.log.last().index;
         if leadership.handed_over_in < leadership.round && leadership.progress(to).is_some_and(has_all) {
             leadership.handed_over_in = leadership.round;
             turn.send(to, self.hard_state.term, Body::TakeOver);

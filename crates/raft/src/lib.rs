@@ -15,7 +15,8 @@
 //! - The leaders of all logs of a host contact their followers at the same moments. A log in which
 //!   nothing happens then sends a [`Body::Heartbeat`], which has no content beside the term.
 //!
-//! The rules (S1) to (S20) are in `docs/safety.md`.
+//! The rules (S1) to (S20) are in `docs/safety.md`. The tests in `tests/planted` break each of
+//! them on purpose, in a copy of this crate or in its host.
 //!
 //! Reading order: `event` (the interface to the host), `message`, `terms` (the terms of a log),
 //! `members`. Then the state machine: `state` (what a replica knows), `following`, `leading` with
@@ -30,8 +31,6 @@ mod leading;
 mod members;
 mod membership;
 mod message;
-#[doc(hidden)]
-pub mod planted;
 mod progress;
 mod reads;
 mod sending;

@@ -1,6 +1,5 @@
 //! The members of a replicated log, and majorities among them.
 
-use crate::planted::planted;
 use ailurus_model::{Index, ReplicaId};
 
 /// The members of a replicated log at one time.
@@ -25,7 +24,7 @@ impl Members {
 
     /// Returns whether `count` voters are a majority.
     pub fn is_majority(&self, count: usize) -> bool {
-        2 * count + usize::from(planted!("half of the votes")) > self.voters.len()
+        2 * count > self.voters.len()
     }
 
     /// Returns the greatest value that a majority of the voters has reached.
@@ -44,7 +43,7 @@ impl Members {
             *place = value(*voter);
         }
         values.sort_unstable();
-        let minority = if planted!("half of the disks") { values.len() } else { values.len().saturating_sub(1) } / 2;
+        let minority = values.len().saturating_sub(1) / 2;
         values.get(minority).copied().unwrap_or(Index(-1))
     }
 
@@ -56,7 +55,7 @@ impl Members {
         let is_ordered = |replicas: &[ReplicaId]| replicas.windows(2).all(|pair| pair[0] < pair[1]);
         let is_valid = is_ordered(&next.voters) && is_ordered(&next.learners) && !next.voters.is_empty();
         is_valid
-            && missing(self, next) + missing(next, self) <= if planted!("two voters") { 2 } else { 1 }
+            && missing(self, next) + missing(next, self) <= 1
             && !next.learners.iter().any(|learner| next.is_voter(*learner))
     }
 }

@@ -2,7 +2,6 @@
 
 use crate::event::{Action, Control, Event};
 use crate::members::Members;
-use crate::planted::planted;
 use crate::progress::Progress;
 use crate::state::{Raft, Role, Turn};
 
@@ -29,8 +28,6 @@ impl Raft {
     /// term has committed anything, could result in two majorities without a common replica.
     fn may_change_members(&self) -> bool {
         let Role::Leader(leadership) = &self.role else { return false };
-        leadership.transfer.is_none()
-            && (self.committed >= leadership.term_start || planted!("change before commit"))
-            && (self.committed >= self.members.changed_at() || planted!("two changes"))
+        leadership.transfer.is_none() && self.committed >= leadership.term_start && self.members_are_committed()
     }
 }

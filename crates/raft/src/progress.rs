@@ -5,7 +5,6 @@ use std::collections::VecDeque;
 use ailurus_model::Index;
 
 use crate::message::{Appended, Position};
-use crate::planted::planted;
 
 /// The leader's knowledge about one other member in the current term.
 ///
@@ -55,7 +54,7 @@ impl Progress {
     /// Begins a new attempt at a position that the member may have.
     pub(crate) fn search_from(&mut self, position: Index) {
         self.attempt += 1;
-        self.sent = position.max(if planted!("search from unflushed") { self.appended } else { self.flushed });
+        self.sent = position.max(self.flushed);
         self.appended = self.appended.min(self.sent);
         self.mark.1 = self.mark.1.min(self.sent);
         self.is_found = false;
@@ -84,7 +83,7 @@ impl Progress {
             let is_lost =
                 self.is_found && self.round < self.mark.0 && answer.round >= self.mark.0 && appended < self.mark.1;
             self.on_agrees(answer.attempt, appended, flushed);
-            if is_lost && answer.attempt == self.attempt && !planted!("lost message") {
+            if is_lost && answer.attempt == self.attempt {
                 self.search_from(self.appended);
             }
         }
@@ -94,7 +93,7 @@ impl Progress {
     /// Takes the position up to which the member's log agrees.
     fn on_agrees(&mut self, attempt: u32, appended: Index, flushed: Index) {
         // A durable entry stays durable, so this is also true for an answer to an old message.
-        self.flushed = if planted!("S5") { flushed } else { self.flushed.max(flushed) };
+        self.flushed = self.flushed.max(flushed);
         self.appended = self.appended.max(self.flushed);
         if attempt == self.attempt {
             self.appended = self.appended.max(appended);

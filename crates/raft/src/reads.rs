@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 
-use crate::planted::planted;
 use ailurus_model::Index;
 
 /// Reads in the order of their arrival.
@@ -41,7 +40,7 @@ impl Reads {
     /// Removes and returns the first read if a majority has answered the round `answered`, and
     /// entries are committed up to `committed`.
     pub(crate) fn take_ready(&mut self, answered: u64, committed: Index) -> Option<Read> {
-        self.0.pop_front_if(|read| (read.round <= answered || planted!("unconfirmed read")) && read.index <= committed)
+        self.0.pop_front_if(|read| read.round <= answered && read.index <= committed)
     }
 }
 

@@ -5,7 +5,6 @@ use ailurus_model::{Index, ReplicaId};
 
 use crate::event::Action;
 use crate::message::{Append, Appended, Body, Position};
-use crate::planted::planted;
 use crate::progress::Progress;
 use crate::state::{Leadership, Raft, Role, Turn};
 use crate::terms::EntryId;
@@ -27,8 +26,7 @@ impl Raft {
             return turn.send(to, self.hard_state.term, Body::Heartbeat);
         }
         // Both logs are known to agree at this position (S16), unless it was removed here.
-        let known = if planted!("S16") { last } else { peer.appended };
-        let (previous, numbers) = (self.log.at(known).unwrap_or(self.log.base()), (peer.attempt, round));
+        let (previous, numbers) = (self.log.at(peer.appended).unwrap_or(self.log.base()), (peer.attempt, round));
         self.send_append(turn, to, previous, previous.index, numbers);
     }
 

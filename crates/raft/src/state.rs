@@ -5,7 +5,6 @@ use ailurus_model::{Index, ReplicaId, Term};
 use crate::event::{Action, Entries, Event, Options, Restored};
 use crate::members::{Members, MembersHistory};
 use crate::message::{Body, HardState, Message};
-use crate::planted::planted;
 use crate::progress::Progress;
 use crate::reads::Reads;
 use crate::terms::TermTable;
@@ -127,11 +126,8 @@ impl Raft {
         let last = log.last();
         assert!(log.base().index <= committed && committed <= last.index, "{committed} is not in the log {log:?}");
         // Entries are appended in a term that may not be stored yet (S11).
-        let hard_state = if last.term > hard_state.term && !planted!("S11") {
-            HardState { term: last.term, vote: None }
-        } else {
-            hard_state
-        };
+        let hard_state =
+            if last.term > hard_state.term { HardState { term: last.term, vote: None } } else { hard_state };
         let mut raft = Raft {
             id,
             options,
@@ -253,7 +249,6 @@ impl Raft {
     }
 
     /// Sets all timers to zero, so that a search can recognise states that differ only in time.
-    #[cfg(feature = "planted")]
     #[doc(hidden)]
     pub fn forget_time(&mut self) {
         (self.random, self.heard_at, self.patience, self.election_at) = (0, 0, 0, 0);
@@ -279,7 +274,6 @@ impl Raft {
     pub fn has_leader(&self, now: u64) -> bool {
         match self.role {
             Role::Leader(_) => true,
-            _ if planted!("no protection") => false,
             _ => self.leader.is_some() && now < self.heard_at + self.options.election_timeout,
         }
     }

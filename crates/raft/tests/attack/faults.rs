@@ -1,6 +1,6 @@
 //! The kinds of faults in a world, and their frequencies.
 
-use crate::random::Random;
+use super::random::Random;
 
 /// The probabilities of the steps of a world, in permille, and of the faults of a message.
 #[derive(Clone, Copy, Default, Debug)]

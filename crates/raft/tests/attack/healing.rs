@@ -4,9 +4,9 @@
 use ailurus_model::{ReplicaId, Term};
 use ailurus_raft::{Body, Event};
 
-use crate::faults::Faults;
-use crate::host::Host;
-use crate::world::{Content, Packet, World, link};
+use super::faults::Faults;
+use super::host::Host;
+use super::world::{Content, Packet, World, link};
 
 /// Number of election timeouts within which a healthy world must make progress. One election takes
 /// up to two timeouts, and several may fail because replicas begin them at the same moment.

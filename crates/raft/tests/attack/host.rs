@@ -4,10 +4,10 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 
 use ailurus_model::{Index, ReplicaId};
-use ailurus_raft::planted::is_planted;
 use ailurus_raft::{EntryId, HardState, Options, Raft, Restored};
 
-use crate::log::{Entry, Log};
+use super::is_planted;
+use super::log::{Entry, Log};
 
 /// An operation that the disk has not performed yet.
 #[derive(Clone, Debug)]

@@ -7,9 +7,9 @@
 //! | `AILURUS_RAFT_THREADS` | number of threads that share the steps |
 //! | `AILURUS_RAFT_SEED` | the first seed; a failure names its seed |
 //! | `AILURUS_RAFT_TRACE` | shows every event |
-//! | `AILURUS_RAFT_BUGS` | the planted bugs to look for: `all`, or names such as `S9,S11` |
 //!
-//! Reading order: `truth` (what must hold), `faults`, `world`, `healing`, then `log` and `host`.
+//! Reading order: `truth` (what must hold), `run`, `faults`, `world`, `healing`, then `log` and
+//! `host`. `planted.rs` runs the same attack against planted bugs.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests")]
 
@@ -17,23 +17,22 @@ mod faults;
 mod healing;
 mod host;
 mod log;
-mod planted;
 mod random;
+mod run;
 mod truth;
 mod world;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use world::{Totals, World};
-
-/// Steps of one seed. Then the world heals and must progress.
-const STEPS_PER_SEED: u64 = 5_000;
+use run::{STEPS_PER_SEED, attack, variable};
+use world::Totals;
 
 /// A long run tells after so many seeds that it still runs.
 const SEEDS_PER_REPORT: u64 = 50_000;
 
-fn variable(name: &str) -> Option<u64> {
-    std::env::var(name).ok().map(|value| value.parse().expect("a number"))
+/// Returns whether the host has a planted bug. It has one only under the root `planted.rs`.
+fn is_planted(_bug: &str) -> bool {
+    false
 }
 
 /// Prints the seed of a world that fails.
@@ -41,21 +40,10 @@ struct Seed(u64);
 
 impl Drop for Seed {
     fn drop(&mut self) {
-        if std::thread::panicking() && ailurus_raft::planted::is_planted("") {
+        if std::thread::panicking() {
             eprintln!("repeat this with AILURUS_RAFT_SEED={} AILURUS_RAFT_STEPS=1", self.0);
         }
     }
-}
-
-/// Attacks the world of a seed, and returns what has happened.
-fn attack(seed: u64) -> Totals {
-    let _seed = Seed(seed);
-    let mut world = World::new(seed);
-    world.is_traced = std::env::var_os("AILURUS_RAFT_TRACE").is_some();
-    world.run(STEPS_PER_SEED);
-    world.heal();
-    world.disturb();
-    world.totals
 }
 
 /// Attacks the worlds of successive seeds, until none are left.
@@ -66,6 +54,7 @@ fn attack_all(next: &AtomicU64, end: u64) -> Totals {
         if seed >= end {
             return totals;
         }
+        let _seed = Seed(seed);
         totals.add(&attack(seed));
         if (seed + 1).is_multiple_of(SEEDS_PER_REPORT) {
             println!("raft: no violation up to seed {seed}");

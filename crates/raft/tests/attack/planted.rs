@@ -1,13 +1,22 @@
 //! Bugs that the attack must find. Otherwise a sound run proves nothing.
 //!
-//! A bug is planted where the core or its host would have it. Its name is the safety rule that it
-//! breaks, or a few words.
+//! This file is a part of the test `planted`. A bug is planted where the core or its host would
+//! have it. Its name is the safety rule that it breaks, or a few words. `AILURUS_RAFT_BUGS` chooses
+//! the bugs to look for: `all`, or names such as `S9,S11`.
 
-use std::panic::catch_unwind;
+mod faults;
+mod healing;
+mod host;
+mod log;
+mod random;
+mod run;
+mod truth;
+mod world;
 
-use ailurus_raft::planted::{is_planted, plant};
+use ailurus_raft::planted::{CORE_BUGS, is_planted};
 
-use crate::{STEPS_PER_SEED, attack, variable};
+use crate::with_bug;
+use run::{STEPS_PER_SEED, attack, variable};
 
 /// The bugs, each with the number of thousands of steps within which it must be found.
 const BUGS: &[(&str, u64)] = &[
@@ -66,22 +75,26 @@ const QUICK: u64 = 1_000;
 
 /// Returns the number of steps after which the attack finds a bug, or `None` if it needs more.
 fn find(bug: &'static str, steps_max: u64) -> Option<u64> {
-    plant(bug);
     let first = variable("AILURUS_RAFT_SEED").unwrap_or(0);
     let seeds = first..first + steps_max.div_ceil(STEPS_PER_SEED);
-    let found = seeds.clone().find(|seed| catch_unwind(|| attack(*seed)).is_err());
-    plant("");
+    let found = seeds.clone().find(|seed| with_bug(bug, || attack(*seed)).is_err());
     found.map(|seed| (seed - first + 1) * STEPS_PER_SEED)
+}
+
+/// Otherwise a fault of the copy itself would count as the discovery of each bug.
+#[test]
+fn the_copy_without_a_bug_has_no_violation() {
+    assert_eq!(find("", QUICK * 1000), None);
+}
+
+#[test]
+fn every_bug_of_the_core_has_a_limit() {
+    let unlisted: Vec<_> = CORE_BUGS.iter().filter(|bug| BUGS.iter().all(|(listed, _)| listed != *bug)).collect();
+    assert!(unlisted.is_empty(), "the attack does not look for {unlisted:?}");
 }
 
 #[test]
 fn planted_bugs_are_found() {
-    let report = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        if is_planted("") {
-            report(panic);
-        }
-    }));
     let wanted = std::env::var("AILURUS_RAFT_BUGS").unwrap_or_default();
     let is_wanted = |(bug, thousands): &&(&str, u64)| match wanted.as_str() {
         "" => *thousands <= QUICK,
@@ -97,5 +110,5 @@ fn planted_bugs_are_found() {
         }
     }
     assert!(missed.is_empty(), "not found: {missed:?}");
-    println!("raft result: {} planted bugs found", bugs.len());
+    println!("raft result: {} planted bugs found by the attack", bugs.len());
 }

@@ -4,8 +4,8 @@
 use ailurus_model::{Index, ReplicaId, Term};
 use ailurus_raft::{Append, Appended, Body, HardState, Message, Position};
 
-use crate::host::{Host, Proposal};
-use crate::log::{Entry, Log};
+use super::host::{Host, Proposal};
+use super::log::{Entry, Log};
 
 /// Everything that has happened in a world and must never be undone.
 #[derive(Default)]

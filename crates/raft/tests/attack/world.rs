@@ -3,14 +3,14 @@
 use std::rc::Rc;
 
 use ailurus_model::{Index, ReplicaId, Term};
-use ailurus_raft::planted::is_planted;
 use ailurus_raft::{Action, Body, Control, EntryId, Event, Members, Message, Options};
 
-use crate::faults::Faults;
-use crate::host::{Host, Proposal};
-use crate::log::{Entry, Log, Offer};
-use crate::random::Random;
-use crate::truth::Truth;
+use super::faults::Faults;
+use super::host::{Host, Proposal};
+use super::is_planted;
+use super::log::{Entry, Log, Offer};
+use super::random::Random;
+use super::truth::Truth;
 
 /// Something that one machine sends to another.
 #[derive(Clone)]

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use ailurus_model::{Index, ReplicaId, Term};
-use ailurus_raft::planted::is_planted;
 use ailurus_raft::{
     Action, Body, Control, Entries, EntryId, Event, HardState, Members, MembersHistory, Message, Options, Raft,
     Restored, Span, TermTable,
 };
 
-use crate::text;
+use super::is_planted;
+use super::text;
 
 /// The last index of each entry of a log, with the members that it sets.
 #[derive(Clone, Default)]

@@ -6,8 +6,8 @@
 use ailurus_model::Index;
 use ailurus_raft::{Append, Body, Message};
 
-use crate::machine::{Age, expiry};
-use crate::table::{Map, Table};
+use super::machine::{Age, expiry};
+use super::table::{Map, Table};
 
 /// The link without messages.
 pub(crate) const EMPTY: u32 = 0;

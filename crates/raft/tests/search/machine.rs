@@ -4,13 +4,13 @@
 //! one 3, so the state of a machine does not depend on its place.
 
 use ailurus_model::{Index, ReplicaId, Term};
-use ailurus_raft::planted::is_planted;
 use ailurus_raft::{
     Action, Body, Entries, EntryId, Event, HardState, Members, MembersHistory, Message, Options, Raft, Restored, Span,
     TermTable,
 };
 
-use crate::bounds::{Bounds, Late};
+use super::bounds::{Bounds, Late};
+use super::is_planted;
 
 const OWN: ReplicaId = ReplicaId(1);
 

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::bounds::Bounds;
-use crate::links::EMPTY;
-use crate::machine::Log;
-use crate::steps::{Source, Step, Steps};
-use crate::table::{Map, Table};
-use crate::truth;
+use super::bounds::Bounds;
+use super::links::EMPTY;
+use super::machine::Log;
+use super::steps::{Source, Step, Steps};
+use super::table::{Map, Table};
+use super::truth;
 
 /// The end of a list of states.
 const NONE: u32 = u32::MAX;

@@ -4,10 +4,10 @@ use std::rc::Rc;
 
 use ailurus_raft::HardState;
 
-use crate::bounds::Bounds;
-use crate::links::{EMPTY, Links};
-use crate::machine::{Age, Incident, Log, Machine, expiry};
-use crate::table::{Map, Table};
+use super::bounds::Bounds;
+use super::links::{EMPTY, Links};
+use super::machine::{Age, Incident, Log, Machine, expiry};
+use super::table::{Map, Table};
 
 /// A group of causes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]

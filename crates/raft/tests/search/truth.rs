@@ -2,7 +2,7 @@
 
 use ailurus_raft::EntryId;
 
-use crate::machine::{Log, Machine};
+use super::machine::{Log, Machine};
 
 /// Returns all entries that were ever committed, after a machine has committed more.
 pub(crate) fn on_committed(before: &Log, machine: &Machine) -> Log {

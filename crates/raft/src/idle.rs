@@ -5,7 +5,7 @@
 
 use ailurus_model::ReplicaId;
 
-use crate::progress::Progress;
+use crate::leader::progress::Progress;
 use crate::state::{Raft, Role};
 
 /// Number of rounds without a change after which a leader is idle.

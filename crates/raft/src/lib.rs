@@ -19,21 +19,16 @@
 //! them on purpose, in a copy of this crate or in its host.
 //!
 //! Reading order: `event` (the interface to the host), `message`, `terms` (the terms of a log),
-//! `members`. Then the state machine: `state` (what a replica knows), `following`, `leading` with
-//! `progress` (the knowledge about one follower), `sending` and `reads`, `membership`, `election`,
-//! `idle`, and `step`, which gives each event to one of them.
+//! `members`. Then the state machine: `state` (what a replica knows), `follower`, `leader`,
+//! `election`, `idle`, and `step`, which gives each event to one of them.
 
 mod election;
 mod event;
-mod following;
+mod follower;
 mod idle;
-mod leading;
+mod leader;
 mod members;
-mod membership;
 mod message;
-mod progress;
-mod reads;
-mod sending;
 mod state;
 mod step;
 mod terms;

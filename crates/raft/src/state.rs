@@ -3,10 +3,10 @@
 use ailurus_model::{Index, ReplicaId, Term};
 
 use crate::event::{Action, Entries, Event, Options, Restored};
+use crate::leader::progress::Progress;
+use crate::leader::reads::Reads;
 use crate::members::{Members, MembersHistory};
 use crate::message::{Body, HardState, Message};
-use crate::progress::Progress;
-use crate::reads::Reads;
 use crate::terms::TermTable;
 
 /// One replica of a log. See the [crate documentation](crate).

@@ -27,11 +27,11 @@ use crate::copy::source;
 use crate::format::fields::Reader;
 use crate::format::pieces::{PieceRequest, PieceResponse};
 use crate::format::rows::{Row, RowBody};
-use crate::links::Links;
 use crate::membership::Membership;
-use crate::network::{Endpoint, Isolated, Network};
 use crate::observer::Observer;
 use crate::replica::{Replica, Role};
+use crate::transport::links::Links;
+use crate::transport::network::{Endpoint, Isolated, Network};
 
 /// The pause after a copy has failed, and between two attempts to repair the same damage.
 const RETRY_AFTER: Duration = Duration::from_secs(1);

@@ -30,13 +30,13 @@
 //! protocol.
 //!
 //! Modules, in reading order:
-//! - `config`, `inspection`, `membership`, `observer`, `network`: what the layer above provides.
-//! - `pulses`, `activity`: the bookkeeping that lets idle logs cost no CPU.
-//! - `format`: control entries and messages; `links`: collects the messages of a shard.
-//! - `consensus`: connects the core with the log and the links.
-//! - `positions`, `waiters`, `replica`: what the layer above sees of one replica.
+//! - `config`, `inspection`, `membership`, `observer`: what the layer above provides.
+//! - `format`: control entries and messages; `transport`: carries the messages to other brokers.
+//! - `activity`: the bookkeeping that lets idle logs cost no CPU.
+//! - `consensus`: connects the core with the log and the transport.
+//! - `replica`: what the layer above sees of one replica.
 //! - `copy`: catch-up and repair; `refound`: the way out after a majority is lost.
-//! - `host`: all replicas of a shard; `over_rpc`: connects the hosts of different brokers.
+//! - `host`: all replicas of a shard.
 
 mod activity;
 mod config;
@@ -45,25 +45,19 @@ mod copy;
 mod format;
 mod host;
 mod inspection;
-mod links;
 mod membership;
-mod network;
 mod observer;
-mod over_rpc;
-mod positions;
-mod pulses;
 mod refound;
 mod replica;
-mod waiters;
+mod transport;
 
 pub use config::Config;
 pub use consensus::ReplicaInTransit;
 pub use host::{Host, NoCopies};
 pub use inspection::Inspection;
 pub use membership::Membership;
-pub use network::{Endpoint, Network};
 pub use observer::Observer;
-pub use over_rpc::RpcNetwork;
 pub use refound::{REFOUNDINGS_MAX, refound, refoundings};
-pub use replica::{AckOutcome, LeadError, Proposal, Receipt, Refused, Replica, Role};
-pub use waiters::{Registration, Waiter};
+pub use replica::{AckOutcome, LeadError, Proposal, Receipt, Refused, Registration, Replica, Role, Waiter};
+pub use transport::network::{Endpoint, Network};
+pub use transport::rpc::RpcNetwork;

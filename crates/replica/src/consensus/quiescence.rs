@@ -1,5 +1,5 @@
 //! The replicas of an idle log become quiescent: their cores get no events, and
-//! [pulses](crate::pulses) take the place of their heartbeats.
+//! [pulses](crate::transport::pulses) take the place of their heartbeats.
 //!
 //! Invariant: the term, the role, the members and the routes of a quiescent replica do not change.
 //! It resumes before any event that could change them.
@@ -10,7 +10,7 @@ use ailurus_rt as rt;
 use super::Consensus;
 use super::routes::Route;
 use crate::format::rows::RowBody;
-use crate::pulses::{Pair, Pairs};
+use crate::transport::pulses::{Pair, Pairs};
 
 impl Consensus {
     /// Returns whether this replica is quiescent.

@@ -11,9 +11,9 @@ use super::starts::Starts;
 use super::{Consensus, Mode};
 use crate::config::now_ms;
 use crate::format::rows::Row;
-use crate::links::Links;
 use crate::membership::Membership;
-use crate::network::Endpoint;
+use crate::transport::links::Links;
+use crate::transport::network::Endpoint;
 
 /// The state of a replica on its way between two shards.
 pub struct ReplicaInTransit {

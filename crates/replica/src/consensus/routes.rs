@@ -12,8 +12,8 @@ use ailurus_raft::Entries;
 use ailurus_rt as rt;
 use ailurus_storage::Log;
 
-use crate::links::{Link, Links};
-use crate::network::Endpoint;
+use crate::transport::links::{Link, Links};
+use crate::transport::network::Endpoint;
 
 /// The way to another replica.
 pub(super) struct Route {

@@ -7,7 +7,7 @@ use ailurus_storage::segment::{self, Frame};
 
 use super::control::ControlEntry;
 use super::fields::{Malformed, Reader, Writer, entry_before, require};
-use crate::pulses::Pulse;
+use crate::transport::pulses::Pulse;
 
 const HEARTBEAT: u8 = 1;
 const ALIVE: u8 = 2;

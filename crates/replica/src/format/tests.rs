@@ -12,7 +12,7 @@ use super::fields::{Reader, Writer};
 use super::pieces::{PieceRequest, PieceResponse};
 use super::rows::{Row, RowBody, describe};
 use crate::membership::Membership;
-use crate::pulses::Pulse;
+use crate::transport::pulses::Pulse;
 
 const LAST: EntryId = EntryId { term: Term(2), index: Index(4) };
 

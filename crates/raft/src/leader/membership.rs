@@ -1,8 +1,8 @@
 //! A leader changes the members of the log, one voter at a time.
 
+use super::progress::Progress;
 use crate::event::{Action, Control, Event};
 use crate::members::Members;
-use crate::progress::Progress;
 use crate::state::{Raft, Role, Turn};
 
 impl Raft {

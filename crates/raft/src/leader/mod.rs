@@ -1,14 +1,22 @@
 //! A leader appends entries, commits what a majority has flushed, answers reads, and hands over to
 //! another voter.
+//!
+//! Reading order: `progress` (the knowledge about one follower), `reads` (the reads that wait),
+//! this file, `replication` (the messages to one follower), and `membership` (changes of members).
+
+mod membership;
+pub(crate) mod progress;
+pub(crate) mod reads;
+mod replication;
 
 use ailurus_model::{Index, ReplicaId};
 
 use crate::event::{Action, Control, Event};
 use crate::message::{Appended, Body};
-use crate::progress::Progress;
-use crate::reads::{Read, Reads};
 use crate::state::{Leadership, Raft, Role, Turn};
 use crate::terms::Span;
+use progress::Progress;
+use reads::{Read, Reads};
 
 impl Raft {
     /// Becomes the leader of the current term.

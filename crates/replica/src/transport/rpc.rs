@@ -12,9 +12,9 @@ use ailurus_model::ShardId;
 use ailurus_rpc::{CallError, Channel, Connection, Content, Peer, Received, Rpc};
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
 
+use super::network::{Endpoint, Network};
 use crate::format::pieces::PieceResponse;
 use crate::host::Host;
-use crate::network::{Endpoint, Network};
 
 /// Time limit for a request for one piece. A connection that fails ends the request much earlier.
 const CALL_TIME_MAX: Duration = Duration::from_secs(30);

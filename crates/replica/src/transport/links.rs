@@ -13,12 +13,12 @@ use ailurus_base::sync::{Notify, Watch};
 use ailurus_model::{NodeId, ReplicaId};
 use ailurus_rt as rt;
 
+use super::network::{Endpoint, Network};
+use super::pulses::Pulses;
 use crate::activity::Activity;
 use crate::config::Config;
 use crate::format::fields::Writer;
 use crate::format::rows::Row;
-use crate::network::{Endpoint, Network};
-use crate::pulses::Pulses;
 
 /// A message takes no further rows once it has this many bytes.
 const MESSAGE_BYTES: usize = 192 << 10;

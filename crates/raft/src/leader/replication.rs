@@ -3,9 +3,9 @@
 
 use ailurus_model::{Index, ReplicaId};
 
+use super::progress::Progress;
 use crate::event::Action;
 use crate::message::{Append, Appended, Body, Position};
-use crate::progress::Progress;
 use crate::state::{Leadership, Raft, Role, Turn};
 use crate::terms::EntryId;
 

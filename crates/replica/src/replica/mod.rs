@@ -1,5 +1,8 @@
 //! The replica, and the task that updates its state from the log and the consensus core.
 
+mod positions;
+mod waiters;
+
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -15,8 +18,9 @@ use crate::consensus::{Consensus, ReplicaInTransit};
 use crate::inspection::Inspection;
 use crate::membership::Membership;
 use crate::observer::Observer;
-use crate::positions::{End, Positions};
-use crate::waiters::{Registration, Waiter, Waiters};
+use positions::{End, Positions};
+use waiters::Waiters;
+pub use waiters::{Registration, Waiter};
 
 /// The last term in which a replica may lead. The next one is left for [`Replica::resign`].
 const TERM_MAX: Term = Term(i32::MAX - 1);

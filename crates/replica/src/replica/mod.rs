@@ -1,49 +1,33 @@
 //! The replica, and the task that updates its state from the log and the consensus core.
+//!
+//! This file keeps the role and the `positions` current, and notifies `waiters` of their changes.
+//! The operations for the layer above are in `proposals` (appends and acknowledgements),
+//! `leadership`, `members` and `repairs`.
 
+mod leadership;
+mod members;
 mod positions;
+mod proposals;
+mod repairs;
 mod waiters;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::time::Duration;
 
 use ailurus_base::sync::Notify;
-use ailurus_model::{Acks, Index, NodeId, Offset, ReplicaId, Term, Voter};
-use ailurus_raft::Event;
+use ailurus_model::{Index, NodeId, Offset, ReplicaId, Term, Voter};
 use ailurus_rt as rt;
-use ailurus_storage::{Damage, Entry, Log, StorageError};
+use ailurus_storage::{Log, StorageError};
 
-use crate::consensus::{Consensus, ReplicaInTransit};
+use crate::consensus::Consensus;
 use crate::inspection::Inspection;
-use crate::membership::Membership;
 use crate::observer::Observer;
+pub use leadership::LeadError;
 use positions::{End, Positions};
+pub use proposals::{AckOutcome, Proposal, Receipt, Refused};
 use waiters::Waiters;
 pub use waiters::{Registration, Waiter};
-
-/// The last term in which a replica may lead. The next one is left for [`Replica::resign`].
-const TERM_MAX: Term = Term(i32::MAX - 1);
-
-/// Number of failed repairs, about one per second, after which damaged records count as lost.
-const FAILED_REPAIRS_MAX: u32 = 10;
-
-/// The interval at which [`Replica::probe`] looks for the answer.
-const PROBE_INTERVAL: Duration = Duration::from_millis(10);
-
-/// The reason why a replica did not become the leader.
-#[derive(Debug, thiserror::Error)]
-pub enum LeadError {
-    /// The log could not store the new term or the control entry that begins it.
-    #[error("the log refused the start of a term: {0}")]
-    Log(#[from] StorageError),
-    /// All 2^31 terms are used. Kafka's leader epoch cannot represent more.
-    #[error("no term is left after {0}")]
-    TermsExhausted(Term),
-    /// The leadership ended before an entry of the new term was committed.
-    #[error("the replica resigned before its term was committed")]
-    Resigned,
-}
 
 /// The role of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -57,48 +41,6 @@ pub enum Role {
     Leader,
     /// The replica was closed or its log failed. It accepts and serves nothing.
     Offline,
-}
-
-/// A batch to append. Its header has the offset [`Replica::next_offset`] and the term
-/// [`Replica::term`].
-pub type Proposal = Entry;
-
-/// The position of a proposed entry. Its place in the log is fixed as long as the replica leads,
-/// but it may not be committed yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Receipt {
-    /// Offset of the first record.
-    pub base: Offset,
-    /// Offset of the last record.
-    pub last: Offset,
-    index: Index,
-    /// The term of the entry. After a change of leader, the log may contain another entry at
-    /// `index`, with another term. `None` if the entry was already committed when the receipt was
-    /// created.
-    term: Option<Term>,
-}
-
-/// The reason why a proposal was refused. The log is unchanged.
-#[derive(Debug, thiserror::Error)]
-pub enum Refused {
-    /// The replica is not the leader, or it is closed.
-    #[error("this replica does not lead")]
-    NotLeader,
-    /// The log refused the entry, because it lacks disk space or is offline.
-    #[error(transparent)]
-    Log(#[from] StorageError),
-}
-
-/// The result of waiting for an acknowledgement.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum AckOutcome {
-    /// The entry is acknowledged at the requested level.
-    Acked,
-    /// The entry was truncated by a newer leader.
-    Truncated,
-    /// The replica resigned or was closed, or its log failed, before the entry was acknowledged. It
-    /// is unknown whether the entry will be kept.
-    Unknown,
 }
 
 /// One replica of a replicated log, on the shard that owns it.
@@ -155,54 +97,6 @@ impl Replica {
         replica
     }
 
-    /// Begins an election at once, in the next term, even if there is a leader. The only member of
-    /// a log is elected when this returns, or once its vote is durable if the log had other members
-    /// before. [`Replica::until_leader`] waits until the first entry of the term is committed.
-    ///
-    /// # Errors
-    /// [`LeadError`]. The replica accepts and serves nothing then.
-    ///
-    /// # Panics
-    /// If the replica is not a follower.
-    pub fn lead(&self) -> Result<Term, LeadError> {
-        if self.log.failed() {
-            return Err(LeadError::Log(StorageError::Offline));
-        }
-        assert_eq!(self.role.get(), Role::Follower, "only a follower begins a term");
-        if self.term() >= TERM_MAX {
-            return Err(LeadError::TermsExhausted(self.term()));
-        }
-        self.consensus.stand_for_election();
-        self.refresh();
-        if self.role() == Role::Offline { Err(LeadError::Log(StorageError::Offline)) } else { Ok(self.term()) }
-    }
-
-    /// Waits until an entry of the term that [`Replica::lead`] began is committed. All entries of
-    /// earlier terms in the log are then committed, too, and the replica accepts and serves.
-    ///
-    /// # Errors
-    /// [`LeadError`]: the log failed, or the leadership ended first.
-    pub async fn until_leader(&self) -> Result<(), LeadError> {
-        let outcome = || match self.role.get() {
-            _ if self.log.failed() => Some(Err(LeadError::Log(StorageError::Offline))),
-            Role::Elected => None,
-            Role::Follower if self.consensus.is_saving() && self.members().iter().count() == 1 => None,
-            Role::Leader => Some(Ok(())),
-            Role::Follower | Role::Offline => Some(Err(LeadError::Resigned)),
-        };
-        self.moved.until(outcome).await
-    }
-
-    /// Ends the leadership: a term without a leader begins, and the replica becomes a follower.
-    /// Tasks that wait for an acknowledgement are notified at once, because this replica may never
-    /// learn whether their entries are kept.
-    pub fn resign(&self) {
-        if matches!(self.role.get(), Role::Elected | Role::Leader) {
-            self.consensus.resign();
-            self.refresh();
-        }
-    }
-
     /// Returns the log of the replica, for reading.
     pub fn log(&self) -> &Rc<Log> {
         &self.log
@@ -227,161 +121,6 @@ impl Replica {
     /// Returns whether this replica follows a leader that it has heard within the election timeout.
     pub fn hears_leader(&self) -> bool {
         self.role() == Role::Follower && self.consensus.hears_leader()
-    }
-
-    /// Returns the number of members that vote.
-    pub fn voters_count(&self) -> usize {
-        self.consensus.core().members().voters.len()
-    }
-
-    /// Returns the number of voters that have flushed a committed entry, as this leader knows it.
-    pub fn copies_count(&self, receipt: Receipt) -> usize {
-        let core = self.consensus.core();
-        let has_it = |voter: &&ReplicaId| core.progress(**voter).is_some_and(|(flushed, _)| flushed >= receipt.index);
-        1 + core.members().voters.iter().filter(has_it).count()
-    }
-
-    /// Returns the current members. They may not be committed yet.
-    pub fn members(&self) -> Membership {
-        self.consensus.membership()
-    }
-
-    /// Returns the members that keep up with this leader, including itself. Empty on a follower.
-    pub fn in_sync(&self) -> Vec<Voter> {
-        self.members().iter().filter(|member| self.consensus.is_in_sync(member.replica)).collect()
-    }
-
-    /// Returns the voters among [`Replica::in_sync`] whose right to vote is committed. Only they
-    /// can be relied on if this leader fails.
-    pub fn in_sync_voters(&self) -> Vec<Voter> {
-        let votes = |voter: &Voter| self.consensus.core().committed_members().is_voter(voter.replica);
-        self.members()
-            .voters
-            .into_iter()
-            .filter(|voter| votes(voter) && self.consensus.is_in_sync(voter.replica))
-            .collect()
-    }
-
-    /// Returns the number of voters among [`Replica::in_sync`].
-    pub fn in_sync_count(&self) -> usize {
-        self.consensus.core().members().voters.iter().filter(|voter| self.consensus.is_in_sync(**voter)).count()
-    }
-
-    /// Takes the next step from the current members towards `desired`, if this replica leads and a
-    /// step is possible now. Returns whether `desired` are the committed members.
-    ///
-    /// A leader that removes itself steps down. To avoid the wait for an election, transfer the
-    /// leadership first.
-    pub fn reconcile_members(&self, desired: &Membership) -> bool {
-        let is_done = self.has_members(desired);
-        if let Some(next) = self.next_members(desired) {
-            self.consensus.change_members(&next);
-            self.refresh();
-        }
-        is_done
-    }
-
-    /// Returns whether this replica leads, and `desired` are the committed members.
-    pub fn has_members(&self, desired: &Membership) -> bool {
-        let core = self.consensus.core();
-        self.accepts() && core.members_are_committed() && *core.members() == desired.ids()
-    }
-
-    /// Returns the members that [`Replica::reconcile_members`] would propose now.
-    pub fn next_members(&self, desired: &Membership) -> Option<Membership> {
-        let may_change = self.accepts() && self.consensus.core().members_are_committed() && !self.has_members(desired);
-        may_change.then(|| self.members().step_towards(desired, &self.in_sync(), self.consensus.own()))?
-    }
-
-    /// Returns whether the log has other members, or had some recently.
-    pub fn knows_others(&self) -> bool {
-        self.consensus.knows_others()
-    }
-
-    /// Closes the replica, and returns its state for [`crate::Host::take_over`] on another shard.
-    /// A leader first waits until its entries are acknowledged. Every replica then waits for
-    /// `flushed`. If the result is `None`, or if the future is dropped, the replica continues here.
-    pub async fn leave(&self, flushed: impl Future<Output = ()>) -> Option<ReplicaInTransit> {
-        let _refusing = Counted::new(&self.transfers);
-        let is_acked = || self.role() != Role::Leader || self.acked_by_all() >= self.log.frontiers().appended;
-        self.moved.until(|| is_acked().then_some(())).await;
-        let _suspension = self.consensus.may_leave().then(|| Suspension::begin(self))?;
-        flushed.await;
-        let transit = (self.consensus.is_suspended() && !self.log.failed()).then(|| self.consensus.in_transit())?;
-        self.close();
-        Some(transit)
-    }
-
-    /// Hands the leadership to the voter `to`, and returns whether this replica has stepped down.
-    /// Gives up after two election timeouts at most.
-    ///
-    /// New proposals are refused meanwhile. Earlier ones are committed first, so that their
-    /// producers need not repeat them.
-    pub async fn transfer(&self, to: ReplicaId) -> bool {
-        let is_other_voter = to != self.log.id().replica && self.consensus.core().members().is_voter(to);
-        if self.leads_in().is_err() || !is_other_voter || !self.consensus.is_in_sync(to) {
-            return false;
-        }
-        let (_refusing, time_max) = (Counted::new(&self.transfers), self.consensus.links().config.election_timeout);
-        let has_stepped_down = || self.role() != Role::Leader;
-        let is_acked = || has_stepped_down() || self.acked_by_all() >= self.log.frontiers().appended;
-        if rt::timeout(time_max, self.moved.until(|| is_acked().then_some(()))).await.is_err() {
-            return false;
-        }
-        self.consensus.take(Event::Transfer { to });
-        if self.consensus.core().leads_in().is_some() {
-            // The core has refused, because the members are changing (S15).
-            return false;
-        }
-        if rt::timeout(time_max, self.moved.until(|| has_stepped_down().then_some(()))).await.is_err() {
-            // Otherwise the core would refuse proposals until its next round.
-            self.consensus.take(Event::Time);
-            self.refresh();
-        }
-        has_stepped_down()
-    }
-
-    /// Returns an offset before which all records lie that were committed before this call. A
-    /// majority has confirmed since the call that this replica leads; no clock is involved.
-    ///
-    /// # Errors
-    /// [`Refused::NotLeader`].
-    pub async fn read_barrier(&self) -> Result<Offset, Refused> {
-        let index = self.consensus.read().await.map_err(|_| Refused::NotLeader)?;
-        let outcome = || match self.positions.get().committed() {
-            committed if committed.last >= index => Some(Ok(committed.next)),
-            _ => (self.role() == Role::Offline).then_some(Err(Refused::NotLeader)),
-        };
-        self.moved.until(outcome).await
-    }
-
-    /// Returns whether another member answers a new message of this leader. [`Replica::in_sync`]
-    /// does not show this, because a failed member stays in sync for an election timeout.
-    pub async fn probe(&self, member: ReplicaId) -> bool {
-        let rounds = || self.consensus.core().rounds(member).filter(|_| self.consensus.is_in_sync(member));
-        let (term, Some((begun, _))) = (self.term(), rounds()) else { return false };
-        let _begins_a_round = self.consensus.read();
-        while let Some((_, answered)) = rounds().filter(|_| self.term() == term && self.accepts()) {
-            if answered > begun {
-                return true;
-            }
-            rt::sleep(PROBE_INTERVAL).await;
-        }
-        false
-    }
-
-    /// Returns whether damaged records will probably be replaced by those of another replica.
-    pub fn may_repair(&self, damage: &Damage) -> bool {
-        let failures = self.failed_repairs.borrow().get(&damage.to).copied().unwrap_or(0);
-        self.members().iter().count() > 1 && failures < FAILED_REPAIRS_MAX
-    }
-
-    pub(crate) fn note_repaired(&self, damage: &Damage) {
-        self.failed_repairs.borrow_mut().remove(&damage.to);
-    }
-
-    pub(crate) fn note_failed_repair(&self, damage: &Damage) {
-        *self.failed_repairs.borrow_mut().entry(damage.to).or_default() += 1;
     }
 
     /// Returns the bytes of a segment that is being copied, and is not part of the log yet.
@@ -449,105 +188,11 @@ impl Replica {
         self.waiters.register(waiter)
     }
 
-    /// Appends one batch in one step, without waiting. Its position in the log is fixed when this
-    /// returns.
-    ///
-    /// # Errors
-    /// [`Refused`]. The log is unchanged then.
-    pub fn propose(&self, base: Offset, last: Offset, entry: Proposal) -> Result<Receipt, Refused> {
-        if self.log.frontiers().durable > self.positions.get().committed().last {
-            // The driver may not have run since the last flush. The log refuses entries while too
-            // many earlier ones are not committed.
-            self.advance();
-        }
-        let term = self.leads_in()?;
-        assert_eq!(base, self.next_offset(), "a proposal follows the log's end");
-        let index = self.log.writer().append(term, entry)?;
-        self.consensus.take(Event::Proposed { last: index });
-        if self.log.frontiers().visible >= index {
-            // Consumers may read the entry from memory, and the log does not notify the driver in
-            // this case.
-            self.refresh();
-        }
-        Ok(Receipt { base, last, index, term: Some(term) })
-    }
-
-    /// Returns whether this replica leads and does not hand the leadership over.
-    pub fn accepts(&self) -> bool {
-        self.leads_in().is_ok()
-    }
-
-    /// Returns the term in which entries may be appended in this step (S7).
-    fn leads_in(&self) -> Result<Term, Refused> {
-        let accepts = self.role.get() == Role::Leader && self.transfers.get() == 0;
-        self.consensus.core().leads_in().filter(|_| accepts).ok_or(Refused::NotLeader)
-    }
-
-    /// Returns a receipt for entries that are already in the log, such as the original of a
-    /// duplicate.
-    ///
-    /// # Panics
-    /// If the replica does not lead.
-    pub fn receipt_of(&self, base: Offset, last: Offset) -> Receipt {
-        assert_eq!(self.role.get(), Role::Leader, "only a leader knows which entries remain");
-        let index = self.log.index_of(last);
-        // All entries of earlier terms are committed.
-        let term = (index > self.positions.get().committed().last).then(|| self.term());
-        Receipt { base, last, index, term }
-    }
-
-    /// Waits until the entry is acknowledged at the level that `acks` requests. Returns at once for
-    /// `Acks::None`.
-    pub async fn until_acked(&self, receipt: Receipt, acks: Acks) -> AckOutcome {
-        match acks {
-            Acks::None => AckOutcome::Acked,
-            // In Kafka, the high watermark of a single replica has passed a batch when it is
-            // acknowledged. Programs that write and then read to the end depend on this.
-            Acks::Leader if self.voters_count() == 1 => {
-                self.until_outcome(&self.moved, receipt, || self.acked_by_all()).await
-            }
-            Acks::Leader => {
-                self.until_outcome(self.log.progress(), receipt, || self.log.acknowledgeable_by_leader()).await
-            }
-            Acks::All => self.until_outcome(&self.moved, receipt, || self.acked_by_all()).await,
-        }
-    }
-
     /// Returns the largest known term that is not above `term`, and the offset at which the next
     /// term begins. If `term` is older than all known terms, returns `term` itself. Returns `None`
     /// if the log has not reached `term`.
     pub fn epoch_end(&self, term: Term) -> Option<(Term, Offset)> {
         self.log.epoch_end(term)
-    }
-
-    /// Begins to delete the records before `offset` on all replicas. Each replica moves its log
-    /// start when it learns that the deletion is committed; [`Replica::until_flushed_by_majority`]
-    /// waits for this. A log start never moves back.
-    ///
-    /// # Errors
-    /// [`Refused`]. The log is unchanged then.
-    pub fn truncate_prefix(&self, offset: Offset) -> Result<Receipt, Refused> {
-        let term = self.leads_in()?;
-        assert!(offset <= self.next_offset(), "the log start never passes the end of the log");
-        let index = self.consensus.propose_start(offset)?;
-        Ok(Receipt { base: offset, last: offset, index, term: Some(term) })
-    }
-
-    /// Waits until an entry is committed, also in a log with `write.caching`.
-    pub async fn until_flushed_by_majority(&self, receipt: Receipt) -> AckOutcome {
-        self.until_outcome(&self.moved, receipt, || self.positions.get().committed().last).await
-    }
-
-    /// Waits until the records before `offset` are committed.
-    ///
-    /// # Errors
-    /// The log failed or the leadership ended first.
-    pub async fn until_committed(&self, offset: Offset) -> Result<(), StorageError> {
-        let outcome = || match self.committed_end() >= offset {
-            true => Some(Ok(())),
-            false => (self.role.get() != Role::Leader).then_some(Err(StorageError::Offline)),
-        };
-        self.moved.until(outcome).await
     }
 
     /// Tells `observer` of all changes of the log that this replica has not proposed.
@@ -626,49 +271,6 @@ impl Replica {
         let mut positions = self.positions.get();
         change(&mut positions);
         self.positions.set(positions);
-    }
-
-    /// Returns the last index that is acknowledged with `Acks::All`.
-    fn acked_by_all(&self) -> Index {
-        if rt::planted!("acknowledge records before they are flushed") {
-            return self.log.frontiers().appended;
-        }
-        let positions = self.positions.get();
-        if self.log.caches() { positions.visible().last } else { positions.committed().last }
-    }
-
-    async fn until_outcome(&self, changed: &Notify, receipt: Receipt, acked: impl Fn() -> Index) -> AckOutcome {
-        let outcome = || match receipt.term {
-            Some(term) => self.outcome(term, receipt.index, acked()),
-            None => Some(AckOutcome::Acked),
-        };
-        // A condition that already holds, as is usual with cached writes, needs no registration for
-        // a notification.
-        match outcome() {
-            Some(known) => known,
-            None => changed.until(outcome).await,
-        }
-    }
-
-    /// Returns what became of the entry of `term` at `index`, or `None` if this is not decided yet.
-    /// Entries up to `acked` are acknowledged.
-    fn outcome(&self, term: Term, index: Index, acked: Index) -> Option<AckOutcome> {
-        // A leader never truncates its log, so the entry is still there.
-        let leads = self.role.get() == Role::Leader && self.term() == term;
-        if !leads {
-            match self.log.term_at(index) {
-                Some(found) if found == term => {}
-                // The entry at this index was committed and deleted since. It is no longer known
-                // which one it was.
-                None if index < self.log.log_start().index => return Some(AckOutcome::Unknown),
-                _ => return Some(AckOutcome::Truncated),
-            }
-        }
-        if acked >= index {
-            return Some(AckOutcome::Acked);
-        }
-        // The log's notification may arrive here before the driver has updated the replica's role.
-        (!leads || self.log.failed()).then_some(AckOutcome::Unknown)
     }
 
     /// Passes the progress of the log to the core, and updates the role and the positions.
@@ -761,39 +363,6 @@ impl Replica {
 
     fn end_at(&self, last: Index) -> End {
         End { last, next: self.log.offset_after(last) }
-    }
-}
-
-/// A guard that suspends the core of a replica until this value is dropped.
-struct Suspension<'a>(&'a Replica);
-
-impl<'a> Suspension<'a> {
-    fn begin(replica: &'a Replica) -> Self {
-        replica.consensus.begin_leaving();
-        Suspension(replica)
-    }
-}
-
-impl Drop for Suspension<'_> {
-    fn drop(&mut self) {
-        self.0.consensus.stay();
-        self.0.advance();
-    }
-}
-
-/// Adds one to a counter until this value is dropped.
-struct Counted<'a>(&'a Cell<u32>);
-
-impl<'a> Counted<'a> {
-    fn new(counter: &'a Cell<u32>) -> Self {
-        counter.update(|count| count + 1);
-        Counted(counter)
-    }
-}
-
-impl Drop for Counted<'_> {
-    fn drop(&mut self) {
-        self.0.update(|count| count - 1);
     }
 }
 

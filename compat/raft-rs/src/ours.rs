@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use ailurus_model::{Index, ReplicaId};
 use ailurus_raft::{
-    Action, Body, Entries, EntryId, Event, HardState, Members, MembersHistory, Message, Options, Raft, Restored, Span,
-    TermTable,
+    Entries, EntryId, MemberIds, MembersHistory, MessageBody, Raft, RaftAction, RaftEvent, RaftHardState, RaftMessage,
+    RaftOptions, Restored, TermSpan, TermTable,
 };
 
 /// The election timeout, in units of time that are much shorter than the interval between two
@@ -50,7 +50,7 @@ pub struct Ours {
     /// The core.
     pub raft: Raft,
     /// The stored term and vote.
-    pub hard_state: HardState,
+    pub hard_state: RaftHardState,
     /// The entries, all of which are stored.
     pub log: Log,
     truncations: u32,
@@ -62,17 +62,17 @@ impl Ours {
     /// Starts a replica from what its disk holds.
     pub fn start(
         id: ReplicaId,
-        members: &Members,
-        (hard_state, log): (HardState, Log),
+        members: &MemberIds,
+        (hard_state, log): (RaftHardState, Log),
         committed: Index,
         (seed, now): (u64, u64),
     ) -> Ours {
         let mut terms = TermTable::new(TermTable::EMPTY);
         for entry in &log.0 {
-            terms.append(Span { term: entry.id.term, last: entry.id.index });
+            terms.append(TermSpan { term: entry.id.term, last: entry.id.index });
         }
         let members = MembersHistory::new(Index(-1), members.clone());
-        let options = Options {
+        let options = RaftOptions {
             election_timeout: ELECTION_TIMEOUT,
             round_interval: ELECTION_TIMEOUT,
             in_transit_max: 3,
@@ -95,18 +95,18 @@ impl Ours {
     }
 
     /// Appends an entry of a client.
-    pub fn propose(&mut self, now: u64, content: u64) -> Vec<Action> {
+    pub fn propose(&mut self, now: u64, content: u64) -> Vec<RaftAction> {
         let term = self.raft.leads_in().expect("only a leader takes entries");
         let last = self.log.last().next();
         self.log.0.push(Entry { id: EntryId { term, index: last }, content });
-        let mut actions = self.step(now, Event::Proposed { last }, &[]);
-        actions.extend(self.step(now, Event::Flushed { truncations: self.truncations, last }, &[]));
+        let mut actions = self.step(now, RaftEvent::Proposed { last }, &[]);
+        actions.extend(self.step(now, RaftEvent::Flushed { truncations: self.truncations, last }, &[]));
         actions
     }
 
     /// Takes an event, performs what the core asks for, and returns the actions that concern
     /// others. `received` are the entries of a message.
-    pub fn step(&mut self, now: u64, event: Event, received: &[Entry]) -> Vec<Action> {
+    pub fn step(&mut self, now: u64, event: RaftEvent, received: &[Entry]) -> Vec<RaftAction> {
         let mut events = VecDeque::from([event]);
         let (mut actions, mut others) = (Vec::new(), Vec::new());
         while let Some(event) = events.pop_front() {
@@ -119,7 +119,7 @@ impl Ours {
                     println!("    {action:?}");
                 }
                 match action {
-                    Action::Send { .. } | Action::Refused(_) => others.push(action),
+                    RaftAction::Send { .. } | RaftAction::Refused(_) => others.push(action),
                     _ => events.extend(self.perform(action, received)),
                 }
             }
@@ -128,34 +128,34 @@ impl Ours {
     }
 
     /// Performs an action and returns the event that tells of its completion.
-    fn perform(&mut self, action: Action, received: &[Entry]) -> Option<Event> {
+    fn perform(&mut self, action: RaftAction, received: &[Entry]) -> Option<RaftEvent> {
         match action {
-            Action::Save(state) => {
+            RaftAction::Save(state) => {
                 self.hard_state = state;
-                return Some(Event::Saved(state));
+                return Some(RaftEvent::Saved(state));
             }
-            Action::Truncate { last } => {
+            RaftAction::Truncate { last } => {
                 self.log.0.truncate(last.next().0 as usize);
                 self.truncations += 1;
                 return None;
             }
-            Action::Append { after } => {
+            RaftAction::Append { after } => {
                 assert_eq!(after, self.log.last(), "entries do not follow");
                 self.log.0.extend(received.iter().filter(|entry| entry.id.index > after));
             }
-            Action::AppendControl { index, .. } => {
+            RaftAction::AppendControl { index, .. } => {
                 self.log.0.push(Entry { id: EntryId { term: self.raft.term(), index }, content: 0 });
             }
-            Action::Committed(_) | Action::Changed { .. } => return None,
+            RaftAction::Committed(_) | RaftAction::Changed { .. } => return None,
             _ => panic!("{action:?} belongs to parts that are not compared"),
         }
-        Some(Event::Flushed { truncations: self.truncations, last: self.log.last() })
+        Some(RaftEvent::Flushed { truncations: self.truncations, last: self.log.last() })
     }
 
     /// Returns the entries that a message of this replica names.
-    pub fn entries_of(&self, message: &Message) -> &[Entry] {
+    pub fn entries_of(&self, message: &RaftMessage) -> &[Entry] {
         match &message.body {
-            Body::Append(append) => {
+            MessageBody::AppendEntries(append) => {
                 let after = append.previous.index;
                 self.log.between(after, append.entries.last().map_or(after, |span| span.last))
             }

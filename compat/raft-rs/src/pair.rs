@@ -1,7 +1,10 @@
 //! One replica twice: our core and raft-rs get the same events, and must agree after each.
 
 use ailurus_model::{Index, ReplicaId, Term};
-use ailurus_raft::{Action, Append, Appended, Body, EntryId, Event, HardState, Members, Message, Position};
+use ailurus_raft::{
+    AppendEntries, AppendResponse, EntryId, LogMatch, MemberIds, MessageBody, RaftAction, RaftEvent, RaftHardState,
+    RaftMessage,
+};
 use raft::eraftpb::{Message as Theirs, MessageType};
 use raft::{INVALID_ID, StateRole};
 
@@ -15,7 +18,7 @@ pub struct Packet {
     pub from: ReplicaId,
     /// The receiver.
     pub to: ReplicaId,
-    ours: Message,
+    ours: RaftMessage,
     entries: Vec<Entry>,
     theirs: Theirs,
 }
@@ -23,7 +26,7 @@ pub struct Packet {
 /// What both replicas have stored.
 #[derive(Default)]
 pub struct Stored {
-    hard_state: HardState,
+    hard_state: RaftHardState,
     log: Log,
     disk: Disk,
     /// The committed index when the replica stopped.
@@ -47,7 +50,7 @@ pub struct Pair {
 
 impl Pair {
     /// Starts a replica from what its disk holds. It may know the committed index.
-    pub fn start(id: ReplicaId, members: &Members, stored: Stored, knows_committed: bool, seed: u64) -> Pair {
+    pub fn start(id: ReplicaId, members: &MemberIds, stored: Stored, knows_committed: bool, seed: u64) -> Pair {
         let Stored { hard_state, log, disk, committed } = stored;
         let committed = committed.filter(|_| knows_committed).unwrap_or(Index(-1));
         let now = seed % ELECTION_TIMEOUT;
@@ -94,7 +97,7 @@ impl Pair {
         let led = self.theirs.leads();
         self.now += duration;
         self.theirs.pass_time(duration);
-        let actions = self.ours.step(self.now, Event::Time, &[]);
+        let actions = self.ours.step(self.now, RaftEvent::Time, &[]);
         self.finish(led, actions)
     }
 
@@ -108,9 +111,9 @@ impl Pair {
     /// Asks the leader to hand over.
     pub fn transfer(&mut self, to: ReplicaId) -> Vec<Packet> {
         let led = self.theirs.leads();
-        let actions = self.ours.step(self.now, Event::Transfer { to }, &[]);
+        let actions = self.ours.step(self.now, RaftEvent::Transfer { to }, &[]);
         // D16
-        if !actions.iter().any(|action| matches!(action, Action::Refused(_))) {
+        if !actions.iter().any(|action| matches!(action, RaftAction::Refused(_))) {
             self.theirs.hear(reference::message(MessageType::MsgTransferLeader, to, self.id, Term(0)));
         }
         self.finish(led, actions)
@@ -119,36 +122,41 @@ impl Pair {
     /// Delivers a message.
     pub fn receive(&mut self, packet: Packet) -> Vec<Packet> {
         let led = self.theirs.leads();
-        if matches!(packet.ours.body, Body::Append(_) | Body::Heartbeat) && packet.theirs.term >= self.theirs.raft.term
+        if matches!(packet.ours.body, MessageBody::AppendEntries(_) | MessageBody::Heartbeat)
+            && packet.theirs.term >= self.theirs.raft.term
         {
             self.heard_at = self.now;
         }
         let Packet { from, ours: message, entries, theirs, .. } = packet;
         self.hear(&message.body, theirs);
-        let actions = self.ours.step(self.now, Event::Received { from, message }, &entries);
+        let actions = self.ours.step(self.now, RaftEvent::Received { from, message }, &entries);
         self.finish(led, actions)
     }
 
     // -- events of raft-rs -----------------------------------------------------------------------
 
     /// Delivers a message to raft-rs, whose counterpart of ours has this body.
-    fn hear(&mut self, body: &Body, message: Theirs) {
+    fn hear(&mut self, body: &MessageBody, message: Theirs) {
         // D5
         let is_leader_silent = !self.theirs.leads() && self.now >= self.heard_at + ELECTION_TIMEOUT;
         let raft = &mut self.theirs.raft;
         let is_current = message.term == raft.term;
         match body {
             // D1
-            Body::PreVote { granted: false } | Body::Vote { granted: false } | Body::Outdated
+            MessageBody::PreVoteResponse { granted: false }
+            | MessageBody::VoteResponse { granted: false }
+            | MessageBody::Outdated
                 if message.term <= raft.term => {}
             // D3
-            Body::PreVote { granted: true } if message.term != raft.term + 1 => {}
-            Body::AskVote { transfer: false, .. }
+            MessageBody::PreVoteResponse { granted: true } if message.term != raft.term + 1 => {}
+            MessageBody::RequestVote { transfer: false, .. }
                 if is_current && raft.leader_id != INVALID_ID && !is_leader_silent => {}
-            Body::AskVote { .. } if is_current => self.hear_candidate(message),
-            Body::AskPreVote { .. } | Body::AskVote { .. } if is_leader_silent => self.hear_without_leader(message),
-            Body::Append(_) if message.term >= raft.term => self.hear_entries(message),
-            Body::TakeOver if is_current && raft.state != StateRole::Leader => {
+            MessageBody::RequestVote { .. } if is_current => self.hear_candidate(message),
+            MessageBody::RequestPreVote { .. } | MessageBody::RequestVote { .. } if is_leader_silent => {
+                self.hear_without_leader(message)
+            }
+            MessageBody::AppendEntries(_) if message.term >= raft.term => self.hear_entries(message),
+            MessageBody::TimeoutNow if is_current && raft.state != StateRole::Leader => {
                 // D7
                 raft.become_follower(message.term, raft.leader_id);
                 self.theirs.hear(message);
@@ -209,13 +217,13 @@ impl Pair {
 
     /// Ends an event: both replicas must agree, and say the same. `led` is whether this replica was
     /// the leader before.
-    fn finish(&mut self, led: bool, actions: Vec<Action>) -> Vec<Packet> {
+    fn finish(&mut self, led: bool, actions: Vec<RaftAction>) -> Vec<Packet> {
         let mut said = self.theirs.store_and_send();
         self.compare();
         self.align(led);
         let mut packets = Vec::new();
         for action in actions {
-            if let Action::Send { to, message } = action {
+            if let RaftAction::Send { to, message } = action {
                 let theirs = self.counterpart(to, &message, &mut said);
                 let entries = self.ours.entries_of(&message).to_vec();
                 packets.push(Packet { from: self.id, to, ours: message, entries, theirs });
@@ -264,41 +272,45 @@ impl Pair {
 
     /// Returns the message in which raft-rs says the same. Messages other than those of leaders are
     /// taken from what it has `said`.
-    fn counterpart(&self, to: ReplicaId, message: &Message, said: &mut Vec<Theirs>) -> Theirs {
+    fn counterpart(&self, to: ReplicaId, message: &RaftMessage, said: &mut Vec<Theirs>) -> Theirs {
         let mut take = |kind| take(said, to, kind, message);
         match &message.body {
-            Body::AskPreVote { last } => {
+            MessageBody::RequestPreVote { last } => {
                 let theirs = take(MessageType::MsgRequestPreVote).expect("differs: only ours asks for promises");
                 self.check_request(*last, theirs)
             }
-            Body::AskVote { last, transfer } => {
+            MessageBody::RequestVote { last, transfer } => {
                 let theirs = take(MessageType::MsgRequestVote).expect("differs: only ours asks for votes");
                 assert_eq!(*transfer, !theirs.context.is_empty(), "differs: {theirs:?} takes over");
                 self.check_request(*last, theirs)
             }
-            Body::PreVote { granted: true } => take(MessageType::MsgRequestPreVoteResponse)
+            MessageBody::PreVoteResponse { granted: true } => take(MessageType::MsgRequestPreVoteResponse)
                 .filter(|theirs| !theirs.reject)
                 .expect("differs: only ours gives a promise"),
-            Body::Vote { granted: true } => take(MessageType::MsgRequestVoteResponse)
+            MessageBody::VoteResponse { granted: true } => take(MessageType::MsgRequestVoteResponse)
                 .filter(|theirs| !theirs.reject)
                 .expect("differs: only ours votes"),
-            Body::PreVote { granted: false } | Body::Vote { granted: false } | Body::Outdated => {
+            MessageBody::PreVoteResponse { granted: false }
+            | MessageBody::VoteResponse { granted: false }
+            | MessageBody::Outdated => {
                 // D4, D8: raft-rs may have sent nothing. With a newer term, it sends this message.
                 let kind = MessageType::MsgAppendResponse;
                 take(kind).unwrap_or_else(|| reference::message(kind, self.id, to, message.term))
             }
-            Body::Appended(answer) => {
+            MessageBody::AppendResponse(answer) => {
                 let theirs = take(MessageType::MsgAppendResponse).expect("differs: only ours answers");
                 self.check_answer(answer, theirs)
             }
-            Body::Alive { .. } => take(MessageType::MsgHeartbeatResponse).expect("differs: only ours is alive"),
-            Body::Append(append) => self.entries(to, message.term, append),
-            Body::Heartbeat => {
+            MessageBody::HeartbeatResponse { .. } => {
+                take(MessageType::MsgHeartbeatResponse).expect("differs: only ours is alive")
+            }
+            MessageBody::AppendEntries(append) => self.entries(to, message.term, append),
+            MessageBody::Heartbeat => {
                 self.check_complete(to);
                 assert_eq!(self.theirs.committed(), reference::index(self.ours.log.last()), "differs: heartbeat");
                 reference::message(MessageType::MsgHeartbeat, self.id, to, message.term)
             }
-            Body::TakeOver => {
+            MessageBody::TimeoutNow => {
                 self.check_complete(to);
                 reference::message(MessageType::MsgTimeoutNow, self.id, to, message.term)
             }
@@ -319,15 +331,15 @@ impl Pair {
         assert_eq!(progress.matched, reference::index(self.ours.log.last()), "differs: position of {to:?}");
     }
 
-    fn check_answer(&self, answer: &Appended, mut theirs: Theirs) -> Theirs {
+    fn check_answer(&self, answer: &AppendResponse, mut theirs: Theirs) -> Theirs {
         match answer.position {
-            Position::Agrees { appended, flushed } => {
+            LogMatch::Agrees { appended, flushed } => {
                 assert!(!theirs.reject && appended == flushed, "differs: only ours accepts, {theirs:?}");
                 // D11
                 theirs.index = self.accepted.1;
                 assert_eq!(reference::index(appended), theirs.index, "differs: position of {:?}", self.id);
             }
-            Position::Differs { candidate } => {
+            LogMatch::Differs { candidate } => {
                 assert!(theirs.reject, "differs: only ours refuses, {theirs:?}");
                 let ours = (reference::index(candidate.index), candidate.term.0 as u64);
                 let hint = (theirs.reject_hint, theirs.log_term);
@@ -340,7 +352,7 @@ impl Pair {
     }
 
     /// Returns a message with entries of raft-rs's log (D10).
-    fn entries(&self, to: ReplicaId, term: Term, append: &Append) -> Theirs {
+    fn entries(&self, to: ReplicaId, term: Term, append: &AppendEntries) -> Theirs {
         let previous = append.previous;
         assert_eq!(previous.term, self.theirs.term_at(previous.index), "differs: term before the entries");
         assert!(reference::index(append.committed) <= self.theirs.committed(), "differs: {append:?}");
@@ -376,7 +388,7 @@ impl Pair {
 }
 
 /// Removes and returns the message of this kind to `to`. It must have the same term as ours.
-fn take(said: &mut Vec<Theirs>, to: ReplicaId, kind: MessageType, ours: &Message) -> Option<Theirs> {
+fn take(said: &mut Vec<Theirs>, to: ReplicaId, kind: MessageType, ours: &RaftMessage) -> Option<Theirs> {
     let place = said.iter().position(|message| message.to == to.0 && message.get_msg_type() == kind)?;
     let theirs = said.remove(place);
     assert_eq!(ours.term.0 as u64, theirs.term, "differs: {ours:?}, {theirs:?}");

@@ -3,7 +3,7 @@
 //! raft-rs counts indexes from 1, and our core from 0.
 
 use ailurus_model::{Index, ReplicaId, Term};
-use ailurus_raft::{EntryId, HardState, Members};
+use ailurus_raft::{EntryId, MemberIds, RaftHardState};
 use raft::eraftpb::{ConfState, Entry, Message, MessageType};
 use raft::{Config, GetEntriesContext, INVALID_ID, RaftState, StateRole, Storage, StorageError};
 
@@ -76,7 +76,7 @@ pub struct Reference {
 
 impl Reference {
     /// Starts a replica from what its disk holds.
-    pub fn start(id: ReplicaId, members: &Members, mut disk: Disk, committed: Index) -> Reference {
+    pub fn start(id: ReplicaId, members: &MemberIds, mut disk: Disk, committed: Index) -> Reference {
         let ids = |replicas: &[ReplicaId]| replicas.iter().map(|replica| replica.0).collect::<Vec<u64>>();
         disk.state.conf_state = ConfState::from((ids(&members.voters), ids(&members.learners)));
         disk.state.hard_state.commit = index(committed);
@@ -138,8 +138,8 @@ impl Reference {
     }
 
     /// Returns the term and the vote.
-    pub fn hard_state(&self) -> HardState {
-        HardState { term: Term(self.raft.term as i32), vote: id(self.raft.vote) }
+    pub fn hard_state(&self) -> RaftHardState {
+        RaftHardState { term: Term(self.raft.term as i32), vote: id(self.raft.vote) }
     }
 
     /// Returns the leader, if it is known.

@@ -1,7 +1,7 @@
 //! A schedule: a group of replicas, a network and its faults, all decided by a seed.
 
 use ailurus_model::ReplicaId;
-use ailurus_raft::Members;
+use ailurus_raft::MemberIds;
 
 use crate::pair::{Packet, Pair, Stored};
 use crate::random::Random;
@@ -40,7 +40,7 @@ enum Machine {
 /// The replicas and the messages in transit.
 struct World {
     random: Random,
-    members: Members,
+    members: MemberIds,
     machines: Vec<Machine>,
     packets: Vec<Packet>,
     parked: Vec<Packet>,
@@ -73,7 +73,7 @@ impl World {
         let voters = [2, 3, 3, 3, 4, 5, 5][random.below(7) as usize];
         let learners = u64::from(random.chance(200));
         let ids = |from: u64, to: u64| (from..=to).map(ReplicaId).collect::<Vec<_>>();
-        let members = Members { voters: ids(1, voters), learners: ids(voters + 1, voters + learners) };
+        let members = MemberIds { voters: ids(1, voters), learners: ids(voters + 1, voters + learners) };
         // Most schedules lack some of the faults.
         let mut rate = |usual: u64| match random.below(4) {
             0 => 0,

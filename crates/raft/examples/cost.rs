@@ -10,7 +10,8 @@ use std::collections::VecDeque;
 
 use ailurus_model::{Index, ReplicaId};
 use ailurus_raft::{
-    Action, Entries, Event, HardState, Members, MembersHistory, Message, Options, Raft, Restored, TermTable,
+    Entries, MemberIds, MembersHistory, Raft, RaftAction, RaftEvent, RaftHardState, RaftMessage, RaftOptions, Restored,
+    TermTable,
 };
 use stats_alloc::{Region, StatsAlloc};
 
@@ -44,29 +45,29 @@ struct Letter {
     log: usize,
     from: ReplicaId,
     to: ReplicaId,
-    message: Message,
+    message: RaftMessage,
 }
 
 struct Cluster {
     now: u64,
     brokers: Vec<Broker>,
     letters: VecDeque<Letter>,
-    actions: Vec<Action>,
+    actions: Vec<RaftAction>,
     committed: Index,
 }
 
 impl Cluster {
     fn new(logs: usize) -> Cluster {
         let voters: Vec<ReplicaId> = (1..=3).map(ReplicaId).collect();
-        let members = Members { voters: voters.clone(), learners: Vec::new() };
+        let members = MemberIds { voters: voters.clone(), learners: Vec::new() };
         let replica = |id: ReplicaId, log: usize| {
             let restored = Restored {
-                hard_state: HardState::default(),
+                hard_state: RaftHardState::default(),
                 log: TermTable::new(TermTable::EMPTY),
                 members: MembersHistory::new(Index(-1), members.clone()),
                 committed: Index(-1),
             };
-            Raft::new(id, Options::default(), restored, id.0 + 3 * log as u64, 0)
+            Raft::new(id, RaftOptions::default(), restored, id.0 + 3 * log as u64, 0)
         };
         let broker = |id: ReplicaId| Broker {
             id,
@@ -78,7 +79,7 @@ impl Cluster {
     }
 
     /// Gives an event to a replica. Its disk is infinitely fast.
-    fn event(&mut self, broker: usize, log: usize, event: Event) {
+    fn event(&mut self, broker: usize, log: usize, event: RaftEvent) {
         let mut actions = std::mem::take(&mut self.actions);
         let Broker { id, replicas, timers } = &mut self.brokers[broker];
         let from = *id;
@@ -88,12 +89,12 @@ impl Cluster {
         let mut stored = Vec::new();
         for action in actions.drain(..) {
             match action {
-                Action::Send { to, message } => self.letters.push_back(Letter { log, from, to, message }),
-                Action::Save(state) => stored.push(Event::Saved(state)),
-                Action::Append { .. } | Action::AppendControl { .. } => {
-                    stored.push(Event::Flushed { truncations: 0, last: raft.log().last().index });
+                RaftAction::Send { to, message } => self.letters.push_back(Letter { log, from, to, message }),
+                RaftAction::Save(state) => stored.push(RaftEvent::Saved(state)),
+                RaftAction::Append { .. } | RaftAction::AppendControl { .. } => {
+                    stored.push(RaftEvent::Flushed { truncations: 0, last: raft.log().last().index });
                 }
-                Action::Committed(last) => self.committed = self.committed.max(last),
+                RaftAction::Committed(last) => self.committed = self.committed.max(last),
                 _ => {}
             }
         }
@@ -105,7 +106,7 @@ impl Cluster {
     fn deliver(&mut self) {
         for _ in 0..self.letters.len() {
             let Letter { log, from, to, message } = self.letters.pop_front().unwrap();
-            self.event(to.0 as usize - 1, log, Event::Received { from, message });
+            self.event(to.0 as usize - 1, log, RaftEvent::Received { from, message });
         }
     }
 
@@ -124,7 +125,7 @@ impl Cluster {
             for broker in 0..self.brokers.len() {
                 for log in 0..self.brokers[broker].replicas.len() {
                     if self.brokers[broker].timers[log] <= self.now {
-                        self.event(broker, log, Event::Time);
+                        self.event(broker, log, RaftEvent::Time);
                     }
                 }
             }
@@ -150,8 +151,8 @@ fn commits() -> f64 {
     while cluster.committed < first.plus(COMMITS * RECORDS) {
         while last.since(cluster.committed) < IN_FLIGHT * RECORDS {
             last = last.plus(RECORDS);
-            cluster.event(leader, 0, Event::Proposed { last });
-            cluster.event(leader, 0, Event::Flushed { truncations: 0, last });
+            cluster.event(leader, 0, RaftEvent::Proposed { last });
+            cluster.event(leader, 0, RaftEvent::Flushed { truncations: 0, last });
         }
         cluster.deliver();
     }

@@ -2,13 +2,13 @@
 
 use ailurus_model::{Index, ReplicaId, Term};
 
-use crate::members::{Members, MembersHistory};
-use crate::message::{HardState, Message};
+use crate::members::{MemberIds, MembersHistory};
+use crate::message::{RaftHardState, RaftMessage};
 use crate::terms::TermTable;
 
 /// Timeouts and limits. Times are in milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Options {
+pub struct RaftOptions {
     /// A follower that hears nothing from a leader for this long, or for up to twice as long,
     /// begins an election. A leader that hears nothing from a majority for this long steps down.
     pub election_timeout: u64,
@@ -21,7 +21,7 @@ pub struct Options {
     pub early_answers: bool,
 }
 
-impl Options {
+impl RaftOptions {
     /// Returns the time of the next round. The rounds of all logs fall on the same multiples of the
     /// interval.
     pub(crate) fn round_after(&self, now: u64) -> u64 {
@@ -29,9 +29,9 @@ impl Options {
     }
 }
 
-impl Default for Options {
+impl Default for RaftOptions {
     fn default() -> Self {
-        Options { election_timeout: 1500, round_interval: 150, in_transit_max: 16, early_answers: false }
+        RaftOptions { election_timeout: 1500, round_interval: 150, in_transit_max: 16, early_answers: false }
     }
 }
 
@@ -39,7 +39,7 @@ impl Default for Options {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Restored {
     /// The stored term and vote.
-    pub hard_state: HardState,
+    pub hard_state: RaftHardState,
     /// The terms of the log. The whole log is durable (S12).
     pub log: TermTable,
     /// The members by the index of the entry that set them.
@@ -55,7 +55,7 @@ pub trait Entries {
     fn end_of_message(&self, after: Index) -> Index;
 
     /// Returns whether the entries after `after` may be sent to the member `to` now. If not, the
-    /// leader asks again after the next answer, round or [`Event::Unblocked`].
+    /// leader asks again after the next answer, round or [`RaftEvent::Unblocked`].
     fn may_send(&self, _to: ReplicaId, _after: Index) -> bool {
         true
     }
@@ -63,7 +63,7 @@ pub trait Entries {
 
 /// An event for a replica.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum Event {
+pub enum RaftEvent {
     /// Time has passed.
     Time,
     /// A message of another replica has arrived. The host has checked that this replica is the
@@ -72,7 +72,7 @@ pub enum Event {
         /// The sender.
         from: ReplicaId,
         /// The message.
-        message: Message,
+        message: RaftMessage,
     },
     /// The host has appended entries of clients, in the term of [`Raft::leads_in`].
     ///
@@ -83,14 +83,14 @@ pub enum Event {
     },
     /// The log is durable up to `last`.
     Flushed {
-        /// The number of [`Action::Truncate`] and [`Action::Replace`] that the log had performed
-        /// when the flush began (S4).
+        /// The number of [`RaftAction::Truncate`] and [`RaftAction::Replace`] that the log had
+        /// performed when the flush began (S4).
         truncations: u32,
         /// The last index.
         last: Index,
     },
-    /// The state of an [`Action::Save`] is durable.
-    Saved(HardState),
+    /// The state of a [`RaftAction::Save`] is durable.
+    Saved(RaftHardState),
     /// [`Entries::may_send`] may permit what it has refused before.
     Unblocked,
     /// Another voter is to take over the leadership.
@@ -99,7 +99,7 @@ pub enum Event {
         to: ReplicaId,
     },
     /// The members are to change.
-    ChangeMembers(Members),
+    ChangeMembers(MemberIds),
     /// A reader needs a position at which it misses nothing that was committed before this event.
     Read {
         /// Returned with the position.
@@ -111,13 +111,14 @@ pub enum Event {
         /// The last index.
         last: Index,
     },
-    /// The host has received a copy of another replica's log, because of an [`Action::Copy`] there.
-    /// The copy has only committed entries, and possibly none.
+    /// The host has received a copy of another replica's log, because of a [`RaftAction::Copy`]
+    /// there. The copy has only committed entries, and possibly none.
     ///
     /// A copy travels with the term in which the sender was when it chose the entries. Directly
-    /// before this event, the host reports that term as a message with [`Body::Outdated`] (S20).
+    /// before this event, the host reports that term as a message with [`MessageBody::Outdated`]
+    /// (S20).
     ///
-    /// [`Body::Outdated`]: crate::Body::Outdated
+    /// [`MessageBody::Outdated`]: crate::MessageBody::Outdated
     Copied {
         /// The terms of the copied entries.
         log: TermTable,
@@ -128,27 +129,27 @@ pub enum Event {
 
 /// An entry that the protocol itself appends.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum Control {
+pub enum ProtocolEntry {
     /// The first entry of a term. Earlier entries are committed together with it (S9).
     TermStart,
     /// Sets the members.
-    Members(Members),
+    Members(MemberIds),
 }
 
 /// A task for the host. Tasks are performed in their order.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum Action {
-    /// Store the term and the vote, then report [`Event::Saved`].
+pub enum RaftAction {
+    /// Store the term and the vote, then report [`RaftEvent::Saved`].
     ///
     /// Later entries may become durable first. A later committed position, removal of a prefix or
-    /// [`Action::Replace`] must not (S20).
-    Save(HardState),
+    /// [`RaftAction::Replace`] must not (S20).
+    Save(RaftHardState),
     /// Send a message, with the entries that it names.
     Send {
         /// The receiver.
         to: ReplicaId,
         /// The message.
-        message: Message,
+        message: RaftMessage,
     },
     /// Remove all entries after `last`.
     Truncate {
@@ -165,16 +166,16 @@ pub enum Action {
         /// The index of the entry.
         index: Index,
         /// The content.
-        control: Control,
+        control: ProtocolEntry,
     },
-    /// Replace the whole log atomically by the copy of [`Event::Copied`]. Report [`Event::Flushed`]
-    /// afterwards, even if the copy has no entries.
+    /// Replace the whole log atomically by the copy of [`RaftEvent::Copied`]. Report
+    /// [`RaftEvent::Flushed`] afterwards, even if the copy has no entries.
     Replace,
     /// All entries up to this index are committed, and therefore visible.
     Committed(Index),
     /// All entries up to this index are in the memory of a majority, and therefore visible. Only
-    /// leaders of logs with [`Options::early_answers`] report this. When the leadership ends, only
-    /// committed entries are certain to stay.
+    /// leaders of logs with [`RaftOptions::early_answers`] report this. When the leadership ends,
+    /// only committed entries are certain to stay.
     Visible(Index),
     /// The role, the term or the leader has changed.
     Changed {
@@ -192,12 +193,12 @@ pub enum Action {
     },
     /// A member needs entries that were removed from the beginning of this log. The host sends it
     /// the state at the beginning of the log, and any number of committed entries, which the
-    /// member's host reports with [`Event::Copied`]. The action is repeated while the member needs
-    /// the copy.
+    /// member's host reports with [`RaftEvent::Copied`]. The action is repeated while the member
+    /// needs the copy.
     Copy {
         /// The member.
         to: ReplicaId,
     },
     /// The event cannot be performed now, or was given up.
-    Refused(Event),
+    Refused(RaftEvent),
 }

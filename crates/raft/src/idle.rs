@@ -5,8 +5,8 @@
 
 use ailurus_model::ReplicaId;
 
-use crate::leader::progress::Progress;
-use crate::state::{Raft, Role};
+use crate::leader::progress::FollowerProgress;
+use crate::state::{Raft, RaftRole};
 
 /// Number of rounds without a change after which a leader is idle.
 const IDLE_ROUNDS: u64 = 8;
@@ -19,14 +19,14 @@ impl Raft {
         let last = self.log.last().index;
         let is_complete = self.committed == last && self.flushed == last;
         match &self.role {
-            Role::Follower => is_complete && self.leader.is_some(),
-            Role::Leader(leadership) if is_complete && leadership.round > leadership.changed_in + IDLE_ROUNDS => {
-                let answers = |peer: &Progress| now < peer.heard_at + 2 * self.options.round_interval;
-                let knows_all = |peer: &Progress| peer.flushed == last && peer.round > leadership.changed_in;
+            RaftRole::Follower => is_complete && self.leader.is_some(),
+            RaftRole::Leader(leadership) if is_complete && leadership.round > leadership.changed_in + IDLE_ROUNDS => {
+                let answers = |peer: &FollowerProgress| now < peer.heard_at + 2 * self.options.round_interval;
+                let knows_all = |peer: &FollowerProgress| peer.flushed == last && peer.round > leadership.changed_in;
                 let has_no_task = leadership.transfer.is_none() && leadership.reads.first().is_none();
                 has_no_task && leadership.peers.iter().all(|(_, peer)| knows_all(peer) && answers(peer))
             }
-            Role::Leader(_) | Role::PreCandidate(_) | Role::Candidate { .. } => false,
+            RaftRole::Leader(_) | RaftRole::PreCandidate(_) | RaftRole::Candidate { .. } => false,
         }
     }
 
@@ -38,7 +38,7 @@ impl Raft {
             peer.heard_at = peer.heard_at.max(at);
             self.note_change();
         } else if self.leader == Some(member) && at > self.heard_at {
-            (self.heard_at, self.election_at) = (at, at + self.patience);
+            (self.heard_at, self.election_at) = (at, at + self.randomized_timeout);
         }
     }
 }

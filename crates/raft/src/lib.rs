@@ -1,8 +1,9 @@
 //! The consensus core: Raft for logs whose entries cover a range of indexes.
 //!
 //! [`Raft`] is one replica of one log. It is a state machine without I/O, clock or randomness: it
-//! takes an [`Event`] and the time, and returns [`Action`]s for its host, which owns the log, the
-//! disk and the connections. The core knows positions and terms, never the content of entries.
+//! takes a [`RaftEvent`] and the time, and returns [`RaftAction`]s for its host, which owns the
+//! log, the disk and the connections. The core knows positions and terms, never the content of
+//! entries.
 //!
 //! Decisions:
 //!
@@ -13,7 +14,7 @@
 //! - Votes and terms are durable before another replica learns of them.
 //! - One voter changes at a time.
 //! - The leaders of all logs of a host contact their followers at the same moments. A log in which
-//!   nothing happens then sends a [`Body::Heartbeat`], which has no content beside the term.
+//!   nothing happens then sends a [`MessageBody::Heartbeat`], which has no content beside the term.
 //!
 //! The rules (S1) to (S20) are in `docs/safety.md`. The tests in `tests/planted` break each of
 //! them on purpose, in a copy of this crate or in its host.
@@ -33,8 +34,8 @@ mod state;
 mod step;
 mod terms;
 
-pub use event::{Action, Control, Entries, Event, Options, Restored};
-pub use members::{Members, MembersHistory};
-pub use message::{Append, Appended, Body, HardState, Message, Position};
+pub use event::{Entries, ProtocolEntry, RaftAction, RaftEvent, RaftOptions, Restored};
+pub use members::{MemberIds, MembersHistory};
+pub use message::{AppendEntries, AppendResponse, LogMatch, MessageBody, RaftHardState, RaftMessage};
 pub use state::Raft;
-pub use terms::{EntryId, Span, TermTable};
+pub use terms::{EntryId, TermSpan, TermTable};

@@ -4,14 +4,14 @@ use ailurus_model::{Index, ReplicaId};
 
 /// The members of a replicated log at one time.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub struct Members {
+pub struct MemberIds {
     /// Replicas that vote and count towards a majority, in ascending order.
     pub voters: Vec<ReplicaId>,
     /// Replicas that only receive entries, in ascending order.
     pub learners: Vec<ReplicaId>,
 }
 
-impl Members {
+impl MemberIds {
     /// Returns whether `replica` votes.
     pub fn is_voter(&self, replica: ReplicaId) -> bool {
         self.voters.contains(&replica)
@@ -50,8 +50,9 @@ impl Members {
     /// Returns whether a log may change from these members to `next` in one step: at most one voter
     /// differs. Then each majority of the old voters shares a replica with each majority of the new
     /// ones.
-    pub fn may_become(&self, next: &Members) -> bool {
-        let missing = |from: &Members, to: &Members| from.voters.iter().filter(|voter| !to.is_voter(**voter)).count();
+    pub fn may_become(&self, next: &MemberIds) -> bool {
+        let missing =
+            |from: &MemberIds, to: &MemberIds| from.voters.iter().filter(|voter| !to.is_voter(**voter)).count();
         let is_ordered = |replicas: &[ReplicaId]| replicas.windows(2).all(|pair| pair[0] < pair[1]);
         let is_valid = is_ordered(&next.voters) && is_ordered(&next.learners) && !next.voters.is_empty();
         is_valid
@@ -67,17 +68,17 @@ impl Members {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct MembersHistory {
     /// Never empty. The first members are committed.
-    changes: Vec<(Index, Members)>,
+    changes: Vec<(Index, MemberIds)>,
 }
 
 impl MembersHistory {
     /// Returns a history that begins with `members`, set by the entry at `index`.
-    pub fn new(index: Index, members: Members) -> Self {
+    pub fn new(index: Index, members: MemberIds) -> Self {
         MembersHistory { changes: vec![(index, members)] }
     }
 
     /// Returns the members that apply now.
-    pub fn current(&self) -> &Members {
+    pub fn current(&self) -> &MemberIds {
         &self.changes[self.changes.len() - 1].1
     }
 
@@ -94,18 +95,18 @@ impl MembersHistory {
     }
 
     /// Returns the members that apply after the entry at `index`, or the oldest known ones.
-    pub fn at(&self, index: Index) -> &Members {
+    pub fn at(&self, index: Index) -> &MemberIds {
         &self.changes[self.changes.partition_point(|(at, _)| *at <= index).saturating_sub(1)].1
     }
 
     /// Records the members that the entry at `index` sets.
-    pub fn append(&mut self, index: Index, members: Members) {
+    pub fn append(&mut self, index: Index, members: MemberIds) {
         assert!(index > self.changed_at(), "the members at {index} do not follow those at {}", self.changed_at());
         self.changes.push((index, members));
     }
 
     /// Returns the changes after `after` up to `last`.
-    pub fn between(&self, after: Index, last: Index) -> Vec<(Index, Members)> {
+    pub fn between(&self, after: Index, last: Index) -> Vec<(Index, MemberIds)> {
         self.changes.iter().filter(|(index, _)| after < *index && *index <= last).cloned().collect()
     }
 
@@ -129,9 +130,9 @@ impl MembersHistory {
 mod tests {
     use super::*;
 
-    fn members(voters: &[u64], learners: &[u64]) -> Members {
+    fn members(voters: &[u64], learners: &[u64]) -> MemberIds {
         let ids = |ids: &[u64]| ids.iter().map(|id| ReplicaId(*id)).collect();
-        Members { voters: ids(voters), learners: ids(learners) }
+        MemberIds { voters: ids(voters), learners: ids(learners) }
     }
 
     #[test]

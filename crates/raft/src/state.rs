@@ -2,11 +2,11 @@
 
 use ailurus_model::{Index, ReplicaId, Term};
 
-use crate::event::{Action, Entries, Event, Options, Restored};
-use crate::leader::progress::Progress;
-use crate::leader::reads::Reads;
-use crate::members::{Members, MembersHistory};
-use crate::message::{Body, HardState, Message};
+use crate::event::{Entries, RaftAction, RaftEvent, RaftOptions, Restored};
+use crate::leader::progress::FollowerProgress;
+use crate::leader::reads::PendingReads;
+use crate::members::{MemberIds, MembersHistory};
+use crate::message::{MessageBody, RaftHardState, RaftMessage};
 use crate::terms::TermTable;
 
 /// One replica of a log. See the [crate documentation](crate).
@@ -15,11 +15,11 @@ use crate::terms::TermTable;
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Raft {
     pub(crate) id: ReplicaId,
-    pub(crate) options: Options,
+    pub(crate) options: RaftOptions,
     random: u64,
-    pub(crate) hard_state: HardState,
+    pub(crate) hard_state: RaftHardState,
     /// The last state that is known to be durable.
-    pub(crate) saved: HardState,
+    pub(crate) saved: RaftHardState,
     pub(crate) log: TermTable,
     pub(crate) members: MembersHistory,
     /// Number of truncations and replacements that this replica has requested.
@@ -28,12 +28,12 @@ pub struct Raft {
     pub(crate) committed: Index,
     /// Only for a leader: the last index that consumers may read.
     pub(crate) visible: Index,
-    pub(crate) role: Role,
+    pub(crate) role: RaftRole,
     pub(crate) leader: Option<ReplicaId>,
     /// When a message of the current leader last arrived.
     pub(crate) heard_at: u64,
     /// The time without a leader after which this replica begins an election. Chosen at random.
-    pub(crate) patience: u64,
+    pub(crate) randomized_timeout: u64,
     pub(crate) election_at: u64,
     /// Entries that agree with those of the current leader. Starts at `committed` in each term.
     pub(crate) agreed: Index,
@@ -43,10 +43,10 @@ pub struct Raft {
 
 /// The part that a replica has in its current term.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(crate) enum Role {
+pub(crate) enum RaftRole {
     /// Takes entries from the leader, if there is one.
     Follower,
-    /// Asks whether an election would succeed. Has these promises.
+    /// Asks whether an election would succeed. Has these pre-votes.
     PreCandidate(Vec<ReplicaId>),
     /// Asks for votes once its own vote is durable. Has these votes.
     Candidate {
@@ -55,15 +55,15 @@ pub(crate) enum Role {
         transfer: bool,
     },
     /// Appends entries and sends them to the others.
-    Leader(Box<Leadership>),
+    Leader(Box<LeaderState>),
 }
 
 /// The state of a leader.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(crate) struct Leadership {
+pub(crate) struct LeaderState {
     /// The index of the first entry of the term.
     pub(crate) term_start: Index,
-    pub(crate) peers: Vec<(ReplicaId, Progress)>,
+    pub(crate) peers: Vec<(ReplicaId, FollowerProgress)>,
     /// The number of the latest round of messages to all members.
     pub(crate) round: u64,
     pub(crate) next_round_at: u64,
@@ -74,26 +74,26 @@ pub(crate) struct Leadership {
     pub(crate) transfer: Option<(ReplicaId, u64)>,
     /// The round in which that voter was last asked to take over, or 0.
     pub(crate) handed_over_in: u64,
-    pub(crate) reads: Reads,
+    pub(crate) reads: PendingReads,
 }
 
-impl Leadership {
+impl LeaderState {
     /// Returns the progress of a member other than the leader.
-    pub(crate) fn progress(&self, member: ReplicaId) -> Option<&Progress> {
+    pub(crate) fn progress(&self, member: ReplicaId) -> Option<&FollowerProgress> {
         self.peers.iter().find(|(peer, _)| *peer == member).map(|(_, progress)| progress)
     }
 }
 
 /// The time, the log and the results of one event.
-pub(crate) struct Turn<'a> {
+pub(crate) struct StepContext<'a> {
     pub(crate) now: u64,
     pub(crate) entries: &'a dyn Entries,
     /// The entry of the protocol that this event has appended. The host does not have it yet.
     pub(crate) control: Option<Index>,
-    pub(crate) actions: &'a mut Vec<Action>,
+    pub(crate) actions: &'a mut Vec<RaftAction>,
 }
 
-impl Turn<'_> {
+impl StepContext<'_> {
     /// Returns the last index of a message with the entries after `after`.
     pub(crate) fn end_of_message(&self, after: Index) -> Index {
         match self.control {
@@ -108,26 +108,26 @@ impl Turn<'_> {
     }
 
     /// Adds an action.
-    pub(crate) fn act(&mut self, action: Action) {
+    pub(crate) fn act(&mut self, action: RaftAction) {
         self.actions.push(action);
     }
 
     /// Adds an action that sends a message.
-    pub(crate) fn send(&mut self, to: ReplicaId, term: Term, body: Body) {
-        self.act(Action::Send { to, message: Message { term, body } });
+    pub(crate) fn send(&mut self, to: ReplicaId, term: Term, body: MessageBody) {
+        self.act(RaftAction::Send { to, message: RaftMessage { term, body } });
     }
 }
 
 impl Raft {
     /// Returns a replica that starts at `now`. Timeouts vary with `seed`, which should differ
     /// between the replicas of a log.
-    pub fn new(id: ReplicaId, options: Options, restored: Restored, seed: u64, now: u64) -> Raft {
+    pub fn new(id: ReplicaId, options: RaftOptions, restored: Restored, seed: u64, now: u64) -> Raft {
         let Restored { hard_state, log, members, committed } = restored;
         let last = log.last();
         assert!(log.base().index <= committed && committed <= last.index, "{committed} is not in the log {log:?}");
         // Entries are appended in a term that may not be stored yet (S11).
         let hard_state =
-            if last.term > hard_state.term { HardState { term: last.term, vote: None } } else { hard_state };
+            if last.term > hard_state.term { RaftHardState { term: last.term, vote: None } } else { hard_state };
         let mut raft = Raft {
             id,
             options,
@@ -140,10 +140,10 @@ impl Raft {
             truncations: 0,
             committed,
             visible: committed,
-            role: Role::Follower,
+            role: RaftRole::Follower,
             leader: None,
             heard_at: 0,
-            patience: 0,
+            randomized_timeout: 0,
             election_at: 0,
             agreed: committed,
             unanswered: None,
@@ -170,7 +170,7 @@ impl Raft {
     /// entries. Must be asked in the same step in which the entries are appended (S7).
     pub fn leads_in(&self) -> Option<Term> {
         match &self.role {
-            Role::Leader(leadership) if leadership.transfer.is_none() => Some(self.hard_state.term),
+            RaftRole::Leader(leadership) if leadership.transfer.is_none() => Some(self.hard_state.term),
             _ => None,
         }
     }
@@ -186,26 +186,26 @@ impl Raft {
     }
 
     /// Returns the current members.
-    pub fn members(&self) -> &Members {
+    pub fn members(&self) -> &MemberIds {
         self.members.current()
     }
 
     /// Returns the latest members that are known to be committed.
-    pub fn committed_members(&self) -> &Members {
+    pub fn committed_members(&self) -> &MemberIds {
         self.members.at(self.committed)
     }
 
     /// Returns the last index up to which another member has flushed the log, and when the member
     /// last answered. Returns `None` unless this replica leads and knows the member.
     pub fn progress(&self, member: ReplicaId) -> Option<(Index, u64)> {
-        let Role::Leader(leadership) = &self.role else { return None };
+        let RaftRole::Leader(leadership) = &self.role else { return None };
         leadership.progress(member).map(|peer| (peer.flushed, peer.heard_at))
     }
 
     /// Returns the latest round that this leader has begun, and the latest one that another member
     /// has answered.
     pub fn rounds(&self, member: ReplicaId) -> Option<(u64, u64)> {
-        let Role::Leader(leadership) = &self.role else { return None };
+        let RaftRole::Leader(leadership) = &self.role else { return None };
         leadership.progress(member).map(|peer| (leadership.round, peer.round))
     }
 
@@ -222,28 +222,28 @@ impl Raft {
     /// Returns the index after which entries have yet to be sent to a member that answers. Returns
     /// `None` if all entries were sent, or if this replica does not lead.
     pub fn unsent_after(&self, now: u64) -> Option<Index> {
-        let Role::Leader(leadership) = &self.role else { return None };
+        let RaftRole::Leader(leadership) = &self.role else { return None };
         let answering = leadership.peers.iter().filter(|(_, peer)| now < peer.heard_at + self.options.election_timeout);
         answering.map(|(_, peer)| peer.sent).min().filter(|sent| *sent < self.log.last().index)
     }
 
-    /// Changes [`Options::early_answers`].
+    /// Changes [`RaftOptions::early_answers`].
     pub fn set_early_answers(&mut self, early_answers: bool) {
         self.options.early_answers = early_answers;
     }
 
-    /// Ends the wait for a leader, if none is known: the next [`Event::Time`] begins a pre-vote. An
-    /// election that is in progress is left alone.
+    /// Ends the wait for a leader, if none is known: the next [`RaftEvent::Time`] begins a
+    /// pre-vote. An election that is in progress is left alone.
     pub fn stop_waiting(&mut self, now: u64) {
-        if self.leader.is_none() && !matches!(self.role, Role::Candidate { .. }) {
+        if self.leader.is_none() && !matches!(self.role, RaftRole::Candidate { .. }) {
             self.election_at = now;
         }
     }
 
-    /// Returns when the next [`Event::Time`] is due.
+    /// Returns when the next [`RaftEvent::Time`] is due.
     pub fn next_time(&self) -> u64 {
         match &self.role {
-            Role::Leader(leadership) => leadership.next_round_at,
+            RaftRole::Leader(leadership) => leadership.next_round_at,
             _ => self.election_at,
         }
     }
@@ -251,8 +251,8 @@ impl Raft {
     /// Sets all timers to zero, so that a search can recognise states that differ only in time.
     #[doc(hidden)]
     pub fn forget_time(&mut self) {
-        (self.random, self.heard_at, self.patience, self.election_at) = (0, 0, 0, 0);
-        if let Role::Leader(leadership) = &mut self.role {
+        (self.random, self.heard_at, self.randomized_timeout, self.election_at) = (0, 0, 0, 0);
+        if let RaftRole::Leader(leadership) = &mut self.role {
             leadership.next_round_at = 0;
             leadership.peers.iter_mut().for_each(|(_, peer)| peer.heard_at = 0);
         }
@@ -266,50 +266,50 @@ impl Raft {
         value = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         value = (value ^ (value >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         value ^= value >> 31;
-        self.patience = self.options.election_timeout + value % self.options.election_timeout;
-        self.election_at = now + self.patience;
+        self.randomized_timeout = self.options.election_timeout + value % self.options.election_timeout;
+        self.election_at = now + self.randomized_timeout;
     }
 
     /// Returns whether there is a leader that must not be disturbed.
     pub fn has_leader(&self, now: u64) -> bool {
         match self.role {
-            Role::Leader(_) => true,
+            RaftRole::Leader(_) => true,
             _ => self.leader.is_some() && now < self.heard_at + self.options.election_timeout,
         }
     }
 
     /// Becomes a follower in `term`.
-    pub(crate) fn follow(&mut self, turn: &mut Turn<'_>, term: Term, leader: Option<ReplicaId>) {
+    pub(crate) fn become_follower(&mut self, step: &mut StepContext<'_>, term: Term, leader: Option<ReplicaId>) {
         assert!(term >= self.hard_state.term, "term {term} is older than {}", self.hard_state.term);
         if term > self.hard_state.term {
-            self.save(turn, HardState { term, vote: None });
+            self.save(step, RaftHardState { term, vote: None });
         }
-        if let Role::Leader(leadership) = std::mem::replace(&mut self.role, Role::Follower) {
+        if let RaftRole::Leader(leadership) = std::mem::replace(&mut self.role, RaftRole::Follower) {
             let reads = leadership.reads.into_iter();
-            reads.for_each(|read| turn.act(Action::Refused(Event::Read { token: read.token })));
+            reads.for_each(|read| step.act(RaftAction::Refused(RaftEvent::Read { token: read.token })));
         }
-        self.wait_for_leader(turn.now);
+        self.wait_for_leader(step.now);
         self.leader = leader;
-        turn.act(Action::Changed { term, leader });
+        step.act(RaftAction::Changed { term, leader });
     }
 
     /// Changes the term or the vote. In a new term, nothing is known about the leader's log except
     /// that it has all committed entries.
-    pub(crate) fn save(&mut self, turn: &mut Turn<'_>, state: HardState) {
+    pub(crate) fn save(&mut self, step: &mut StepContext<'_>, state: RaftHardState) {
         if state.term > self.hard_state.term {
             self.agreed = self.committed;
             self.unanswered = None;
         }
         self.hard_state = state;
-        turn.act(Action::Save(state));
+        step.act(RaftAction::Save(state));
     }
 
     /// Moves the committed position forward.
-    pub(crate) fn on_committed(&mut self, turn: &mut Turn<'_>, committed: Index) {
+    pub(crate) fn on_committed(&mut self, step: &mut StepContext<'_>, committed: Index) {
         assert!(committed > self.committed && committed <= self.log.last().index, "{committed} is not in the log");
         self.committed = committed;
         self.agreed = self.agreed.max(committed);
         self.visible = self.visible.max(committed);
-        turn.act(Action::Committed(committed));
+        step.act(RaftAction::Committed(committed));
     }
 }

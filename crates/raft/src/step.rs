@@ -2,50 +2,50 @@
 
 use ailurus_model::{Index, ReplicaId};
 
-use crate::event::{Action, Entries, Event};
-use crate::message::{Body, Message};
-use crate::state::{Raft, Role, Turn};
+use crate::event::{Entries, RaftAction, RaftEvent};
+use crate::message::{MessageBody, RaftMessage};
+use crate::state::{Raft, RaftRole, StepContext};
 
 impl Raft {
     /// Takes an event and adds the tasks for the host to `actions`.
-    pub fn step(&mut self, now: u64, event: Event, entries: &dyn Entries, actions: &mut Vec<Action>) {
-        let turn = &mut Turn { now, entries, control: None, actions };
+    pub fn step(&mut self, now: u64, event: RaftEvent, entries: &dyn Entries, actions: &mut Vec<RaftAction>) {
+        let step = &mut StepContext { now, entries, control: None, actions };
         match event {
-            Event::Time => self.on_time(turn),
-            Event::Received { from, message } => self.on_message(turn, from, message),
-            Event::Proposed { last } => self.on_proposed(turn, last),
-            Event::Flushed { truncations, last } => self.on_flushed(turn, truncations, last),
-            Event::Saved(state) => self.on_saved(turn, state),
-            Event::Unblocked => self.advance(turn),
-            Event::Transfer { to } => self.on_transfer(turn, to),
-            Event::ChangeMembers(members) => self.on_change_members(turn, members),
-            Event::Read { token } => self.on_read(turn, token),
-            Event::RemovedPrefix { last } => self.on_removed_prefix(last),
-            Event::Copied { log, members } => {
-                if !self.on_copied(turn, &log, &members) {
-                    turn.act(Action::Refused(Event::Copied { log, members }));
+            RaftEvent::Time => self.on_time(step),
+            RaftEvent::Received { from, message } => self.on_message(step, from, message),
+            RaftEvent::Proposed { last } => self.on_proposed(step, last),
+            RaftEvent::Flushed { truncations, last } => self.on_flushed(step, truncations, last),
+            RaftEvent::Saved(state) => self.on_saved(step, state),
+            RaftEvent::Unblocked => self.advance(step),
+            RaftEvent::Transfer { to } => self.on_transfer(step, to),
+            RaftEvent::ChangeMembers(members) => self.on_change_members(step, members),
+            RaftEvent::Read { token } => self.on_read(step, token),
+            RaftEvent::RemovedPrefix { last } => self.on_removed_prefix(last),
+            RaftEvent::Copied { log, members } => {
+                if !self.on_copied(step, &log, &members) {
+                    step.act(RaftAction::Refused(RaftEvent::Copied { log, members }));
                 }
             }
         }
     }
 
-    fn on_time(&mut self, turn: &mut Turn<'_>) {
-        if matches!(self.role, Role::Leader(_)) {
-            self.on_leader_time(turn);
-        } else if turn.now >= self.election_at {
-            self.begin_pre_vote(turn);
+    fn on_time(&mut self, step: &mut StepContext<'_>) {
+        if matches!(self.role, RaftRole::Leader(_)) {
+            self.on_leader_time(step);
+        } else if step.now >= self.election_at {
+            self.begin_pre_vote(step);
         }
     }
 
-    fn on_flushed(&mut self, turn: &mut Turn<'_>, truncations: u32, last: Index) {
+    fn on_flushed(&mut self, step: &mut StepContext<'_>, truncations: u32, last: Index) {
         if truncations != self.truncations || last <= self.flushed {
             return;
         }
         assert!(last <= self.log.last().index, "{last} is durable, and the log ends at {:?}", self.log.last());
         self.flushed = last;
         match self.role {
-            Role::Leader(_) => self.advance(turn),
-            _ => self.answer(turn),
+            RaftRole::Leader(_) => self.advance(step),
+            _ => self.answer(step),
         }
     }
 
@@ -55,34 +55,38 @@ impl Raft {
         self.members.remove_prefix(last);
     }
 
-    fn on_message(&mut self, turn: &mut Turn<'_>, from: ReplicaId, message: Message) {
-        let Message { term, body } = message;
+    fn on_message(&mut self, step: &mut StepContext<'_>, from: ReplicaId, message: RaftMessage) {
+        let RaftMessage { term, body } = message;
         match body {
             // These change no term, because the term that they name has not begun.
-            Body::AskPreVote { last } => return self.answer_pre_vote(turn, from, term, last),
-            Body::PreVote { granted: true } => return self.on_promise(turn, from, term),
-            Body::AskVote { transfer: false, .. } if self.has_leader(turn.now) => return,
+            MessageBody::RequestPreVote { last } => return self.answer_pre_vote(step, from, term, last),
+            MessageBody::PreVoteResponse { granted: true } => return self.on_pre_vote(step, from, term),
+            MessageBody::RequestVote { transfer: false, .. } if self.has_leader(step.now) => return,
             _ => {}
         }
         if term < self.hard_state.term {
             // Otherwise a leader with an older term would never learn why this replica ignores it.
-            if matches!(body, Body::Append(_) | Body::Heartbeat | Body::AskVote { .. }) {
-                turn.send(from, self.hard_state.term, Body::Outdated);
+            if matches!(body, MessageBody::AppendEntries(_) | MessageBody::Heartbeat | MessageBody::RequestVote { .. })
+            {
+                step.send(from, self.hard_state.term, MessageBody::Outdated);
             }
             return;
         }
         if term > self.hard_state.term {
-            self.follow(turn, term, None);
+            self.become_follower(step, term, None);
         }
         match body {
-            Body::AskVote { last, .. } => self.vote(turn, from, last),
-            Body::Vote { granted: true } => self.on_vote(turn, from),
-            Body::Append(append) => self.on_append(turn, from, &append),
-            Body::Appended(answer) => self.on_appended(turn, from, &answer),
-            Body::Heartbeat => self.on_heartbeat(turn, from),
-            Body::Alive { complete } => self.on_alive(turn, from, complete),
-            Body::TakeOver => self.on_take_over(turn),
-            Body::AskPreVote { .. } | Body::PreVote { .. } | Body::Vote { granted: false } | Body::Outdated => {}
+            MessageBody::RequestVote { last, .. } => self.vote(step, from, last),
+            MessageBody::VoteResponse { granted: true } => self.on_vote(step, from),
+            MessageBody::AppendEntries(append) => self.on_append_entries(step, from, &append),
+            MessageBody::AppendResponse(answer) => self.on_append_response(step, from, &answer),
+            MessageBody::Heartbeat => self.on_heartbeat(step, from),
+            MessageBody::HeartbeatResponse { complete } => self.on_heartbeat_response(step, from, complete),
+            MessageBody::TimeoutNow => self.on_timeout_now(step),
+            MessageBody::RequestPreVote { .. }
+            | MessageBody::PreVoteResponse { .. }
+            | MessageBody::VoteResponse { granted: false }
+            | MessageBody::Outdated => {}
         }
     }
 }

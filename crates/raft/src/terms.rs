@@ -15,7 +15,7 @@ pub struct EntryId {
 
 /// Successive entries of one term.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Span {
+pub struct TermSpan {
     /// The term of the entries.
     pub term: Term,
     /// The last index of the last entry.
@@ -56,7 +56,7 @@ impl TermTable {
     }
 
     /// Adds entries of one term at the end.
-    pub fn append(&mut self, span: Span) {
+    pub fn append(&mut self, span: TermSpan) {
         let before = self.last();
         assert!(span.last > before.index, "entries up to {} do not follow after {before:?}", span.last);
         assert!(span.term >= before.term, "an entry of term {} follows after {before:?}", span.term);
@@ -116,7 +116,7 @@ impl TermTable {
 
     /// Returns the last index up to which this log has entries of the same terms as `spans`, which
     /// begin after `after`. Both logs agree at `after`, and at the base of this log.
-    pub fn agrees_until(&self, after: Index, spans: &[Span]) -> Index {
+    pub fn agrees_until(&self, after: Index, spans: &[TermSpan]) -> Index {
         let start = after.max(self.base.index);
         let Some(end) = spans.last().map(|span| span.last.min(self.last)).filter(|end| *end > start) else {
             return start;
@@ -135,13 +135,13 @@ impl TermTable {
     }
 
     /// Returns the entries after `after` up to `last`, one span per term.
-    pub fn spans(&self, after: Index, last: Index) -> Vec<Span> {
+    pub fn spans(&self, after: Index, last: Index) -> Vec<TermSpan> {
         assert!(self.base.index <= after && after <= last && last <= self.last, "{self:?} has no ({after}, {last}]");
         let begin = self.firsts.partition_point(|(_, first)| *first <= after.next()).saturating_sub(1);
         let terms = self.firsts.iter().enumerate().skip(begin).take_while(|(_, (_, first))| *first <= last);
         let span = |(place, (term, _)): (usize, &(Term, Index))| {
             let end = self.firsts.get(place + 1).map_or(self.last, |(_, next)| Index(next.0 - 1));
-            Span { term: *term, last: end.min(last) }
+            TermSpan { term: *term, last: end.min(last) }
         };
         if after == last { Vec::new() } else { terms.map(span).collect() }
     }
@@ -155,8 +155,8 @@ mod tests {
         EntryId { term: Term(term), index: Index(index) }
     }
 
-    fn span(term: i32, last: i64) -> Span {
-        Span { term: Term(term), last: Index(last) }
+    fn span(term: i32, last: i64) -> TermSpan {
+        TermSpan { term: Term(term), last: Index(last) }
     }
 
     /// Indexes 0 to 4 of term 1, 5 to 6 of term 3, 7 to 9 of term 4.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ailurus_raft::Options;
+use ailurus_raft::RaftOptions;
 
 use crate::inspection::Inspection;
 
@@ -67,8 +67,8 @@ impl Config {
     }
 
     /// Returns the options of the consensus core.
-    pub(crate) fn options(&self) -> Options {
-        Options {
+    pub(crate) fn options(&self) -> RaftOptions {
+        RaftOptions {
             election_timeout: self.election_timeout.as_millis() as u64,
             round_interval: self.round_interval.as_millis() as u64,
             in_transit_max: self.in_transit_max,

@@ -21,17 +21,17 @@ use ailurus_storage::{Log, Storage};
 use crate::config::{Config, now_ms};
 use crate::consensus::{Consensus, ReplicaInTransit};
 use crate::copy::catch_up::catch_up;
-use crate::copy::copier::{CopyError, Throttle};
+use crate::copy::copier::{CopyError, CopyThrottle};
 use crate::copy::repair::repair;
 use crate::copy::source;
-use crate::format::fields::Reader;
+use crate::format::fields::FieldReader;
 use crate::format::pieces::{PieceRequest, PieceResponse};
-use crate::format::rows::{Row, RowBody};
+use crate::format::rows::{MessageRow, RowBody};
 use crate::membership::Membership;
 use crate::observer::Observer;
 use crate::replica::{Replica, Role};
-use crate::transport::links::Links;
-use crate::transport::network::{Endpoint, Isolated, Network};
+use crate::transport::links::ShardLinks;
+use crate::transport::network::{Endpoint, IsolatedNetwork, Network};
 
 /// The pause after a copy has failed, and between two attempts to repair the same damage.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -44,25 +44,25 @@ const WARNINGS_MAX: u64 = 5;
 
 /// The replicas of one shard.
 pub struct Host {
-    links: Rc<Links>,
-    replicas: Rc<Replicas>,
+    links: Rc<ShardLinks>,
+    replicas: Rc<OpenReplicas>,
     copies: Rc<Copies>,
     timer: RefCell<Option<rt::Task<()>>>,
 }
 
 /// The open replicas, and some that were closed.
 #[derive(Default)]
-struct Replicas(RefCell<HashMap<ReplicaId, Weak<Replica>>>);
+struct OpenReplicas(RefCell<HashMap<ReplicaId, Weak<Replica>>>);
 
 /// The copies that are in progress on one shard.
 struct Copies {
-    throttle: Throttle,
+    throttle: CopyThrottle,
     /// Applies to the replicas in `moving`. They must not delay a follower that catches up.
-    throttle_of_moves: Throttle,
+    throttle_of_moves: CopyThrottle,
     moving: RefCell<BTreeSet<ReplicaId>>,
     running: RefCell<BTreeSet<ReplicaId>>,
     /// Copies that have failed within [`RETRY_AFTER`]. One for the other purpose may run meanwhile.
-    paused: RefCell<BTreeSet<(ReplicaId, Purpose)>>,
+    paused: RefCell<BTreeSet<(ReplicaId, CopyPurpose)>>,
     warnings: rt::LogLimit<&'static str>,
 }
 
@@ -77,7 +77,7 @@ impl Drop for NoCopies {
 
 /// The reason for a copy.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Purpose {
+enum CopyPurpose {
     CatchUp,
     Repair,
 }
@@ -85,7 +85,7 @@ enum Purpose {
 impl Host {
     /// Creates the host of this shard of the broker `node`.
     pub fn new(node: NodeId, config: Config, network: Rc<dyn Network>) -> Host {
-        let replicas = Rc::new(Replicas::default());
+        let replicas = Rc::new(OpenReplicas::default());
         let known = replicas.clone();
         let on_space = move |replica, endpoint| {
             if let Some(replica) = known.get(replica) {
@@ -97,21 +97,21 @@ impl Host {
             tracing::warn!(about, count, "further warnings of replication were not logged");
         });
         let copies = Copies {
-            throttle: Throttle::new(&config),
-            throttle_of_moves: Throttle::of_moves(&config),
+            throttle: CopyThrottle::new(&config),
+            throttle_of_moves: CopyThrottle::of_moves(&config),
             moving: RefCell::default(),
             running: RefCell::default(),
             paused: RefCell::default(),
             warnings,
         };
-        let links = Links::new(node, config, network, Rc::new(on_space));
+        let links = ShardLinks::new(node, config, network, Rc::new(on_space));
         let timer = rt::spawn(TaskClass::Raft, run_timers(replicas.clone(), links.clone()));
         Host { links, replicas, copies: Rc::new(copies), timer: RefCell::new(Some(timer)) }
     }
 
     /// Creates a host that reaches no other broker.
     pub fn isolated(node: NodeId) -> Host {
-        Host::new(node, Config::default(), Rc::new(Isolated))
+        Host::new(node, Config::default(), Rc::new(IsolatedNetwork))
     }
 
     /// Opens the replica of `log` as a follower. All entries of the log must be durable.
@@ -168,9 +168,9 @@ impl Host {
     /// Delivers the rows of a message. Returns false if some are for replicas that are not open on
     /// this shard.
     pub fn receive(&self, from: Endpoint, message: &Received) -> bool {
-        let (mut reader, now, mut is_delivered) = (Reader::new(message), now_ms(), true);
+        let (mut reader, now, mut is_delivered) = (FieldReader::new(message), now_ms(), true);
         while !reader.is_empty() {
-            match Row::read(&mut reader) {
+            match MessageRow::read(&mut reader) {
                 Ok(row) => is_delivered &= self.deliver(now, from, row),
                 Err(error) => {
                     if self.copies.warnings.admits("messages") {
@@ -183,7 +183,7 @@ impl Host {
         is_delivered
     }
 
-    fn deliver(&self, now: u64, from: Endpoint, row: Row) -> bool {
+    fn deliver(&self, now: u64, from: Endpoint, row: MessageRow) -> bool {
         if let RowBody::Pulse(pulse) = row.body {
             let is_here = pulse.shard == rt::this_shard();
             if is_here {
@@ -195,7 +195,7 @@ impl Host {
         let (sender, term) = (row.from, row.term);
         // A copy must not be durable before the term is (S20). The leader repeats the row.
         if matches!(row.body, RowBody::Behind) && replica.follows(sender, term) && !replica.consensus().is_saving() {
-            self.copies.start(replica, Purpose::CatchUp, async move |replica, throttle| {
+            self.copies.start(replica, CopyPurpose::CatchUp, async move |replica, throttle| {
                 catch_up(replica, sender, term, throttle).await
             });
         } else if replica.consensus().on_row(now, from, row) {
@@ -222,7 +222,7 @@ impl Host {
             storage.damage_noted().until(|| (!storage.damages().is_empty()).then_some(())).await;
             let damaged =
                 self.replicas.all().into_iter().filter(|replica| !replica.log().repair().known_damage().is_empty());
-            damaged.for_each(|replica| self.copies.start(replica, Purpose::Repair, repair));
+            damaged.for_each(|replica| self.copies.start(replica, CopyPurpose::Repair, repair));
             rt::sleep_coarse(RETRY_AFTER).await;
         }
     }
@@ -235,7 +235,7 @@ impl Host {
     }
 }
 
-impl Replicas {
+impl OpenReplicas {
     fn get(&self, id: ReplicaId) -> Option<Rc<Replica>> {
         self.0.borrow().get(&id).and_then(if_open)
     }
@@ -264,7 +264,7 @@ impl Replicas {
 
     /// Passes the time to all active replicas. Returns those that need it again before
     /// `next_round`, ordered by this time.
-    async fn begin_round(&self, links: &Links, next_round: u64) -> Vec<(u64, Rc<Replica>)> {
+    async fn begin_round(&self, links: &ShardLinks, next_round: u64) -> Vec<(u64, Rc<Replica>)> {
         self.visit(links.unconfirmed(now_ms()), |replica| replica.consensus().resume(None)).await;
         let (mut early, active) = (Vec::new(), links.activity.borrow().active());
         let pass_time = |replica: Rc<Replica>| {
@@ -284,7 +284,7 @@ fn if_open(replica: &Weak<Replica>) -> Option<Rc<Replica>> {
 
 /// Wakes the replicas at each round. Elections begin at their own times between the rounds, because
 /// candidates that begin together split the votes.
-async fn run_timers(replicas: Rc<Replicas>, links: Rc<Links>) {
+async fn run_timers(replicas: Rc<OpenReplicas>, links: Rc<ShardLinks>) {
     links.is_used.until(|is_used| is_used).await;
     let interval = links.config.options().round_interval;
     let sleep_until = |ms: u64| rt::sleep(rt::Instant::from_nanos(ms * 1_000_000) - rt::now());
@@ -305,8 +305,8 @@ impl Copies {
     fn start(
         self: &Rc<Self>,
         replica: Rc<Replica>,
-        purpose: Purpose,
-        copy: impl AsyncFnOnce(&Replica, &Throttle) -> Result<(), CopyError> + 'static,
+        purpose: CopyPurpose,
+        copy: impl AsyncFnOnce(&Replica, &CopyThrottle) -> Result<(), CopyError> + 'static,
     ) {
         let (id, this) = (replica.log().id(), self.clone());
         if self.paused.borrow().contains(&(id.replica, purpose)) || !self.running.borrow_mut().insert(id.replica) {

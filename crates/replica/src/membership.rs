@@ -1,7 +1,7 @@
 //! The members of a log with their brokers, and the steps from one set of members to another.
 
 use ailurus_model::{ReplicaId, Voter};
-use ailurus_raft::Members;
+use ailurus_raft::MemberIds;
 
 /// The members of a log, each with its broker.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -24,13 +24,13 @@ impl Membership {
     }
 
     /// Returns the members as the consensus core names them.
-    pub(crate) fn ids(&self) -> Members {
+    pub(crate) fn ids(&self) -> MemberIds {
         let sorted = |members: &[Voter]| {
             let mut ids: Vec<ReplicaId> = members.iter().map(|member| member.replica).collect();
             ids.sort_unstable();
             ids
         };
-        Members { voters: sorted(&self.voters), learners: sorted(&self.learners) }
+        MemberIds { voters: sorted(&self.voters), learners: sorted(&self.learners) }
     }
 
     /// Returns the next membership on the way to `desired`, or `None` if no step is possible now.

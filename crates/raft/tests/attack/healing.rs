@@ -2,7 +2,7 @@
 //! has a problem that must not concern the others.
 
 use ailurus_model::{ReplicaId, Term};
-use ailurus_raft::{Body, Event};
+use ailurus_raft::{MessageBody, RaftEvent};
 
 use super::faults::Faults;
 use super::host::Host;
@@ -130,7 +130,7 @@ impl World {
     /// Another voter leads at once if it is asked to, also if it lacks entries at first.
     fn hand_over(&mut self, leader: usize, to: ReplicaId) {
         self.propose(leader);
-        self.event(leader, Event::Transfer { to });
+        self.event(leader, RaftEvent::Transfer { to });
         self.exchange();
         assert_eq!(self.hosts[self.leader().0].id, to, "the leadership was not handed over");
         self.commit_more("after the leadership was handed over");
@@ -139,10 +139,10 @@ impl World {
     /// A transfer to a voter that is cut off is given up, also if a read comes before each timer.
     fn hand_over_in_vain(&mut self, leader: usize, to: ReplicaId) {
         self.cuts = links_to(to);
-        self.event(leader, Event::Transfer { to });
+        self.event(leader, RaftEvent::Transfer { to });
         for _ in 0..2 * self.options.election_timeout / self.options.round_interval {
             self.hosts.iter_mut().for_each(|host| host.now += self.options.round_interval);
-            self.event(leader, Event::Read { token: self.truth.committed.len() as u64 });
+            self.event(leader, RaftEvent::Read { token: self.truth.committed.len() as u64 });
             self.fire_timer(leader);
             self.exchange();
         }
@@ -200,7 +200,9 @@ impl World {
 
     fn is_starved(&self, packet: &Packet) -> bool {
         let has_entries = |content: &Content| match content {
-            Content::Message(message, _) => matches!(&message.body, Body::Append(append) if !append.entries.is_empty()),
+            Content::Message(message, _) => {
+                matches!(&message.body, MessageBody::AppendEntries(append) if !append.entries.is_empty())
+            }
             Content::Copy(..) => true,
         };
         self.starved == Some(packet.to) && has_entries(&packet.content)
@@ -220,7 +222,7 @@ impl World {
     /// Tells a replica the time if its timer is due.
     fn fire_timer(&mut self, place: usize) {
         if self.hosts[place].raft.as_ref().unwrap().next_time() <= self.hosts[place].now {
-            self.event(place, Event::Time);
+            self.event(place, RaftEvent::Time);
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 
 use ailurus_model::{Index, ReplicaId};
-use ailurus_raft::{EntryId, HardState, Options, Raft, Restored};
+use ailurus_raft::{EntryId, Raft, RaftHardState, RaftOptions, Restored};
 
 use super::is_planted;
 use super::log::{Entry, Log};
@@ -14,7 +14,7 @@ use super::log::{Entry, Log};
 pub(crate) enum Operation {
     Append(Vec<Entry>),
     Truncate(Index),
-    Save(HardState),
+    Save(RaftHardState),
     /// Remembers that entries are committed.
     Commit(Index),
     RemovePrefix(Index),
@@ -25,7 +25,7 @@ pub(crate) enum Operation {
 #[derive(Clone, Debug)]
 pub(crate) struct Disk {
     pub(crate) log: Log,
-    pub(crate) hard_state: HardState,
+    pub(crate) hard_state: RaftHardState,
     committed: Index,
 }
 
@@ -79,7 +79,7 @@ impl Host {
         Host {
             id,
             raft: None,
-            disk: Disk { log: log.clone(), hard_state: HardState::default(), committed: Index(-1) },
+            disk: Disk { log: log.clone(), hard_state: RaftHardState::default(), committed: Index(-1) },
             log,
             queue: VecDeque::new(),
             truncations: 0,
@@ -91,7 +91,7 @@ impl Host {
     }
 
     /// Starts the replica from its disk.
-    pub(crate) fn start(&mut self, options: Options, seed: u64) {
+    pub(crate) fn start(&mut self, options: RaftOptions, seed: u64) {
         let mut disk = self.disk.clone();
         // Empty, except for a process that has not flushed what its predecessor wrote.
         self.queue.iter().for_each(|(_, operation)| disk.perform(operation.clone()));
@@ -144,7 +144,7 @@ impl Host {
 
     /// Lets the disk perform an operation. Returns it with the number of truncations before its
     /// end.
-    pub(crate) fn flush(&mut self) -> Option<(u32, Option<HardState>)> {
+    pub(crate) fn flush(&mut self) -> Option<(u32, Option<RaftHardState>)> {
         let (truncations, operation) = self.queue.pop_front()?;
         let saved = if let Operation::Save(state) = operation { Some(state) } else { None };
         self.disk.perform(operation);
@@ -156,7 +156,7 @@ impl Host {
         self.truncations
     }
 
-    pub(crate) fn save(&mut self, state: HardState) {
+    pub(crate) fn save(&mut self, state: RaftHardState) {
         self.store(Operation::Save(state));
     }
 

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use ailurus_model::{Index, ReplicaId};
-use ailurus_raft::{Entries, EntryId, Members, MembersHistory, Span, TermTable};
+use ailurus_raft::{Entries, EntryId, MemberIds, MembersHistory, TermSpan, TermTable};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
@@ -16,7 +16,7 @@ pub(crate) struct Entry {
     /// The protocol has appended this entry, which is one index wide and has no offset.
     pub(crate) is_control: bool,
     /// The members that this entry sets.
-    pub(crate) members: Option<Rc<Members>>,
+    pub(crate) members: Option<Rc<MemberIds>>,
 }
 
 /// The entries of a log after those that were removed from its beginning.
@@ -29,14 +29,14 @@ pub(crate) struct Log {
     /// The last entry that was removed, or one that stands before all others.
     base: Entry,
     /// The members that apply at the beginning, and the index of the entry that set them.
-    members: (Index, Rc<Members>),
+    members: (Index, Rc<MemberIds>),
     entries: Vec<Entry>,
     /// Number of entries that fit into a message.
     per_message: usize,
 }
 
 impl Log {
-    pub(crate) fn new(founders: Rc<Members>, per_message: usize) -> Log {
+    pub(crate) fn new(founders: Rc<MemberIds>, per_message: usize) -> Log {
         let base = Entry { id: TermTable::EMPTY, content: 0, before: 0, is_control: false, members: None };
         Log { removed: 0, removed_controls: 0, base, members: (Index(-1), founders), entries: Vec::new(), per_message }
     }
@@ -116,7 +116,7 @@ impl Log {
     pub(crate) fn terms(&self) -> TermTable {
         let mut terms = TermTable::new(self.base.id);
         for entry in &self.entries {
-            terms.append(Span { term: entry.id.term, last: entry.id.index });
+            terms.append(TermSpan { term: entry.id.term, last: entry.id.index });
         }
         terms
     }

@@ -2,7 +2,7 @@
 //! not against the knowledge of the replicas.
 
 use ailurus_model::{Index, ReplicaId, Term};
-use ailurus_raft::{Append, Appended, Body, HardState, Message, Position};
+use ailurus_raft::{AppendEntries, AppendResponse, LogMatch, MessageBody, RaftHardState, RaftMessage};
 
 use super::host::{Host, Proposal};
 use super::log::{Entry, Log};
@@ -122,22 +122,24 @@ impl Truth {
     }
 
     /// A replica tells others only what its disk confirms.
-    pub(crate) fn on_sent(&self, host: &Host, to: ReplicaId, message: &Message) {
+    pub(crate) fn on_sent(&self, host: &Host, to: ReplicaId, message: &RaftMessage) {
         let vote = match message.body {
-            Body::AskVote { .. } => Some(host.id),
-            Body::Vote { granted: true } => Some(to),
+            MessageBody::RequestVote { .. } => Some(host.id),
+            MessageBody::VoteResponse { granted: true } => Some(to),
             _ => None,
         };
         if vote.is_some() {
-            assert_eq!(host.disk.hard_state, HardState { term: message.term, vote }, "{message:?} is not durable");
+            assert_eq!(host.disk.hard_state, RaftHardState { term: message.term, vote }, "{message:?} is not durable");
         }
-        if let Body::Appended(Appended { position: Position::Agrees { flushed, .. }, .. }) = message.body {
+        if let MessageBody::AppendResponse(AppendResponse { position: LogMatch::Agrees { flushed, .. }, .. }) =
+            message.body
+        {
             let (own, stored) = (host.log.at(flushed), host.disk.log.at(flushed));
             let is_removed = |log: &Log| flushed < log.index_before(log.start());
             let is_durable = own.map(|entry| entry.content) == stored.map(|entry| entry.content);
             assert!(is_durable || is_removed(&host.log) || is_removed(&host.disk.log), "{flushed} is not durable");
         }
-        if matches!(message.body, Body::TakeOver) {
+        if matches!(message.body, MessageBody::TimeoutNow) {
             let raft = host.raft.as_ref().expect("it runs");
             let is_pending = (host.committed..host.log.end())
                 .any(|at| host.log.get(at).is_some_and(|entry| entry.members.is_some()));
@@ -147,8 +149,8 @@ impl Truth {
 
     /// A message without entries names an entry that its receiver has had (S16). In later attempts,
     /// or while entries are held back, it can be part of a search instead.
-    pub(crate) fn check_position(&self, host: &Host, to: ReplicaId, message: &Message) {
-        if let Body::Append(Append { previous, entries, attempt: 0, .. }) = &message.body
+    pub(crate) fn check_position(&self, host: &Host, to: ReplicaId, message: &RaftMessage) {
+        if let MessageBody::AppendEntries(AppendEntries { previous, entries, attempt: 0, .. }) = &message.body
             && entries.is_empty()
             && host.log.after(previous.index) > self.committed.len()
         {

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use ailurus_model::{Index, ReplicaId, Term};
-use ailurus_raft::{Action, Body, Control, EntryId, Event, Members, Message, Options};
+use ailurus_raft::{EntryId, MemberIds, MessageBody, ProtocolEntry, RaftAction, RaftEvent, RaftMessage, RaftOptions};
 
 use super::faults::Faults;
 use super::host::{Host, Proposal};
@@ -23,7 +23,7 @@ pub(crate) struct Packet {
 #[derive(Clone)]
 pub(crate) enum Content {
     /// A message of the core, with the entries that it names.
-    Message(Message, Vec<Entry>),
+    Message(RaftMessage, Vec<Entry>),
     /// A copy of committed entries, with the term of the sender.
     Copy(Term, Rc<Log>),
 }
@@ -58,7 +58,7 @@ impl Totals {
 
 pub(crate) struct World {
     pub(crate) random: Random,
-    pub(crate) options: Options,
+    pub(crate) options: RaftOptions,
     /// A log without entries.
     empty: Log,
     pub(crate) hosts: Vec<Host>,
@@ -78,7 +78,7 @@ pub(crate) struct World {
     /// Number of messages from leaders to other replicas, apart from heartbeats.
     pub(crate) news_of_leaders: u64,
     /// Empty. It is kept so that an event needs no allocation.
-    actions: Vec<Action>,
+    actions: Vec<RaftAction>,
     pub(crate) truth: Truth,
     pub(crate) totals: Totals,
     /// Prints every event and action.
@@ -94,9 +94,9 @@ impl World {
     pub(crate) fn new(seed: u64) -> World {
         let mut random = Random(seed);
         let count = [1, 2, 3, 3, 3, 4, 5, 5][random.below(8) as usize];
-        let founders = Rc::new(Members { voters: (1..=count).map(ReplicaId).collect(), learners: Vec::new() });
+        let founders = Rc::new(MemberIds { voters: (1..=count).map(ReplicaId).collect(), learners: Vec::new() });
         let faults = Faults::draw(&mut random);
-        let options = Options {
+        let options = RaftOptions {
             election_timeout: 100,
             round_interval: 20,
             in_transit_max: 3,
@@ -172,7 +172,7 @@ impl World {
             self.cut(victim);
         } else if is(f.transfer) {
             let to = ReplicaId(self.random.below(self.hosts.len() as u64) + 1);
-            self.event(leader, Event::Transfer { to });
+            self.event(leader, RaftEvent::Transfer { to });
         } else if is(f.change) {
             self.change_members(leader);
         } else if is(f.trim) {
@@ -183,7 +183,7 @@ impl World {
             self.interfere(victim);
         } else if is(f.read) {
             // The token is the number of entries that the reader must not miss.
-            self.event(leader, Event::Read { token: self.truth.committed.len() as u64 });
+            self.event(leader, RaftEvent::Read { token: self.truth.committed.len() as u64 });
         }
     }
 
@@ -214,32 +214,41 @@ impl World {
         match content {
             Content::Message(message, entries) => {
                 let (message, entries) = self.spoil(from, place, message, entries);
-                self.event_with(place, Event::Received { from, message }, &entries, None);
+                self.event_with(place, RaftEvent::Received { from, message }, &entries, None);
                 self.truth.on_progress(&self.hosts[place], from);
             }
             Content::Copy(term, copy) => {
                 if !is_planted("S20 copy") {
-                    self.event(place, Event::Received { from, message: Message { term, body: Body::Outdated } });
+                    self.event(
+                        place,
+                        RaftEvent::Received { from, message: RaftMessage { term, body: MessageBody::Outdated } },
+                    );
                 }
-                let event = Event::Copied { log: copy.terms(), members: copy.members() };
+                let event = RaftEvent::Copied { log: copy.terms(), members: copy.members() };
                 self.event_with(place, event, &[], Some(&copy));
             }
         }
     }
 
     /// Changes a message as a host with a planted bug would.
-    fn spoil(&self, from: ReplicaId, to: usize, mut message: Message, entries: Vec<Entry>) -> (Message, Vec<Entry>) {
+    fn spoil(
+        &self,
+        from: ReplicaId,
+        to: usize,
+        mut message: RaftMessage,
+        entries: Vec<Entry>,
+    ) -> (RaftMessage, Vec<Entry>) {
         let (sender, receiver) = (&self.hosts[from.0 as usize - 1], &self.hosts[to]);
         let term = receiver.raft.as_ref().map_or(message.term, |raft| raft.term().max(message.term));
         match &mut message.body {
-            Body::Appended(_) if is_planted("old answers") => message.term = term,
-            Body::Vote { .. } if is_planted("old votes") => message.term = term,
-            Body::AskVote { last, .. } if is_planted("compare offsets") => {
+            MessageBody::AppendResponse(_) if is_planted("old answers") => message.term = term,
+            MessageBody::VoteResponse { .. } if is_planted("old votes") => message.term = term,
+            MessageBody::RequestVote { last, .. } if is_planted("compare offsets") => {
                 // The core compares indexes. Without the control entries of both logs, they are
                 // offsets.
                 last.index = Index(last.index.0 - sender.log.controls() + receiver.log.controls());
             }
-            Body::Append(append) if is_planted("S8") => {
+            MessageBody::AppendEntries(append) if is_planted("S8") => {
                 let last = append.entries.last().map_or(append.previous.index, |span| span.last);
                 if sender.log.index_before(sender.log.start()) <= append.previous.index {
                     let entries = sender.log.between(append.previous.index, last).to_vec();
@@ -259,8 +268,8 @@ impl World {
         let mut events = Vec::new();
         for _ in 0..count {
             let Some((truncations, saved)) = self.hosts[place].flush() else { break };
-            events.extend(saved.map(Event::Saved));
-            events.push(Event::Flushed { truncations, last: self.hosts[place].disk.log.last().id.index });
+            events.extend(saved.map(RaftEvent::Saved));
+            events.push(RaftEvent::Flushed { truncations, last: self.hosts[place].disk.log.last().id.index });
         }
         events.into_iter().for_each(|event| self.event(place, event));
     }
@@ -270,7 +279,7 @@ impl World {
         // Usually the clock reaches the next timeout, and sometimes it stops before.
         let next = raft.next_time().max(self.hosts[place].now);
         self.hosts[place].now = if self.random.chance(700) { next } else { (self.hosts[place].now + 5).min(next) };
-        self.event(place, Event::Time);
+        self.event(place, RaftEvent::Time);
     }
 
     pub(crate) fn propose(&mut self, place: usize) {
@@ -281,7 +290,7 @@ impl World {
         let proposal = Proposal { id: EntryId { term, index }, content: self.truth.new_content() };
         host.proposals.push_back(proposal);
         self.append(place, proposal, false, None);
-        self.event(place, Event::Proposed { last: index });
+        self.event(place, RaftEvent::Proposed { last: index });
     }
 
     fn append(
@@ -289,7 +298,7 @@ impl World {
         place: usize,
         Proposal { id, content }: Proposal,
         is_control: bool,
-        members: Option<Rc<Members>>,
+        members: Option<Rc<MemberIds>>,
     ) {
         let host = &mut self.hosts[place];
         let entry = Entry { id, content, before: host.log.last().content, is_control, members };
@@ -337,7 +346,7 @@ impl World {
             2 => self.blocked = self.random.next(),
             _ => {
                 self.blocked = 0;
-                self.event(place, Event::Unblocked);
+                self.event(place, RaftEvent::Unblocked);
             }
         }
     }
@@ -349,10 +358,10 @@ impl World {
         for _ in 0..1 + self.random.below(4) / 3 {
             self.change_one_member(&mut members);
         }
-        self.event(place, Event::ChangeMembers(members));
+        self.event(place, RaftEvent::ChangeMembers(members));
     }
 
-    fn change_one_member(&mut self, members: &mut Members) {
+    fn change_one_member(&mut self, members: &mut MemberIds) {
         let replica = ReplicaId(self.random.below(self.hosts.len() as u64) + 1);
         let toggle = |list: &mut Vec<ReplicaId>| match list.binary_search(&replica) {
             Ok(found) => drop(list.remove(found)),
@@ -377,15 +386,15 @@ impl World {
     /// Removes committed entries from the beginning of a log.
     pub(crate) fn remove_prefix(&mut self, place: usize, last: Index) {
         self.hosts[place].remove_prefix(last);
-        self.event(place, Event::RemovedPrefix { last });
+        self.event(place, RaftEvent::RemovedPrefix { last });
     }
 
     /// Gives an event to a replica and performs what it asks for.
-    pub(crate) fn event(&mut self, place: usize, event: Event) {
+    pub(crate) fn event(&mut self, place: usize, event: RaftEvent) {
         self.event_with(place, event, &[], None);
     }
 
-    fn event_with(&mut self, place: usize, event: Event, received: &[Entry], copy: Option<&Rc<Log>>) {
+    fn event_with(&mut self, place: usize, event: RaftEvent, received: &[Entry], copy: Option<&Rc<Log>>) {
         let host = &mut self.hosts[place];
         let Some(raft) = &mut host.raft else { return };
         let mut actions = std::mem::take(&mut self.actions);
@@ -402,33 +411,33 @@ impl World {
         self.actions = actions;
     }
 
-    fn perform(&mut self, place: usize, action: Action, received: &[Entry], copy: Option<&Rc<Log>>) {
+    fn perform(&mut self, place: usize, action: RaftAction, received: &[Entry], copy: Option<&Rc<Log>>) {
         let host = &mut self.hosts[place];
         match action {
-            Action::Save(state) => {
+            RaftAction::Save(state) => {
                 host.save(state);
                 let is_own = state.vote == Some(host.id);
                 if state.vote.is_some() && is_planted(if is_own { "S11 own vote" } else { "S11 vote" }) {
-                    self.event(place, Event::Saved(state));
+                    self.event(place, RaftEvent::Saved(state));
                 }
             }
-            Action::Send { to, message } => self.send(place, to, message),
-            Action::Truncate { last } => {
+            RaftAction::Send { to, message } => self.send(place, to, message),
+            RaftAction::Truncate { last } => {
                 self.truth.before_truncation(&host.log, host.log.after(last));
                 host.truncate(last);
                 self.totals.truncations += 1;
             }
-            Action::Append { after } => {
+            RaftAction::Append { after } => {
                 let first = received.partition_point(|entry| entry.id.index <= after);
                 self.truth.on_appended(host.id, &received[first..]);
                 host.append(received[first..].to_vec());
                 self.flush_too_early(place);
             }
-            Action::AppendControl { index, control } => {
+            RaftAction::AppendControl { index, control } => {
                 let id = EntryId { term: host.raft.as_ref().unwrap().term(), index };
                 let members = match control {
-                    Control::TermStart => None,
-                    Control::Members(members) => Some(Rc::new(members)),
+                    ProtocolEntry::TermStart => None,
+                    ProtocolEntry::Members(members) => Some(Rc::new(members)),
                 };
                 if members.is_some() {
                     self.totals.changes += 1;
@@ -438,7 +447,7 @@ impl World {
                 self.append(place, Proposal { id, content }, true, members);
                 self.flush_too_early(place);
             }
-            Action::Replace => {
+            RaftAction::Replace => {
                 let copy = copy.expect("a copy has arrived");
                 self.truth.before_truncation(&host.log, copy.end());
                 let (own, last) = (host.log.at(copy.last().id.index), copy.last().content);
@@ -447,18 +456,18 @@ impl World {
                 host.replace(copy);
                 self.totals.copies += 1;
             }
-            Action::Committed(last) => self.on_committed(place, last),
-            Action::Visible(last) => self.truth.on_visible(host, last),
-            Action::Changed { term, leader: Some(leader) } if leader == host.id => {
+            RaftAction::Committed(last) => self.on_committed(place, last),
+            RaftAction::Visible(last) => self.truth.on_visible(host, last),
+            RaftAction::Changed { term, leader: Some(leader) } if leader == host.id => {
                 self.totals.elections += 1;
                 self.truth.on_elected(leader, term, &host.log);
             }
-            Action::ReadAt { token, index } => {
+            RaftAction::ReadAt { token, index } => {
                 self.totals.reads += 1;
                 self.truth.on_read(&host.log, token, index);
             }
-            Action::Copy { to } => self.send_copy(place, to),
-            Action::Changed { .. } | Action::Refused(_) => {}
+            RaftAction::Copy { to } => self.send_copy(place, to),
+            RaftAction::Changed { .. } | RaftAction::Refused(_) => {}
         }
     }
 
@@ -469,21 +478,21 @@ impl World {
         let leads = host.raft.as_ref().is_some_and(|raft| raft.leader() == Some(host.id));
         if is_planted(if leads { "flushed at the leader" } else { "flushed at a follower" }) {
             let last = host.log.last().id.index;
-            self.event(place, Event::Flushed { truncations: host.truncations(), last });
+            self.event(place, RaftEvent::Flushed { truncations: host.truncations(), last });
         }
     }
 
-    fn send(&mut self, place: usize, to: ReplicaId, message: Message) {
-        self.hosts[place].pre_votes += u64::from(matches!(message.body, Body::AskPreVote { .. }));
+    fn send(&mut self, place: usize, to: ReplicaId, message: RaftMessage) {
+        self.hosts[place].pre_votes += u64::from(matches!(message.body, MessageBody::RequestPreVote { .. }));
         let host = &self.hosts[place];
         self.truth.on_sent(host, to, &message);
         if self.blocked == 0 {
             self.truth.check_position(host, to, &message);
         }
         let leads = host.raft.as_ref().is_some_and(|raft| raft.leads_in().is_some());
-        self.news_of_leaders += u64::from(leads && matches!(message.body, Body::Append(_)));
+        self.news_of_leaders += u64::from(leads && matches!(message.body, MessageBody::AppendEntries(_)));
         let entries = match &message.body {
-            Body::Append(append) => {
+            MessageBody::AppendEntries(append) => {
                 let last = append.entries.last().map_or(append.previous.index, |span| span.last);
                 host.log.between(append.previous.index, last).to_vec()
             }

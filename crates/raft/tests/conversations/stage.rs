@@ -6,8 +6,8 @@ use std::fmt::Write;
 
 use ailurus_model::{Index, ReplicaId, Term};
 use ailurus_raft::{
-    Action, Body, Control, Entries, EntryId, Event, HardState, Members, MembersHistory, Message, Options, Raft,
-    Restored, Span, TermTable,
+    Entries, EntryId, MemberIds, MembersHistory, MessageBody, ProtocolEntry, Raft, RaftAction, RaftEvent,
+    RaftHardState, RaftMessage, RaftOptions, Restored, TermSpan, TermTable,
 };
 
 use super::is_planted;
@@ -15,7 +15,7 @@ use super::text;
 
 /// The last index of each entry of a log, with the members that it sets.
 #[derive(Clone, Default)]
-struct Log(Vec<(EntryId, Option<Members>)>);
+struct Log(Vec<(EntryId, Option<MemberIds>)>);
 
 impl Entries for Log {
     /// One entry fits into a message.
@@ -28,7 +28,7 @@ impl Entries for Log {
 /// An operation that a disk has not performed yet.
 enum Operation {
     Log { truncations: u32, log: Log },
-    Save(HardState),
+    Save(RaftHardState),
 }
 
 /// A replica and its disk.
@@ -37,7 +37,7 @@ struct Player {
     now: u64,
     log: Log,
     truncations: u32,
-    disk: (Log, HardState),
+    disk: (Log, RaftHardState),
     queue: Vec<Operation>,
 }
 
@@ -45,15 +45,15 @@ struct Player {
 struct Letter {
     from: ReplicaId,
     to: ReplicaId,
-    message: Message,
-    entries: Vec<(EntryId, Option<Members>)>,
+    message: RaftMessage,
+    entries: Vec<(EntryId, Option<MemberIds>)>,
 }
 
 /// The replicas and the messages between them.
 #[derive(Default)]
 pub(crate) struct Stage {
-    options: Options,
-    founders: Members,
+    options: RaftOptions,
+    founders: MemberIds,
     players: BTreeMap<ReplicaId, Player>,
     letters: Vec<Letter>,
     /// Copies of messages that arrive later.
@@ -69,9 +69,9 @@ fn replica(word: &str) -> ReplicaId {
     ReplicaId(number(word) as u64)
 }
 
-fn parse_members(words: &[&str]) -> Members {
+fn parse_members(words: &[&str]) -> MemberIds {
     let mut lists = words.split(|word| *word == "learners").map(|list| list.iter().map(|word| replica(word)).collect());
-    Members { voters: lists.next().unwrap_or_default(), learners: lists.next().unwrap_or_default() }
+    MemberIds { voters: lists.next().unwrap_or_default(), learners: lists.next().unwrap_or_default() }
 }
 
 /// Parses `1/3 2/7`.
@@ -91,13 +91,13 @@ impl Stage {
             ["voters", ref ids @ ..] => self.founders = parse_members(ids),
             ["early", "answers"] => self.options.early_answers = true,
             ["start", id, "term", term, "log", ref log @ ..] => {
-                let state = HardState { term: Term(number(term) as i32), vote: None };
+                let state = RaftHardState { term: Term(number(term) as i32), vote: None };
                 self.players.insert(replica(id), Player::new(parse_log(log), state));
                 self.start(replica(id));
             }
             ["start", ref ids @ ..] => {
                 for id in ids.iter().map(|id| replica(id)) {
-                    self.players.entry(id).or_insert_with(|| Player::new(Log::default(), HardState::default()));
+                    self.players.entry(id).or_insert_with(|| Player::new(Log::default(), RaftHardState::default()));
                     self.start(id);
                 }
             }
@@ -107,7 +107,7 @@ impl Stage {
             ["outcome", id, entry] => self.outcome(id, parse_log(&[entry]).0[0].0),
             ["tick", id] => self.tick(id),
             ["time", id] => self.time(id),
-            ["poll", id] => self.event(replica(id), Event::Time, &[]),
+            ["poll", id] => self.event(replica(id), RaftEvent::Time, &[]),
             ["wait", time] => self.players.values_mut().for_each(|player| player.now += number(time) as u64),
             ["flush", ref ids @ ..] => ids.iter().for_each(|id| self.flush(replica(id))),
             ["deliver", ref links @ ..] => self.deliver(links),
@@ -125,12 +125,12 @@ impl Stage {
             ["complete", ref ids @ ..] => self.complete(ids),
             ["elect", id, "with", ref ids @ ..] => self.elect(id, ids),
             ["propose", id, count] => self.propose(replica(id), number(count)),
-            ["transfer", id, to] => self.event(replica(id), Event::Transfer { to: replica(to) }, &[]),
-            ["read", id, token] => self.event(replica(id), Event::Read { token: number(token) as u64 }, &[]),
+            ["transfer", id, to] => self.event(replica(id), RaftEvent::Transfer { to: replica(to) }, &[]),
+            ["read", id, token] => self.event(replica(id), RaftEvent::Read { token: number(token) as u64 }, &[]),
             ["change", id, ref members @ ..] => {
-                self.event(replica(id), Event::ChangeMembers(parse_members(members)), &[]);
+                self.event(replica(id), RaftEvent::ChangeMembers(parse_members(members)), &[]);
             }
-            ["trim", id, last] => self.event(replica(id), Event::RemovedPrefix { last: Index(number(last)) }, &[]),
+            ["trim", id, last] => self.event(replica(id), RaftEvent::RemovedPrefix { last: Index(number(last)) }, &[]),
             ["copy", from, to] => {
                 self.tell_term(from, replica(to));
                 self.copy(from, replica(to));
@@ -160,7 +160,7 @@ impl Stage {
     }
 
     /// Gives an event to a replica, and notes what it wants.
-    fn event(&mut self, id: ReplicaId, event: Event, received: &[(EntryId, Option<Members>)]) {
+    fn event(&mut self, id: ReplicaId, event: RaftEvent, received: &[(EntryId, Option<MemberIds>)]) {
         let player = self.players.get_mut(&id).expect("it exists");
         let Some(raft) = &mut player.raft else { return };
         let mut actions = Vec::new();
@@ -191,7 +191,7 @@ impl Stage {
         for Letter { from, to, message, entries } in now {
             self.note(&format!("{from}-{to}, {}", text::message(&message)));
             let entries = if is_planted("S8") { self.players[&from].entries_of(&message) } else { entries };
-            self.event(to, Event::Received { from, message }, &entries);
+            self.event(to, RaftEvent::Received { from, message }, &entries);
         }
     }
 
@@ -233,14 +233,14 @@ impl Stage {
     fn time(&mut self, id: &str) {
         let player = self.player(id);
         player.now = player.raft().next_time().max(player.now);
-        self.event(replica(id), Event::Time, &[]);
+        self.event(replica(id), RaftEvent::Time, &[]);
     }
 
     /// Tells a replica the time if its timer is due, as a host does.
     fn tick(&mut self, id: &str) {
         let player = self.player(id);
         if player.raft().next_time() <= player.now {
-            self.event(replica(id), Event::Time, &[]);
+            self.event(replica(id), RaftEvent::Time, &[]);
         }
     }
 
@@ -248,7 +248,7 @@ impl Stage {
     fn wipe(&mut self, id: ReplicaId, next: ReplicaId) {
         self.players.get_mut(&id).expect("it exists").crash();
         let next = if is_planted("S17") { id } else { next };
-        self.players.insert(next, Player::new(Log::default(), HardState::default()));
+        self.players.insert(next, Player::new(Log::default(), RaftHardState::default()));
         self.start(next);
     }
 
@@ -273,14 +273,14 @@ impl Stage {
         let last = Index(player.log.last().0 + count);
         player.log.0.push((EntryId { term, index: last }, None));
         player.write();
-        self.event(id, Event::Proposed { last }, &[]);
+        self.event(id, RaftEvent::Proposed { last }, &[]);
     }
 
     /// Reports the term with which a copy travels (S20).
     fn tell_term(&mut self, from: &str, to: ReplicaId) {
-        let message = Message { term: self.player(from).raft().term(), body: Body::Outdated };
+        let message = RaftMessage { term: self.player(from).raft().term(), body: MessageBody::Outdated };
         if !is_planted("S20 copy") {
-            self.event(to, Event::Received { from: replica(from), message }, &[]);
+            self.event(to, RaftEvent::Received { from: replica(from), message }, &[]);
         }
     }
 
@@ -289,7 +289,7 @@ impl Stage {
         let raft = self.player(from).raft();
         let base = raft.log().base();
         let (log, members) = (TermTable::new(base), MembersHistory::new(base.index, raft.members().clone()));
-        self.event(to, Event::Copied { log, members }, &[(base, None)]);
+        self.event(to, RaftEvent::Copied { log, members }, &[(base, None)]);
     }
 
     fn show(&mut self, id: &str) {
@@ -312,7 +312,7 @@ impl Letter {
 }
 
 impl Player {
-    fn new(log: Log, state: HardState) -> Player {
+    fn new(log: Log, state: RaftHardState) -> Player {
         Player { raft: None, now: 0, log: Log::default(), truncations: 0, disk: (log, state), queue: Vec::new() }
     }
 
@@ -320,7 +320,7 @@ impl Player {
         self.raft.as_ref().expect("it runs")
     }
 
-    fn start(&mut self, id: ReplicaId, options: Options, founders: &Members) {
+    fn start(&mut self, id: ReplicaId, options: RaftOptions, founders: &MemberIds) {
         let durable = self.disk.clone();
         // A new process reads what its predecessor wrote, and flushes it (S12).
         for operation in std::mem::take(&mut self.queue) {
@@ -333,7 +333,7 @@ impl Player {
         let mut terms = TermTable::new(TermTable::EMPTY);
         let mut members = MembersHistory::new(Index(-1), founders.clone());
         for (entry, change) in &log.0 {
-            terms.append(Span { term: entry.term, last: entry.index });
+            terms.append(TermSpan { term: entry.term, last: entry.index });
             change.iter().for_each(|next| members.append(entry.index, next.clone()));
         }
         (self.log, self.truncations) = (log, 0);
@@ -352,24 +352,28 @@ impl Player {
     }
 
     /// Performs what the replica wants. Returns a message that must be sent.
-    fn perform(&mut self, action: Action, received: &[(EntryId, Option<Members>)]) -> Option<(ReplicaId, Message)> {
+    fn perform(
+        &mut self,
+        action: RaftAction,
+        received: &[(EntryId, Option<MemberIds>)],
+    ) -> Option<(ReplicaId, RaftMessage)> {
         match action {
-            Action::Send { to, message } => return Some((to, message)),
-            Action::Save(state) => self.queue.push(Operation::Save(state)),
-            Action::Truncate { last } => {
+            RaftAction::Send { to, message } => return Some((to, message)),
+            RaftAction::Save(state) => self.queue.push(Operation::Save(state)),
+            RaftAction::Truncate { last } => {
                 self.log.0.retain(|(entry, _)| entry.index <= last);
                 self.truncations += 1;
             }
-            Action::Append { after } => {
+            RaftAction::Append { after } => {
                 self.log.0.extend(received.iter().filter(|(entry, _)| entry.index > after).cloned());
                 self.write();
             }
-            Action::AppendControl { index, control } => {
-                let members = if let Control::Members(members) = control { Some(members) } else { None };
+            RaftAction::AppendControl { index, control } => {
+                let members = if let ProtocolEntry::Members(members) = control { Some(members) } else { None };
                 self.log.0.push((EntryId { term: self.raft().term(), index }, members));
                 self.write();
             }
-            Action::Replace => {
+            RaftAction::Replace => {
                 self.log.0 = received.to_vec();
                 self.truncations += 1;
                 self.write();
@@ -384,25 +388,25 @@ impl Player {
         self.queue.push(Operation::Log { truncations: self.truncations, log: self.log.clone() });
     }
 
-    fn store(&mut self, operation: Operation) -> Event {
+    fn store(&mut self, operation: Operation) -> RaftEvent {
         match operation {
             Operation::Save(state) => {
                 self.disk.1 = state;
-                Event::Saved(state)
+                RaftEvent::Saved(state)
             }
             Operation::Log { truncations, log } => {
                 self.disk.0 = log;
-                Event::Flushed { truncations, last: self.disk.0.last() }
+                RaftEvent::Flushed { truncations, last: self.disk.0.last() }
             }
         }
     }
 
     /// Returns the entries that a message names.
-    fn entries_of(&self, message: &Message) -> Vec<(EntryId, Option<Members>)> {
-        let Body::Append(append) = &message.body else { return Vec::new() };
+    fn entries_of(&self, message: &RaftMessage) -> Vec<(EntryId, Option<MemberIds>)> {
+        let MessageBody::AppendEntries(append) = &message.body else { return Vec::new() };
         let last = append.entries.last().map_or(append.previous.index, |span| span.last);
         let is_sent =
-            |(entry, _): &&(EntryId, Option<Members>)| append.previous.index < entry.index && entry.index <= last;
+            |(entry, _): &&(EntryId, Option<MemberIds>)| append.previous.index < entry.index && entry.index <= last;
         self.log.0.iter().filter(is_sent).cloned().collect()
     }
 }

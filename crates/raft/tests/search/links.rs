@@ -4,7 +4,7 @@
 //! times, or never.
 
 use ailurus_model::Index;
-use ailurus_raft::{Append, Body, Message};
+use ailurus_raft::{AppendEntries, MessageBody, RaftMessage};
 
 use super::machine::{Age, expiry};
 use super::table::{Map, Table};
@@ -15,20 +15,20 @@ pub(crate) const EMPTY: u32 = 0;
 /// Returns the part of a message that can contradict another history: a vote, or a new entry.
 /// States are merged only if one has all claims of the other. A wrong choice here can cause a false
 /// alarm, but cannot hide a violation.
-fn claim(message: &Message) -> Option<Message> {
+fn claim(message: &RaftMessage) -> Option<RaftMessage> {
     let body = match &message.body {
-        Body::AskVote { .. } | Body::Vote { .. } => message.body.clone(),
-        Body::Append(append) if append.entries.iter().any(|span| span.term == message.term) => {
-            Body::Append(Append { committed: Index(-1), attempt: 0, round: 0, ..append.clone() })
+        MessageBody::RequestVote { .. } | MessageBody::VoteResponse { .. } => message.body.clone(),
+        MessageBody::AppendEntries(append) if append.entries.iter().any(|span| span.term == message.term) => {
+            MessageBody::AppendEntries(AppendEntries { committed: Index(-1), attempt: 0, round: 0, ..append.clone() })
         }
         _ => return None,
     };
-    Some(Message { term: message.term, body })
+    Some(RaftMessage { term: message.term, body })
 }
 
 /// All links that have occurred, by their numbers.
 pub(crate) struct Links {
-    pub(crate) messages: Table<Message>,
+    pub(crate) messages: Table<RaftMessage>,
     /// The numbers of the messages of each link, in ascending order.
     sets: Table<Vec<u32>>,
     /// For each link, a bit for each message. Several messages share a bit.
@@ -50,7 +50,7 @@ impl Links {
     }
 
     /// Returns the link with these messages.
-    pub(crate) fn of(&mut self, messages: Vec<Message>) -> u32 {
+    pub(crate) fn of(&mut self, messages: Vec<RaftMessage>) -> u32 {
         let set = messages.into_iter().map(|message| self.messages.number(message)).collect();
         self.number(set)
     }

@@ -5,8 +5,8 @@
 
 use ailurus_model::{Index, ReplicaId, Term};
 use ailurus_raft::{
-    Action, Body, Entries, EntryId, Event, HardState, Members, MembersHistory, Message, Options, Raft, Restored, Span,
-    TermTable,
+    Entries, EntryId, MemberIds, MembersHistory, MessageBody, Raft, RaftAction, RaftEvent, RaftHardState, RaftMessage,
+    RaftOptions, Restored, TermSpan, TermTable,
 };
 
 use super::bounds::{Bounds, Late};
@@ -34,10 +34,10 @@ pub(crate) enum Part {
 }
 
 /// Returns the last age in which a message can change its receiver.
-pub(crate) fn expiry(message: &Message) -> Age {
+pub(crate) fn expiry(message: &RaftMessage) -> Age {
     let part = match message.body {
-        Body::Vote { .. } => Part::Candidate,
-        Body::Appended(_) | Body::Alive { .. } => Part::Leader,
+        MessageBody::VoteResponse { .. } => Part::Candidate,
+        MessageBody::AppendResponse(_) | MessageBody::HeartbeatResponse { .. } => Part::Leader,
         _ => Part::Follower,
     };
     (message.term, part)
@@ -65,7 +65,7 @@ pub(crate) enum Incident {
 #[derive(Default)]
 pub(crate) struct Output {
     /// The messages to each side.
-    pub(crate) sent: [Vec<Message>; 2],
+    pub(crate) sent: [Vec<RaftMessage>; 2],
     pub(crate) is_elected: bool,
     /// The step exceeds the bounds.
     pub(crate) is_beyond: bool,
@@ -97,7 +97,7 @@ impl Entries for Log {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 enum Operation {
     Write { truncations: u32, log: Log },
-    Save(HardState),
+    Save(RaftHardState),
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -106,7 +106,7 @@ pub(crate) struct Machine {
     pub(crate) log: Log,
     /// The log on the disk.
     pub(crate) stored: Log,
-    saved: HardState,
+    saved: RaftHardState,
     queue: Vec<Operation>,
     truncations: u32,
     /// The part of the replica in its current term.
@@ -117,13 +117,13 @@ pub(crate) struct Machine {
 
 impl Machine {
     /// Starts a machine with this disk.
-    pub(crate) fn start(stored: Log, saved: HardState) -> Machine {
+    pub(crate) fn start(stored: Log, saved: RaftHardState) -> Machine {
         let mut log = TermTable::new(TermTable::EMPTY);
-        stored.0.iter().for_each(|entry| log.append(Span { term: entry.term, last: entry.index }));
-        let members = Members { voters: vec![OWN, OTHERS[0], OTHERS[1]], learners: Vec::new() };
+        stored.0.iter().for_each(|entry| log.append(TermSpan { term: entry.term, last: entry.index }));
+        let members = MemberIds { voters: vec![OWN, OTHERS[0], OTHERS[1]], learners: Vec::new() };
         let members = MembersHistory::new(Index(-1), members);
         let restored = Restored { hard_state: saved, log, members, committed: Index(-1) };
-        let mut raft = Raft::new(OWN, Options::default(), restored, 0, 0);
+        let mut raft = Raft::new(OWN, RaftOptions::default(), restored, 0, 0);
         raft.forget_time();
         Machine {
             raft,
@@ -157,7 +157,7 @@ impl Machine {
     }
 
     /// Takes a step in which a message arrives.
-    pub(crate) fn receive(&mut self, side: usize, message: &Message, bounds: Bounds) -> Output {
+    pub(crate) fn receive(&mut self, side: usize, message: &RaftMessage, bounds: Bounds) -> Output {
         let mut output = Output::default();
         self.hear(side, message.clone(), &mut output);
         self.finish(output, bounds)
@@ -169,22 +169,22 @@ impl Machine {
         match incident {
             Incident::Timeout => {
                 let term = Term(self.raft.term().0 + 1);
-                self.event(MUCH_LATER, Event::Time, &mut output);
-                self.hear(0, Message { term, body: Body::PreVote { granted: true } }, &mut output);
+                self.event(MUCH_LATER, RaftEvent::Time, &mut output);
+                self.hear(0, RaftMessage { term, body: MessageBody::PreVoteResponse { granted: true } }, &mut output);
             }
             Incident::Round => {
-                self.event(0, Event::Time, &mut output);
+                self.event(0, RaftEvent::Time, &mut output);
                 output.is_beyond = self.rounds == bounds.rounds;
                 self.rounds += 1;
             }
             Incident::Propose => {
                 let last = self.log.last().index.plus(RECORDS);
                 self.append(EntryId { term: self.raft.term(), index: last });
-                self.event(MUCH_LATER, Event::Proposed { last }, &mut output);
+                self.event(MUCH_LATER, RaftEvent::Proposed { last }, &mut output);
             }
             Incident::Flush => self.flush(&mut output),
             Incident::Crash { kept } => self.crash(kept.into()),
-            Incident::Learn(term) => self.hear(0, Message { term, body: Body::Outdated }, &mut output),
+            Incident::Learn(term) => self.hear(0, RaftMessage { term, body: MessageBody::Outdated }, &mut output),
         }
         self.finish(output, bounds)
     }
@@ -199,8 +199,10 @@ impl Machine {
             self.flush(&mut output);
         }
         self.raft.forget_time();
-        let is_beyond =
-            |message: &Message| matches!(&message.body, Body::Append(append) if append.attempt > bounds.attempts);
+        let is_beyond = |message: &RaftMessage| match &message.body {
+            MessageBody::AppendEntries(append) => append.attempt > bounds.attempts,
+            _ => false,
+        };
         output.is_beyond |= self.raft.term().0 > bounds.terms
             || self.log.0.len() > bounds.entries
             || output.sent.iter().flatten().any(is_beyond);
@@ -220,29 +222,32 @@ impl Machine {
         let event = match self.queue.remove(0) {
             Operation::Save(state) => {
                 self.saved = state;
-                Event::Saved(state)
+                RaftEvent::Saved(state)
             }
             Operation::Write { truncations, log } => {
                 self.stored = log;
                 let truncations = if is_planted("S4 host") { self.truncations } else { truncations };
-                Event::Flushed { truncations, last: self.stored.last().index }
+                RaftEvent::Flushed { truncations, last: self.stored.last().index }
             }
         };
         self.event(MUCH_LATER, event, output);
     }
 
-    fn hear(&mut self, side: usize, message: Message, output: &mut Output) {
-        self.event(MUCH_LATER, Event::Received { from: OTHERS[side], message }, output);
+    fn hear(&mut self, side: usize, message: RaftMessage, output: &mut Output) {
+        self.event(MUCH_LATER, RaftEvent::Received { from: OTHERS[side], message }, output);
     }
 
-    fn event(&mut self, now: u64, event: Event, output: &mut Output) {
+    fn event(&mut self, now: u64, event: RaftEvent, output: &mut Output) {
         let received = match &event {
-            Event::Received { message: Message { body: Body::Append(append), .. }, .. } => append.entries.clone(),
+            RaftEvent::Received { message: RaftMessage { body: MessageBody::AppendEntries(append), .. }, .. } => {
+                append.entries.clone()
+            }
             _ => Vec::new(),
         };
         let mut actions = Vec::new();
         self.raft.step(now, event, &self.log, &mut actions);
-        let is_own_vote = |action: &Action| matches!(action, Action::Save(HardState { vote: Some(OWN), .. }));
+        let is_own_vote =
+            |action: &RaftAction| matches!(action, RaftAction::Save(RaftHardState { vote: Some(OWN), .. }));
         let is_candidate = actions.iter().any(is_own_vote);
         actions.into_iter().for_each(|action| self.perform(action, &received, output));
         if is_candidate {
@@ -250,36 +255,38 @@ impl Machine {
         }
     }
 
-    fn perform(&mut self, action: Action, received: &[Span], output: &mut Output) {
+    fn perform(&mut self, action: RaftAction, received: &[TermSpan], output: &mut Output) {
         match action {
-            Action::Save(state) => {
+            RaftAction::Save(state) => {
                 self.queue.push(Operation::Save(state));
                 if is_planted("S11 vote") && state.vote != Some(OWN) {
-                    self.event(MUCH_LATER, Event::Saved(state), output);
+                    self.event(MUCH_LATER, RaftEvent::Saved(state), output);
                 }
             }
-            Action::Send { to, message } => match message.body {
+            RaftAction::Send { to, message } => match message.body {
                 // `Incident::Timeout` and `Incident::Learn` have all effects that these can have.
-                Body::AskPreVote { .. } | Body::Vote { granted: false } | Body::Outdated => {}
+                MessageBody::RequestPreVote { .. }
+                | MessageBody::VoteResponse { granted: false }
+                | MessageBody::Outdated => {}
                 _ => output.sent[usize::from(to == OTHERS[1])].push(message),
             },
-            Action::Truncate { last } => {
+            RaftAction::Truncate { last } => {
                 self.log = Log(self.log.until(last).to_vec());
                 self.truncations += 1;
                 self.write();
             }
-            Action::Append { after } => {
+            RaftAction::Append { after } => {
                 for span in received.iter().filter(|span| span.last > after) {
                     self.append(EntryId { term: span.term, index: span.last });
                 }
             }
-            Action::AppendControl { index, .. } => self.append(EntryId { term: self.raft.term(), index }),
-            Action::Changed { leader: Some(OWN), .. } => {
+            RaftAction::AppendControl { index, .. } => self.append(EntryId { term: self.raft.term(), index }),
+            RaftAction::Changed { leader: Some(OWN), .. } => {
                 (self.part, self.rounds) = (Part::Leader, 1);
                 output.is_elected = true;
             }
-            Action::Changed { .. } => (self.part, self.rounds) = (Part::Follower, 0),
-            Action::Committed(_) => {}
+            RaftAction::Changed { .. } => (self.part, self.rounds) = (Part::Follower, 0),
+            RaftAction::Committed(_) => {}
             _ => panic!("nothing in the search asks for {action:?}"),
         }
     }

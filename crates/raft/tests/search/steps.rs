@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use ailurus_raft::HardState;
+use ailurus_raft::RaftHardState;
 
 use super::bounds::Bounds;
 use super::links::{EMPTY, Links};
@@ -49,7 +49,7 @@ pub(crate) struct Steps {
 impl Steps {
     /// Begins with the machine 0, which has an empty disk.
     pub(crate) fn new(bounds: Bounds) -> Steps {
-        let first = Machine::start(Log::default(), HardState::default());
+        let first = Machine::start(Log::default(), RaftHardState::default());
         let (facts, machines) = (vec![(0, first.age())], Table::with(first));
         Steps { bounds, machines, links: Links::new(), facts, single: Map::default(), lists: Map::default() }
     }

@@ -1,19 +1,19 @@
 //! Performs the actions of the consensus core on the log and the links.
 
 use ailurus_model::{Index, Offset, ReplicaId, Term};
-use ailurus_raft::{Action, Append, Body, Control, Event, HardState};
+use ailurus_raft::{AppendEntries, MessageBody, ProtocolEntry, RaftAction, RaftEvent, RaftHardState};
 use ailurus_rt as rt;
 use ailurus_storage::segment::{Body as Content, Frame};
 use ailurus_storage::{Entry, StorageError};
 
 use super::Consensus;
 use crate::format::control::ControlEntry;
-use crate::format::rows::{Row, RowBody};
+use crate::format::rows::{MessageRow, RowBody};
 use crate::membership::Membership;
 
 /// The reason why an action was not performed. The core and the log differ from then on.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum ActionError {
     #[error(transparent)]
     Log(#[from] StorageError),
     /// Two logs that agree on terms and indexes have different entries (S19).
@@ -23,12 +23,12 @@ enum Failure {
 
 impl Consensus {
     /// Performs and removes all actions. Returns whether one of them did more than send a message.
-    pub(super) fn perform_all(&self, now: u64, actions: &mut Vec<Action>, frames: &[Frame]) -> bool {
-        let has_changed = actions.iter().any(|action| !matches!(action, Action::Send { .. }));
+    pub(super) fn perform_all(&self, now: u64, actions: &mut Vec<RaftAction>, frames: &[Frame]) -> bool {
+        let has_changed = actions.iter().any(|action| !matches!(action, RaftAction::Send { .. }));
         match actions.drain(..).try_for_each(|action| self.perform(now, action, frames)) {
             Ok(()) => {}
             // The storage has reported why the log is offline.
-            Err(Failure::Log(StorageError::Offline)) => self.stop(),
+            Err(ActionError::Log(StorageError::Offline)) => self.stop(),
             Err(error) => {
                 tracing::error!(partition = %self.log.id().topic, %error, "the replica has stopped");
                 self.stop();
@@ -40,40 +40,43 @@ impl Consensus {
             && self.routes.borrow().is_empty()
             && let Some((_, state)) = self.saving.take()
         {
-            self.step(now, Event::Saved(state), &[]);
+            self.step(now, RaftEvent::Saved(state), &[]);
         }
         has_changed
     }
 
-    fn perform(&self, now: u64, action: Action, frames: &[Frame]) -> Result<(), Failure> {
+    fn perform(&self, now: u64, action: RaftAction, frames: &[Frame]) -> Result<(), ActionError> {
         match action {
-            Action::Send { to, message } => {
-                let frames =
-                    if let Body::Append(append) = &message.body { self.entries_of(append) } else { Vec::new() };
+            RaftAction::Send { to, message } => {
+                let frames = if let MessageBody::AppendEntries(append) = &message.body {
+                    self.entries_of(append)
+                } else {
+                    Vec::new()
+                };
                 self.send(to, message.term, RowBody::Core(message.body, frames));
             }
-            Action::Save(state) => self.save(state),
-            Action::AppendControl { index, control } => self.append_for_core(index, &control)?,
-            Action::Truncate { last } => self.truncate(last)?,
-            Action::Append { after } => {
+            RaftAction::Save(state) => self.save(state),
+            RaftAction::AppendControl { index, control } => self.append_for_core(index, &control)?,
+            RaftAction::Truncate { last } => self.truncate(last)?,
+            RaftAction::Append { after } => {
                 frames
                     .iter()
                     .filter(|frame| frame.index > after)
                     .try_for_each(|frame| self.append_replicated(frame))?;
             }
-            Action::Copy { to } => {
+            RaftAction::Copy { to } => {
                 self.note_lag(to, now, 0);
                 self.send(to, self.core().term(), RowBody::Behind);
             }
-            Action::ReadAt { token, index } => self.end_read(token, Some(index)),
-            Action::Refused(Event::Read { token }) => self.end_read(token, None),
+            RaftAction::ReadAt { token, index } => self.end_read(token, Some(index)),
+            RaftAction::Refused(RaftEvent::Read { token }) => self.end_read(token, None),
             // The replica reads the role, the members and the positions from the core after each
             // event. A copy is installed before the core learns of it.
-            Action::Changed { .. }
-            | Action::Committed(_)
-            | Action::Visible(_)
-            | Action::Refused(_)
-            | Action::Replace => {}
+            RaftAction::Changed { .. }
+            | RaftAction::Committed(_)
+            | RaftAction::Visible(_)
+            | RaftAction::Refused(_)
+            | RaftAction::Replace => {}
         }
         Ok(())
     }
@@ -81,12 +84,12 @@ impl Consensus {
     /// Sends a row to a replica that has a route.
     pub(super) fn send(&self, to: ReplicaId, term: Term, body: RowBody) {
         if let Some(route) = self.routes.borrow().get(to) {
-            route.link.push(&Row { to, from: self.own.replica, term, body });
+            route.link.push(&MessageRow { to, from: self.own.replica, term, body });
         }
     }
 
     /// Returns the entries that a message names. They share their memory with the tail.
-    fn entries_of(&self, append: &Append) -> Vec<Frame> {
+    fn entries_of(&self, append: &AppendEntries) -> Vec<Frame> {
         let Some(last) = append.entries.last().map(|span| span.last) else { return Vec::new() };
         let mut frames = Vec::new();
         self.log.visit_tail(append.previous.index, |frame, end| {
@@ -98,16 +101,16 @@ impl Consensus {
         frames
     }
 
-    fn save(&self, state: HardState) {
+    fn save(&self, state: RaftHardState) {
         let vote = state.vote.map(|vote| self.locate(vote).expect("a candidate has sent a row, so it has a route"));
         let ticket = self.log.writer().save_hard_state(ailurus_storage::HardState { term: state.term, vote });
         self.saving.set(Some((ticket, state)));
     }
 
-    fn append_for_core(&self, index: Index, control: &Control) -> Result<(), StorageError> {
+    fn append_for_core(&self, index: Index, control: &ProtocolEntry) -> Result<(), StorageError> {
         let entry = match control {
-            Control::Members(_) => ControlEntry::Members(self.membership()),
-            Control::TermStart => {
+            ProtocolEntry::Members(_) => ControlEntry::Members(self.membership()),
+            ProtocolEntry::TermStart => {
                 self.term_start.set(index);
                 if let Some(observer) = self.observer.get() {
                     observer.on_elected(self.log.caches() && index > Index::ZERO && !self.routes.borrow().is_empty());
@@ -126,10 +129,10 @@ impl Consensus {
         Ok(index)
     }
 
-    fn append_replicated(&self, frame: &Frame) -> Result<(), Failure> {
+    fn append_replicated(&self, frame: &Frame) -> Result<(), ActionError> {
         let (header, expected) = (frame.header(), self.log.end_offset());
         if header.offset != expected {
-            return Err(Failure::Diverged { index: frame.index, found: header.offset, expected });
+            return Err(ActionError::Diverged { index: frame.index, found: header.offset, expected });
         }
         self.log.writer().append_replicated(frame)?;
         if let Content::Control { payload, .. } = &frame.body {

@@ -9,12 +9,12 @@
 //! and such a leader appends the entry before it serves clients.
 
 use ailurus_model::{Index, Offset, ReplicaId, Term};
-use ailurus_raft::Event;
+use ailurus_raft::RaftEvent;
 use ailurus_rt as rt;
 use ailurus_storage::StorageError;
 
 use super::starts::LeaderRetention;
-use super::{Consensus, Mode};
+use super::{Consensus, CoreMode};
 use crate::config::now_ms;
 use crate::format::control::ControlEntry;
 use crate::format::rows::RowBody;
@@ -29,7 +29,7 @@ impl Consensus {
         // A checkpoint keeps only the last of these entries, so they must never go back.
         let offset = offset.max(self.logged_start()).max(self.log.log_start().offset);
         let last = self.append_control(&ControlEntry::LogStart(offset))?;
-        self.take(Event::Proposed { last });
+        self.take(RaftEvent::Proposed { last });
         Ok(last)
     }
 
@@ -129,7 +129,7 @@ impl Consensus {
     /// Appends an entry for `start`, if this replica leads and the log has no such entry yet. A
     /// leader that does not serve clients yet waits for the commit of this entry, too.
     fn raise_start(&self, start: Offset) {
-        if start <= self.logged_start() || self.mode.get() != Mode::Running || self.core().leads_in().is_none() {
+        if start <= self.logged_start() || self.mode.get() != CoreMode::Running || self.core().leads_in().is_none() {
             return;
         }
         let serves = self.log.last_committed() >= self.term_start();

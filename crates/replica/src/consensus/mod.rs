@@ -28,7 +28,9 @@ use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
 use ailurus_model::{Index, NodeId, ReplicaId, Term, Voter};
-use ailurus_raft::{Action, Append, Body, EntryId, Event, HardState, Message, Position, Raft};
+use ailurus_raft::{
+    AppendEntries, EntryId, LogMatch, MessageBody, Raft, RaftAction, RaftEvent, RaftHardState, RaftMessage,
+};
 use ailurus_rt as rt;
 use ailurus_storage::segment::{Body as Content, Frame};
 use ailurus_storage::{Log, Ticket};
@@ -36,14 +38,14 @@ use ailurus_storage::{Log, Ticket};
 use crate::config::now_ms;
 use crate::format::control::ControlEntry;
 use crate::format::fields::entry_before;
-use crate::format::rows::{Row, RowBody, describe};
+use crate::format::rows::{MessageRow, RowBody, describe};
 use crate::membership::Membership;
 use crate::observer::Observer;
-use crate::transport::links::Links;
+use crate::transport::links::ShardLinks;
 use crate::transport::network::Endpoint;
 pub use relocation::ReplicaInTransit;
-use routes::{Routes, Sendable};
-use starts::{LeaderRetention, Starts};
+use routes::{Routes, SendableEntries};
+use starts::{LeaderRetention, LogStarts};
 
 /// The leader of [`Consensus::follow_rival`]. No replica has this id.
 const RIVAL: Voter = Voter { node: NodeId(-1), replica: ReplicaId(u64::MAX) };
@@ -57,7 +59,7 @@ const DISK_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Whether the core takes events.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Mode {
+enum CoreMode {
     Running,
     /// A copy is being installed in the log, or the replica is being relocated. Events are dropped,
     /// like messages that are lost.
@@ -71,10 +73,10 @@ pub(crate) struct Consensus {
     log: Rc<Log>,
     own: Voter,
     founders: Membership,
-    links: Rc<Links>,
+    links: Rc<ShardLinks>,
     routes: RefCell<Routes>,
     raft: RefCell<Raft>,
-    mode: Cell<Mode>,
+    mode: Cell<CoreMode>,
     is_quiescent: Cell<bool>,
     /// The log's number of truncations minus that of the core. Wraps around.
     truncations_before: u32,
@@ -82,8 +84,8 @@ pub(crate) struct Consensus {
     /// elected. It serves clients once this entry is committed.
     term_start: Cell<Index>,
     /// The latest term and vote, if they are not durable yet.
-    saving: Cell<Option<(Ticket, HardState)>>,
-    starts: RefCell<Starts>,
+    saving: Cell<Option<(Ticket, RaftHardState)>>,
+    starts: RefCell<LogStarts>,
     /// Known only on a follower that has had expired records in this term.
     leader_retention: Cell<Option<(Term, LeaderRetention)>>,
     /// Until this time, a leader's row "deleted" may answer "busy", as it does in every release.
@@ -92,24 +94,24 @@ pub(crate) struct Consensus {
     reads: RefCell<Vec<(u64, oneshot::Sender<Index>)>>,
     observer: OnceCell<Rc<dyn Observer>>,
     /// The rows that wait for the end of a relocation.
-    deferred: RefCell<Option<Vec<(Endpoint, Row)>>>,
+    deferred: RefCell<Option<Vec<(Endpoint, MessageRow)>>>,
 }
 
 thread_local! {
     /// Empty between two events. Shared by all replicas, so that an event costs no allocation and
     /// an idle replica no memory.
-    static ACTIONS: Cell<Vec<Action>> = const { Cell::new(Vec::new()) };
+    static ACTIONS: Cell<Vec<RaftAction>> = const { Cell::new(Vec::new()) };
 }
 
 impl Consensus {
     /// Creates the core from the state in the log.
-    pub(crate) fn new(log: Rc<Log>, founders: Membership, links: Rc<Links>) -> Consensus {
+    pub(crate) fn new(log: Rc<Log>, founders: Membership, links: Rc<ShardLinks>) -> Consensus {
         let own = Voter { node: links.node, replica: log.id().replica };
         let restored = stored::restored(&log, &founders);
         let consensus = Consensus {
             raft: RefCell::new(Raft::new(own.replica, links.config.options(), restored, rt::random_u64(), now_ms())),
             routes: RefCell::default(),
-            mode: Cell::new(Mode::Running),
+            mode: Cell::new(CoreMode::Running),
             is_quiescent: Cell::new(false),
             truncations_before: log.frontiers().truncations,
             term_start: Cell::new(Index::ZERO),
@@ -149,7 +151,7 @@ impl Consensus {
     }
 
     /// Returns the links of this shard.
-    pub(crate) fn links(&self) -> &Links {
+    pub(crate) fn links(&self) -> &ShardLinks {
         &self.links
     }
 
@@ -209,7 +211,7 @@ impl Consensus {
 
     /// Returns whether the core takes no more events.
     pub(crate) fn is_stopped(&self) -> bool {
-        self.mode.get() == Mode::Stopped
+        self.mode.get() == CoreMode::Stopped
     }
 
     /// Returns whether the term or the vote is not durable yet.
@@ -219,13 +221,13 @@ impl Consensus {
 
     /// Returns whether events are dropped for a while. The core and the log may differ meanwhile.
     pub(crate) fn is_suspended(&self) -> bool {
-        self.mode.get() == Mode::Suspended
+        self.mode.get() == CoreMode::Suspended
     }
 
     /// Ignores all further events.
     pub(crate) fn stop(&self) {
         self.resume(None);
-        if self.mode.replace(Mode::Stopped) != Mode::Stopped {
+        if self.mode.replace(CoreMode::Stopped) != CoreMode::Stopped {
             self.links.activity.borrow_mut().forget(self.own.replica);
         }
         self.reads.take();
@@ -239,13 +241,13 @@ impl Consensus {
     /// Begins an election now. Without other members, this replica is elected when this returns.
     pub(crate) fn stand_for_election(&self) {
         let term = self.core().term();
-        self.take_message(self.own.replica, term, Body::TakeOver, &[]);
+        self.take_message(self.own.replica, term, MessageBody::TimeoutNow, &[]);
     }
 
     /// Ends the leadership of this replica, if it leads, by beginning a term without a leader.
     pub(crate) fn resign(&self) {
         let term = Term(self.core().term().0 + 1);
-        self.take_message(self.own.replica, term, Body::Outdated, &[]);
+        self.take_message(self.own.replica, term, MessageBody::Outdated, &[]);
     }
 
     /// Receives the first entry of a newer leader. It has the index `to`, so it replaces all
@@ -257,7 +259,7 @@ impl Consensus {
         let frames =
             [Frame { term, index: to, body: Content::Control { offset: self.log.offset_after(before), payload } }];
         let append = describe(previous, &frames, before).expect("the entry follows the previous one");
-        self.take_message(RIVAL.replica, term, Body::Append(append), &frames);
+        self.take_message(RIVAL.replica, term, MessageBody::AppendEntries(append), &frames);
     }
 
     /// Passes on the time, if the core waits for it. Returns whether the role or a position may
@@ -284,7 +286,7 @@ impl Consensus {
             self.quiesce(now);
             return false;
         }
-        self.take_at(now, Event::Time, &[])
+        self.take_at(now, RaftEvent::Time, &[])
     }
 
     /// Returns when [`Consensus::on_time`] is due, in milliseconds.
@@ -299,44 +301,52 @@ impl Consensus {
     }
 
     fn may_quiesce(&self, now: u64) -> bool {
-        self.mode.get() == Mode::Running && self.core().is_idle(now) && self.links.config.allows_quiescence()
+        self.mode.get() == CoreMode::Running && self.core().is_idle(now) && self.links.config.allows_quiescence()
     }
 
     /// Takes a row of another replica. Returns whether the role or a position may have changed.
-    pub(crate) fn on_row(&self, now: u64, endpoint: Endpoint, row: Row) -> bool {
+    pub(crate) fn on_row(&self, now: u64, endpoint: Endpoint, row: MessageRow) -> bool {
         if let Some(deferred) = &mut *self.deferred.borrow_mut() {
             deferred.push((endpoint, row));
             return false;
         }
-        let Row { from, term, body, .. } = row;
+        let MessageRow { from, term, body, .. } = row;
         self.resume(matches!(body, RowBody::Resume).then_some(from));
         if from == self.own.replica || !self.routes.borrow_mut().admit(from, endpoint, &self.links) {
             return false;
         }
-        if matches!(body, RowBody::Core(Body::Append(_), _)) {
+        if matches!(body, RowBody::Core(MessageBody::AppendEntries(_), _)) {
             self.report_own_start(from, term);
         }
-        let received = |body| Event::Received { from, message: Message { term, body } };
+        let received = |body| RaftEvent::Received { from, message: RaftMessage { term, body } };
         match body {
             // This follower may have restarted. Its second answer makes the leader check its log.
-            RowBody::Core(Body::Heartbeat, _) if self.core().leader().is_none() => {
-                let has_changed = self.step(now, received(Body::Heartbeat), &[]);
-                self.send(from, self.core().term(), RowBody::Core(Body::Alive { complete: false }, Vec::new()));
+            RowBody::Core(MessageBody::Heartbeat, _) if self.core().leader().is_none() => {
+                let has_changed = self.step(now, received(MessageBody::Heartbeat), &[]);
+                self.send(
+                    from,
+                    self.core().term(),
+                    RowBody::Core(MessageBody::HeartbeatResponse { complete: false }, Vec::new()),
+                );
                 has_changed
             }
-            RowBody::Core(Body::Appended(answer), _) if self.has_lost_entries(now, from, term, answer.position) => {
+            RowBody::Core(MessageBody::AppendResponse(answer), _)
+                if self.has_lost_entries(now, from, term, answer.position) =>
+            {
                 self.begin_new_term(endpoint.node);
                 true
             }
             // The rows of idle logs need nothing of the log.
-            RowBody::Core(body @ (Body::Heartbeat | Body::Alive { .. }), _) => self.step(now, received(body), &[]),
-            RowBody::Core(Body::Append(append), frames)
+            RowBody::Core(body @ (MessageBody::Heartbeat | MessageBody::HeartbeatResponse { .. }), _) => {
+                self.step(now, received(body), &[])
+            }
+            RowBody::Core(MessageBody::AppendEntries(append), frames)
                 if !self.log.has_space_for_replicated() || self.disk_hangs() =>
             {
                 rt::rare!("replica: a follower has no space for batches");
                 self.report_busy(now, from, term);
                 let (append, frames) = self.without_batches(append, &frames);
-                self.take_at(now, received(Body::Append(append)), frames)
+                self.take_at(now, received(MessageBody::AppendEntries(append)), frames)
             }
             RowBody::Core(body, frames) => self.take_at(now, received(body), &frames),
             RowBody::Busy => {
@@ -355,11 +365,11 @@ impl Consensus {
 
     /// Notes the answer of a member, and returns whether the member has lost flushed entries. One
     /// answer does not show this, because it may be late.
-    fn has_lost_entries(&self, now: u64, member: ReplicaId, term: Term, position: Position) -> bool {
+    fn has_lost_entries(&self, now: u64, member: ReplicaId, term: Term, position: LogMatch) -> bool {
         let (routes, core) = (self.routes.borrow(), self.core());
         let Some((route, (flushed, _))) = routes.get(member).zip(core.progress(member)) else { return false };
         let denies =
-            term == core.term() && matches!(position, Position::Differs { candidate } if candidate.index < flushed);
+            term == core.term() && matches!(position, LogMatch::Differs { candidate } if candidate.index < flushed);
         route.denies_since.update(|since| since.or(Some(now)).filter(|_| denies));
         route.denies_since.get().is_some_and(|since| now > since + self.links.config.options().election_timeout)
     }
@@ -378,14 +388,14 @@ impl Consensus {
     /// Returns the part of a message that a follower without space accepts: the control entries and
     /// transaction markers at its beginning. The answer then confirms what the follower has, and is
     /// never a rejection because of batches that it has dropped itself.
-    fn without_batches<'a>(&self, append: Append, frames: &'a [Frame]) -> (Append, &'a [Frame]) {
+    fn without_batches<'a>(&self, append: AppendEntries, frames: &'a [Frame]) -> (AppendEntries, &'a [Frame]) {
         let controls = frames.iter().take_while(|frame| !frame.body.is_data()).count();
         let last = self.core().log().last();
         // All entries of one term come from one leader, so this leader has the entry `last`, too.
         let is_ahead = append.previous.term == last.term && append.previous.index > last.index;
         let (previous, frames) = if is_ahead { (last, &[][..]) } else { (append.previous, &frames[..controls]) };
         let shorter = describe(previous, frames, append.committed).expect("the beginning of a valid message is valid");
-        (Append { attempt: append.attempt, round: append.round, ..shorter }, frames)
+        (AppendEntries { attempt: append.attempt, round: append.round, ..shorter }, frames)
     }
 
     /// Records that a member lags, and sends it no batches for `busy_rounds`.
@@ -400,7 +410,7 @@ impl Consensus {
     /// Continues to send entries, because the link to `endpoint` has space again.
     pub(crate) fn on_space(&self, endpoint: Endpoint) {
         self.routes.borrow().on_space(endpoint);
-        self.take(Event::Unblocked);
+        self.take(RaftEvent::Unblocked);
     }
 
     /// Tells the core which entries and which vote are durable.
@@ -409,12 +419,15 @@ impl Consensus {
             && !self.is_suspended()
         {
             self.saving.set(None);
-            self.take(Event::Saved(state));
+            self.take(RaftEvent::Saved(state));
         }
         let frontiers = self.log.frontiers();
         let last =
             if rt::planted!("report appended entries as flushed") { frontiers.appended } else { frontiers.durable };
-        self.take(Event::Flushed { truncations: frontiers.truncations.wrapping_sub(self.truncations_before), last });
+        self.take(RaftEvent::Flushed {
+            truncations: frontiers.truncations.wrapping_sub(self.truncations_before),
+            last,
+        });
     }
 
     /// Proposes other members. The core refuses while an earlier change is not committed.
@@ -422,16 +435,16 @@ impl Consensus {
         self.resume(None);
         self.forget_former_members();
         self.add_routes(next);
-        self.take(Event::ChangeMembers(next.ids()));
+        self.take(RaftEvent::ChangeMembers(next.ids()));
     }
 
     /// Begins a read barrier. The channel is dropped if this replica does not lead, or ceases to.
     pub(crate) fn read(&self) -> oneshot::Receiver<Index> {
         let (sender, receiver) = oneshot::channel();
-        if self.mode.get() == Mode::Running {
+        if self.mode.get() == CoreMode::Running {
             let token = self.reads.borrow().last().map_or(0, |(token, _)| token + 1);
             self.reads.borrow_mut().push((token, sender));
-            self.take(Event::Read { token });
+            self.take(RaftEvent::Read { token });
         }
         receiver
     }
@@ -444,7 +457,7 @@ impl Consensus {
     /// Drops all events until [`Consensus::end_suspension`].
     pub(crate) fn suspend(&self) {
         self.resume(None);
-        assert!(self.mode.replace(Mode::Suspended) == Mode::Running, "only a running core is suspended");
+        assert!(self.mode.replace(CoreMode::Suspended) == CoreMode::Running, "only a running core is suspended");
     }
 
     /// Takes events again. If the log has changed, it ends with copied entries now.
@@ -452,34 +465,34 @@ impl Consensus {
         if !self.is_suspended() {
             return;
         }
-        self.mode.set(Mode::Running);
+        self.mode.set(CoreMode::Running);
         if has_changed {
             self.note_stored_controls();
             let restored = stored::restored(&self.log, &self.founders);
-            self.step(now_ms(), Event::Copied { log: restored.log, members: restored.members }, &[]);
+            self.step(now_ms(), RaftEvent::Copied { log: restored.log, members: restored.members }, &[]);
             assert_eq!(self.core().log().last().index, self.log.frontiers().appended, "the core has refused a copy");
         }
     }
 
     /// Passes an event without entries to the core.
-    pub(crate) fn take(&self, event: Event) {
+    pub(crate) fn take(&self, event: RaftEvent) {
         self.take_at(now_ms(), event, &[]);
     }
 
     /// Passes a message with its entries to the core.
-    pub(crate) fn take_message(&self, from: ReplicaId, term: Term, body: Body, frames: &[Frame]) {
-        self.take_at(now_ms(), Event::Received { from, message: Message { term, body } }, frames);
+    pub(crate) fn take_message(&self, from: ReplicaId, term: Term, body: MessageBody, frames: &[Frame]) {
+        self.take_at(now_ms(), RaftEvent::Received { from, message: RaftMessage { term, body } }, frames);
     }
 
     /// Like [`Consensus::step`], after the core has learned what the log has changed by itself.
-    fn take_at(&self, now: u64, event: Event, frames: &[Frame]) -> bool {
+    fn take_at(&self, now: u64, event: RaftEvent, frames: &[Frame]) -> bool {
         if self.log.failed() {
             self.stop();
             return true;
         }
         let last = entry_before(self.log.drained()).index;
         if last > self.core().log().base().index {
-            self.step(now, Event::RemovedPrefix { last }, &[]);
+            self.step(now, RaftEvent::RemovedPrefix { last }, &[]);
         }
         self.raft.borrow_mut().set_early_answers(self.log.caches());
         let has_changed = self.step(now, event, frames);
@@ -491,17 +504,18 @@ impl Consensus {
 
     /// Passes an event to the core and performs its actions. `frames` are the entries of a received
     /// message. Returns whether the core did more than send messages.
-    fn step(&self, now: u64, event: Event, frames: &[Frame]) -> bool {
-        if self.mode.get() != Mode::Running {
+    fn step(&self, now: u64, event: RaftEvent, frames: &[Frame]) -> bool {
+        if self.mode.get() != CoreMode::Running {
             return false;
         }
         // Checkpoints and drains continue in an idle log, and concern no other replica.
-        if self.is_quiescent() && !matches!(event, Event::Flushed { .. } | Event::RemovedPrefix { .. }) {
+        if self.is_quiescent() && !matches!(event, RaftEvent::Flushed { .. } | RaftEvent::RemovedPrefix { .. }) {
             self.resume(None);
         }
         let (mut actions, routes) = (ACTIONS.take(), self.routes.borrow());
         let message_bytes = self.links.config.message_bytes;
-        let sendable = Sendable { log: &self.log, routes: &routes, message_bytes, now, planned: Cell::default() };
+        let sendable =
+            SendableEntries { log: &self.log, routes: &routes, message_bytes, now, planned: Cell::default() };
         self.raft.borrow_mut().step(now, event, &sendable, &mut actions);
         drop(routes);
         let has_changed = !actions.is_empty() && self.perform_all(now, &mut actions, frames);

@@ -7,12 +7,12 @@ use ailurus_model::{Index, ReplicaId};
 use ailurus_raft::Raft;
 use ailurus_storage::Log;
 
-use super::starts::Starts;
-use super::{Consensus, Mode};
+use super::starts::LogStarts;
+use super::{Consensus, CoreMode};
 use crate::config::now_ms;
-use crate::format::rows::Row;
+use crate::format::rows::MessageRow;
 use crate::membership::Membership;
-use crate::transport::links::Links;
+use crate::transport::links::ShardLinks;
 use crate::transport::network::Endpoint;
 
 /// The state of a replica on its way between two shards.
@@ -23,16 +23,16 @@ pub struct ReplicaInTransit {
     /// The number of truncations that the core has requested.
     truncations: u32,
     term_start: Index,
-    starts: Starts,
+    starts: LogStarts,
     /// The rows that have arrived since the core took its last event.
-    pub(crate) rows: Vec<(Endpoint, Row)>,
+    pub(crate) rows: Vec<(Endpoint, MessageRow)>,
 }
 
 impl Consensus {
     /// Returns whether the core is running, and has no save or read barrier in progress. Only this
     /// shard could complete them.
     pub(crate) fn may_leave(&self) -> bool {
-        self.mode.get() == Mode::Running && !self.is_saving() && self.reads.borrow().is_empty()
+        self.mode.get() == CoreMode::Running && !self.is_saving() && self.reads.borrow().is_empty()
     }
 
     /// Takes no more events, and keeps the rows that arrive. If they were dropped, the leader would
@@ -48,7 +48,7 @@ impl Consensus {
         self.take_rows(self.deferred.take().unwrap_or_default());
     }
 
-    pub(crate) fn take_rows(&self, rows: Vec<(Endpoint, Row)>) {
+    pub(crate) fn take_rows(&self, rows: Vec<(Endpoint, MessageRow)>) {
         rows.into_iter().for_each(|(from, row)| _ = self.on_row(now_ms(), from, row));
     }
 
@@ -67,7 +67,7 @@ impl Consensus {
     }
 
     /// Continues a core of another shard.
-    pub(crate) fn arrive(log: Rc<Log>, transit: ReplicaInTransit, links: Rc<Links>) -> Consensus {
+    pub(crate) fn arrive(log: Rc<Log>, transit: ReplicaInTransit, links: Rc<ShardLinks>) -> Consensus {
         assert_eq!(
             transit.raft.log().last().index,
             log.frontiers().appended,

@@ -12,13 +12,13 @@ use ailurus_raft::Entries;
 use ailurus_rt as rt;
 use ailurus_storage::Log;
 
-use crate::transport::links::{Link, Links};
+use crate::transport::links::{ShardLink, ShardLinks};
 use crate::transport::network::Endpoint;
 
 /// The way to another replica.
 pub(super) struct Route {
     pub(super) replica: ReplicaId,
-    pub(super) link: Rc<Link>,
+    pub(super) link: Rc<ShardLink>,
     /// Whether the leader waits for space in the link.
     pub(super) is_blocked: Cell<bool>,
     /// Until this time in milliseconds, the replica has no space for batches.
@@ -47,7 +47,7 @@ impl Routes {
     }
 
     /// Adds the route to a member, unless it is known.
-    pub(super) fn add(&mut self, member: Voter, links: &Links) {
+    pub(super) fn add(&mut self, member: Voter, links: &ShardLinks) {
         if self.get(member.replica).is_none() {
             let link = links.link(Endpoint { node: member.node, shard: ShardId(0) });
             let (is_blocked, busy_until, lags_until, denies_since) = Default::default();
@@ -58,7 +58,7 @@ impl Routes {
 
     /// Records that a row of `sender` has arrived from an endpoint. Returns false if the row must
     /// be refused (S17): the sender is on another broker, or its broker has a newer replica.
-    pub(super) fn admit(&mut self, sender: ReplicaId, from: Endpoint, links: &Links) -> bool {
+    pub(super) fn admit(&mut self, sender: ReplicaId, from: Endpoint, links: &ShardLinks) -> bool {
         let contradicts = |route: &Route| match route.link.to.node == from.node {
             true => route.replica > sender,
             false => route.replica == sender,
@@ -72,7 +72,7 @@ impl Routes {
     }
 
     /// Records on which shard a replica is.
-    pub(super) fn set(&mut self, replica: ReplicaId, at: Endpoint, links: &Links) {
+    pub(super) fn set(&mut self, replica: ReplicaId, at: Endpoint, links: &ShardLinks) {
         self.add(Voter { node: at.node, replica }, links);
         if let Some(route) = self.0.iter_mut().find(|route| route.replica == replica && route.link.to != at) {
             route.link = links.link(at);
@@ -92,7 +92,7 @@ impl Routes {
 }
 
 /// Decides, during one event, which entries of the tail the consensus core sends.
-pub(super) struct Sendable<'a> {
+pub(super) struct SendableEntries<'a> {
     pub(super) log: &'a Log,
     pub(super) routes: &'a Routes,
     pub(super) message_bytes: usize,
@@ -102,7 +102,7 @@ pub(super) struct Sendable<'a> {
     pub(super) planned: Cell<(ReplicaId, usize)>,
 }
 
-impl Entries for Sendable<'_> {
+impl Entries for SendableEntries<'_> {
     fn end_of_message(&self, after: Index) -> Index {
         let (mut last, mut bytes) = (after, 0);
         self.log.visit_tail(after, |frame, end| {
@@ -132,7 +132,7 @@ impl Entries for Sendable<'_> {
     }
 }
 
-impl Sendable<'_> {
+impl SendableEntries<'_> {
     /// Returns whether the entry after `after` is a control entry or a transaction marker, which a
     /// busy follower accepts.
     fn is_control(&self, after: Index) -> bool {

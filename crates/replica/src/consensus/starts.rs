@@ -13,7 +13,7 @@ pub(super) enum LeaderRetention {
 
 /// The log starts in the control entries of a log, and those that were taken over without an entry.
 #[derive(Clone, Default)]
-pub(super) struct Starts {
+pub(super) struct LogStarts {
     /// The starts of the entries that are not applied yet, by their indexes.
     pending: Vec<(Index, Offset)>,
     /// The highest start of an entry that was applied.
@@ -22,7 +22,7 @@ pub(super) struct Starts {
     adopted: Vec<Offset>,
 }
 
-impl Starts {
+impl LogStarts {
     /// Records that the entry at `index` sets the log start.
     pub(super) fn on_entry(&mut self, index: Index, start: Offset) {
         self.pending.push((index, start));
@@ -69,7 +69,7 @@ mod tests {
 
     #[test]
     fn only_entries_that_are_still_in_the_log_count_as_logged() {
-        let mut starts = Starts::default();
+        let mut starts = LogStarts::default();
         starts.on_entry(Index(10), Offset(5));
         starts.on_entry(Index(20), Offset(15));
         starts.adopt(Offset(17));

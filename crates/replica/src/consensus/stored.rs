@@ -4,7 +4,7 @@
 //! follower that lacks some of them copies them.
 
 use ailurus_model::Index;
-use ailurus_raft::{HardState, MembersHistory, Restored, Span, TermTable};
+use ailurus_raft::{MembersHistory, RaftHardState, Restored, TermSpan, TermTable};
 use ailurus_storage::Log;
 use ailurus_storage::segment::Body;
 
@@ -32,7 +32,7 @@ pub(super) fn restored(log: &Log, founders: &Membership) -> Restored {
     let base = entry_before(log.drained());
     let mut terms = TermTable::new(base);
     log.visit_tail(base.index, |_, end| {
-        terms.append(Span { term: end.term, last: entry_before(end).index });
+        terms.append(TermSpan { term: end.term, last: entry_before(end).index });
         true
     });
     let mut members = MembersHistory::new(Index(-1), founders.ids());
@@ -44,7 +44,7 @@ pub(super) fn restored(log: &Log, founders: &Membership) -> Restored {
     members.remove_prefix(base.index);
     let saved = log.hard_state();
     Restored {
-        hard_state: HardState { term: saved.term, vote: saved.vote.map(|vote| vote.replica) },
+        hard_state: RaftHardState { term: saved.term, vote: saved.vote.map(|vote| vote.replica) },
         log: terms,
         members,
         committed: log.last_committed_entry().max(base.index),

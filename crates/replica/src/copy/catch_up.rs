@@ -5,12 +5,12 @@
 //! the next one continues with any leader.
 
 use ailurus_model::{Offset, ReplicaId, Term};
-use ailurus_raft::{Append, Body};
+use ailurus_raft::{AppendEntries, MessageBody};
 use ailurus_rt as rt;
 use ailurus_storage::segment::Frame;
 use ailurus_storage::{CopiedState, Piece, Position, StorageError};
 
-use super::copier::{Copier, CopyError, Throttle};
+use super::copier::{CopyError, CopyThrottle, SegmentCopier};
 use crate::format::fields::entry_before;
 use crate::format::pieces::PieceResponse;
 use crate::format::rows::describe;
@@ -21,7 +21,7 @@ struct CatchUp<'a> {
     replica: &'a Replica,
     leader: ReplicaId,
     term: Term,
-    copier: Copier<'a>,
+    copier: SegmentCopier<'a>,
 }
 
 /// Copies the segments of `leader` while it leads in `term`. The future must not be dropped while
@@ -30,9 +30,9 @@ pub(crate) async fn catch_up(
     replica: &Replica,
     leader: ReplicaId,
     term: Term,
-    throttle: &Throttle,
+    throttle: &CopyThrottle,
 ) -> Result<(), CopyError> {
-    let mut catch_up = CatchUp { replica, leader, term, copier: Copier::new(replica, leader, throttle) };
+    let mut catch_up = CatchUp { replica, leader, term, copier: SegmentCopier::new(replica, leader, throttle) };
     let kept_turn = if throttle.keeps_turns { throttle.turn(replica.log()).await } else { None };
     loop {
         let from = catch_up.committed_position().await?;
@@ -85,7 +85,7 @@ impl CatchUp<'_> {
 
     /// Returns a piece as a message of the leader, unless it was compacted. A follower that lacks
     /// few entries then needs no file and no flush of its own.
-    fn as_message(&self, from: Position, piece: &Piece) -> Option<Append> {
+    fn as_message(&self, from: Position, piece: &Piece) -> Option<AppendEntries> {
         let is_whole = piece.compacted_below <= from.offset && piece.frames.last()?.header().end() == piece.end;
         let append = describe(entry_before(from), &piece.frames, entry_before(piece.end).index).ok()?;
         (is_whole && self.replica.log().has_space_for_replicated()).then_some(append)
@@ -163,9 +163,9 @@ impl CatchUp<'_> {
 
     /// Passes committed entries to the consensus core, as a message that the leader could have
     /// sent.
-    fn deliver(&self, append: Append, frames: &[Frame]) -> Result<(), CopyError> {
+    fn deliver(&self, append: AppendEntries, frames: &[Frame]) -> Result<(), CopyError> {
         self.check_leader()?;
-        self.replica.consensus().take_message(self.leader, self.term, Body::Append(append), frames);
+        self.replica.consensus().take_message(self.leader, self.term, MessageBody::AppendEntries(append), frames);
         self.replica.refresh();
         Ok(())
     }

@@ -8,7 +8,7 @@
 //! would then exist again. So each piece is checked in both directions:
 //!
 //! - If the source may have removed tombstones within the piece, this log must not have their
-//!   values. Otherwise this log is copied again from its beginning ([`Copier::refill`]).
+//!   values. Otherwise this log is copied again from its beginning ([`SegmentCopier::refill`]).
 //! - If this log may have removed tombstones after the start of the piece, the source must not have
 //!   their values. Otherwise the piece is refused until the source has compacted its log.
 
@@ -48,7 +48,7 @@ pub(crate) enum CopyError {
 }
 
 /// Limits how many replicas of a shard copy at a time, and how fast.
-pub(crate) struct Throttle {
+pub(crate) struct CopyThrottle {
     turns: Rc<Semaphore>,
     /// Whether a replica keeps its turn until it has caught up.
     pub(super) keeps_turns: bool,
@@ -58,9 +58,9 @@ pub(crate) struct Throttle {
     copied_bytes: Cell<u64>,
 }
 
-impl Throttle {
-    pub(crate) fn new(config: &Config) -> Throttle {
-        Throttle {
+impl CopyThrottle {
+    pub(crate) fn new(config: &Config) -> CopyThrottle {
+        CopyThrottle {
             turns: Semaphore::new(config.copies_max),
             keeps_turns: false,
             bytes_per_second: Cell::new(config.copy_bytes_per_second),
@@ -71,8 +71,8 @@ impl Throttle {
 
     /// Returns a throttle under which copies end one after the other, because only a complete move
     /// relieves a broker.
-    pub(crate) fn of_moves(config: &Config) -> Throttle {
-        Throttle { keeps_turns: true, ..Throttle::new(config) }
+    pub(crate) fn of_moves(config: &Config) -> CopyThrottle {
+        CopyThrottle { keeps_turns: true, ..CopyThrottle::new(config) }
     }
 
     /// Changes the rate, from the next piece on.
@@ -103,18 +103,18 @@ impl Throttle {
 }
 
 /// The state of a replica that copies from one source.
-pub(crate) struct Copier<'a> {
+pub(crate) struct SegmentCopier<'a> {
     replica: &'a Replica,
     source: ReplicaId,
-    throttle: &'a Throttle,
+    throttle: &'a CopyThrottle,
     /// The records before the next piece contain no value that a tombstone before this offset
     /// deletes.
     compacted_below: Offset,
 }
 
-impl<'a> Copier<'a> {
-    pub(crate) fn new(replica: &'a Replica, source: ReplicaId, throttle: &'a Throttle) -> Self {
-        Copier { replica, source, throttle, compacted_below: Offset::ZERO }
+impl<'a> SegmentCopier<'a> {
+    pub(crate) fn new(replica: &'a Replica, source: ReplicaId, throttle: &'a CopyThrottle) -> Self {
+        SegmentCopier { replica, source, throttle, compacted_below: Offset::ZERO }
     }
 
     /// Requests the piece that begins at `from`.
@@ -181,7 +181,8 @@ impl<'a> Copier<'a> {
         }
     }
 
-    /// Like [`Copier::replace`], but returns `None` if the segment has changed during the copy.
+    /// Like [`SegmentCopier::replace`], but returns `None` if the segment has changed during the
+    /// copy.
     async fn try_replace(&mut self, at: Offset, keeps_readable: bool) -> Result<Option<Offset>, CopyError> {
         let log = self.replica.log();
         let mut copy = log.copy_receiver().begin_replacement(at).await?.ok_or(CopyError::Outdated)?;

@@ -3,12 +3,12 @@
 use ailurus_rt as rt;
 use ailurus_storage::Damage;
 
-use super::copier::{Copier, CopyError, Throttle};
+use super::copier::{CopyError, CopyThrottle, SegmentCopier};
 use crate::replica::Replica;
 
 /// Tries to repair each damage that readers or the scrubber have found in the replica's log.
 /// Returns the last error if some of the damage remains.
-pub(crate) async fn repair(replica: &Replica, throttle: &Throttle) -> Result<(), CopyError> {
+pub(crate) async fn repair(replica: &Replica, throttle: &CopyThrottle) -> Result<(), CopyError> {
     let (log, mut result) = (replica.log(), Ok(()));
     for damage in log.repair().known_damage() {
         let _turn = throttle.turn(log).await;
@@ -20,10 +20,10 @@ pub(crate) async fn repair(replica: &Replica, throttle: &Throttle) -> Result<(),
     result
 }
 
-async fn from_any_member(replica: &Replica, damage: &Damage, throttle: &Throttle) -> Result<(), CopyError> {
+async fn from_any_member(replica: &Replica, damage: &Damage, throttle: &CopyThrottle) -> Result<(), CopyError> {
     let (mut last_error, mut all_have_answered) = (CopyError::Outdated, true);
     for source in replica.members().iter().filter(|member| member.node != replica.node()) {
-        let mut copier = Copier::new(replica, source.replica, throttle);
+        let mut copier = SegmentCopier::new(replica, source.replica, throttle);
         let repaired = match copier.replace(damage.from, true).await {
             Err(CopyError::MissedTombstones) => copier.refill(damage.to).await,
             replaced => replaced.map(drop),

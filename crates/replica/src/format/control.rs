@@ -3,7 +3,7 @@
 use ailurus_model::{NodeId, Offset, Voter};
 use bytes::Bytes;
 
-use super::fields::{Malformed, Reader, Writer};
+use super::fields::{FieldReader, FieldWriter, Malformed};
 use crate::membership::Membership;
 
 const TERM_START: u8 = 1;
@@ -23,7 +23,7 @@ pub(crate) enum ControlEntry {
 
 impl ControlEntry {
     pub(crate) fn encode(&self) -> Bytes {
-        let mut out = Writer::default();
+        let mut out = FieldWriter::default();
         match self {
             ControlEntry::TermStart(leader) => out.u8(TERM_START).i32(leader.0),
             ControlEntry::Members(members) => {
@@ -35,8 +35,9 @@ impl ControlEntry {
     }
 
     pub(crate) fn decode(payload: &[u8]) -> Result<ControlEntry, Malformed> {
-        let mut reader = Reader::of_head(payload);
-        let member = |reader: &mut Reader<'_>| Ok(Voter { node: NodeId(reader.i32()?), replica: reader.replica()? });
+        let mut reader = FieldReader::of_head(payload);
+        let member =
+            |reader: &mut FieldReader<'_>| Ok(Voter { node: NodeId(reader.i32()?), replica: reader.replica()? });
         Ok(match reader.u8()? {
             TERM_START => ControlEntry::TermStart(NodeId(reader.i32()?)),
             MEMBERS => {
@@ -48,6 +49,6 @@ impl ControlEntry {
     }
 }
 
-fn put_members<'a>(out: &'a mut Writer, members: &[Voter]) -> &'a mut Writer {
+fn put_members<'a>(out: &'a mut FieldWriter, members: &[Voter]) -> &'a mut FieldWriter {
     members.iter().fold(out.count(members.len()), |out, member| out.i32(member.node.0).u64(member.replica.0))
 }

@@ -27,13 +27,13 @@ pub(crate) fn require(condition: bool, problem: &'static str) -> Result<(), Malf
 
 /// A message that is being written.
 #[derive(Default)]
-pub(crate) struct Writer {
+pub(crate) struct FieldWriter {
     head: Vec<u8>,
     payload: Vec<Bytes>,
     payload_bytes: usize,
 }
 
-impl Writer {
+impl FieldWriter {
     /// Returns the number of bytes that were written.
     pub(crate) fn bytes(&self) -> usize {
         self.head.len() + self.payload_bytes
@@ -110,19 +110,19 @@ impl Writer {
 }
 
 /// The part of a received message that has not been read yet.
-pub(crate) struct Reader<'a> {
+pub(crate) struct FieldReader<'a> {
     head: &'a [u8],
     payload: Bytes,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> FieldReader<'a> {
     pub(crate) fn new(received: &'a Received) -> Self {
-        Reader { head: &received.head, payload: received.payload.clone() }
+        FieldReader { head: &received.head, payload: received.payload.clone() }
     }
 
     /// Returns a reader of bytes that contain no batches.
     pub(crate) fn of_head(head: &'a [u8]) -> Self {
-        Reader { head, payload: Bytes::new() }
+        FieldReader { head, payload: Bytes::new() }
     }
 
     pub(crate) fn is_empty(&self) -> bool {

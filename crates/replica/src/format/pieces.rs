@@ -5,7 +5,7 @@ use ailurus_rpc::{Content, Received};
 use ailurus_storage::{CopiedState, Piece, Position};
 
 use super::control::ControlEntry;
-use super::fields::{Malformed, Reader, Writer};
+use super::fields::{FieldReader, FieldWriter, Malformed};
 
 const UNAVAILABLE: u8 = 1;
 const DELETED: u8 = 2;
@@ -38,7 +38,7 @@ pub(crate) enum PieceResponse {
 
 impl PieceRequest {
     pub(crate) fn encode(&self) -> Content {
-        let mut out = Writer::default();
+        let mut out = FieldWriter::default();
         out.u64(self.source.0).i32(self.term.0).position(self.from).u32(self.bytes).flag(self.until.is_some());
         if let Some(until) = self.until {
             out.position(until);
@@ -47,7 +47,7 @@ impl PieceRequest {
     }
 
     pub(crate) fn decode(received: &Received) -> Result<PieceRequest, Malformed> {
-        let mut reader = Reader::new(received);
+        let mut reader = FieldReader::new(received);
         let (source, term, from, bytes) = (reader.replica()?, reader.term()?, reader.position()?, reader.u32()?);
         let until = reader.flag()?.then(|| reader.position()).transpose()?;
         Ok(PieceRequest { source, term, from, until, bytes })
@@ -56,7 +56,7 @@ impl PieceRequest {
 
 impl PieceResponse {
     pub(crate) fn encode(&self) -> Content {
-        let mut out = Writer::default();
+        let mut out = FieldWriter::default();
         match self {
             PieceResponse::Unavailable(reason) => _ = out.u8(UNAVAILABLE).blob(reason.as_bytes()),
             PieceResponse::Deleted { first, log_start, state } => {
@@ -75,7 +75,7 @@ impl PieceResponse {
     }
 
     pub(crate) fn decode(received: &Received) -> Result<PieceResponse, Malformed> {
-        let reader = &mut Reader::new(received);
+        let reader = &mut FieldReader::new(received);
         Ok(match reader.u8()? {
             UNAVAILABLE => PieceResponse::Unavailable(String::from_utf8_lossy(&reader.blob()?).into_owned()),
             DELETED => PieceResponse::Deleted {
@@ -99,7 +99,7 @@ impl PieceResponse {
     }
 }
 
-fn write_state(out: &mut Writer, state: &CopiedState) {
+fn write_state(out: &mut FieldWriter, state: &CopiedState) {
     out.count(state.controls.len());
     for (index, payload) in &state.controls {
         out.i64(index.0).blob(payload);
@@ -107,7 +107,7 @@ fn write_state(out: &mut Writer, state: &CopiedState) {
     out.blob(state.producers.as_deref().unwrap_or_default());
 }
 
-fn read_state(reader: &mut Reader<'_>) -> Result<CopiedState, Malformed> {
+fn read_state(reader: &mut FieldReader<'_>) -> Result<CopiedState, Malformed> {
     let controls = reader.list(|reader| {
         let (index, payload) = (reader.index()?, reader.blob()?);
         ControlEntry::decode(&payload).map(|_| (index, payload))

@@ -2,11 +2,11 @@
 //! rows of all their logs.
 
 use ailurus_model::{Index, Offset, ReplicaId, ShardId, Term};
-use ailurus_raft::{Append, Appended, Body, EntryId, Position, Span};
+use ailurus_raft::{AppendEntries, AppendResponse, EntryId, LogMatch, MessageBody, TermSpan};
 use ailurus_storage::segment::{self, Frame};
 
 use super::control::ControlEntry;
-use super::fields::{Malformed, Reader, Writer, entry_before, require};
+use super::fields::{FieldReader, FieldWriter, Malformed, entry_before, require};
 use crate::transport::pulses::Pulse;
 
 const HEARTBEAT: u8 = 1;
@@ -29,7 +29,7 @@ const DELETED: u8 = 17;
 
 /// A message of one replica to another one.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Row {
+pub(crate) struct MessageRow {
     pub(crate) to: ReplicaId,
     pub(crate) from: ReplicaId,
     pub(crate) term: Term,
@@ -40,7 +40,7 @@ pub(crate) struct Row {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum RowBody {
     /// A message of the consensus core, with the entries that it names.
-    Core(Body, Vec<Frame>),
+    Core(MessageBody, Vec<Frame>),
     /// The follower has no space for batches now.
     Busy,
     /// The follower needs entries that have left the leader's tail, and must copy them.
@@ -55,12 +55,12 @@ pub(crate) enum RowBody {
     Deleted(Offset),
 }
 
-impl Row {
-    pub(crate) fn of_pulse(pulse: Pulse) -> Row {
-        Row { to: ReplicaId(0), from: ReplicaId(0), term: Term(0), body: RowBody::Pulse(pulse) }
+impl MessageRow {
+    pub(crate) fn of_pulse(pulse: Pulse) -> MessageRow {
+        MessageRow { to: ReplicaId(0), from: ReplicaId(0), term: Term(0), body: RowBody::Pulse(pulse) }
     }
 
-    pub(crate) fn write(&self, out: &mut Writer) {
+    pub(crate) fn write(&self, out: &mut FieldWriter) {
         out.u64(self.to.0).u64(self.from.0).i32(self.term.0);
         match &self.body {
             RowBody::Core(body, frames) => write_core(out, body, frames),
@@ -75,7 +75,7 @@ impl Row {
         };
     }
 
-    pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Row, Malformed> {
+    pub(crate) fn read(reader: &mut FieldReader<'_>) -> Result<MessageRow, Malformed> {
         let (to, from, term) = (reader.replica()?, reader.replica()?, reader.term()?);
         let body = match reader.u8()? {
             BUSY => RowBody::Busy,
@@ -87,62 +87,63 @@ impl Row {
             APPEND => read_append(reader, term)?,
             kind => RowBody::Core(read_core(reader, kind)?, Vec::new()),
         };
-        Ok(Row { to, from, term, body })
+        Ok(MessageRow { to, from, term, body })
     }
 }
 
-fn write_core<'a>(out: &'a mut Writer, body: &Body, frames: &[Frame]) -> &'a mut Writer {
+fn write_core<'a>(out: &'a mut FieldWriter, body: &MessageBody, frames: &[Frame]) -> &'a mut FieldWriter {
     match body {
-        Body::Heartbeat => out.u8(HEARTBEAT),
-        Body::Alive { complete } => out.u8(ALIVE).flag(*complete),
-        Body::Append(Append { previous, committed, attempt, round, .. }) => {
+        MessageBody::Heartbeat => out.u8(HEARTBEAT),
+        MessageBody::HeartbeatResponse { complete } => out.u8(ALIVE).flag(*complete),
+        MessageBody::AppendEntries(AppendEntries { previous, committed, attempt, round, .. }) => {
             out.u8(APPEND).entry_id(*previous).i64(committed.0).frames(frames).u32(*attempt).u64(*round)
         }
-        Body::Appended(Appended { position, attempt, round }) => {
+        MessageBody::AppendResponse(AppendResponse { position, attempt, round }) => {
             let out = match position {
-                Position::Agrees { appended, flushed } => out.u8(AGREES).i64(appended.0).i64(flushed.0),
-                Position::Differs { candidate } => out.u8(DIFFERS).entry_id(*candidate),
+                LogMatch::Agrees { appended, flushed } => out.u8(AGREES).i64(appended.0).i64(flushed.0),
+                LogMatch::Differs { candidate } => out.u8(DIFFERS).entry_id(*candidate),
             };
             out.u32(*attempt).u64(*round)
         }
-        Body::AskPreVote { last } => out.u8(ASK_PRE_VOTE).entry_id(*last),
-        Body::PreVote { granted } => out.u8(PRE_VOTE).flag(*granted),
-        Body::AskVote { last, transfer } => out.u8(ASK_VOTE).entry_id(*last).flag(*transfer),
-        Body::Vote { granted } => out.u8(VOTE).flag(*granted),
-        Body::Outdated => out.u8(OUTDATED),
-        Body::TakeOver => out.u8(TAKE_OVER),
+        MessageBody::RequestPreVote { last } => out.u8(ASK_PRE_VOTE).entry_id(*last),
+        MessageBody::PreVoteResponse { granted } => out.u8(PRE_VOTE).flag(*granted),
+        MessageBody::RequestVote { last, transfer } => out.u8(ASK_VOTE).entry_id(*last).flag(*transfer),
+        MessageBody::VoteResponse { granted } => out.u8(VOTE).flag(*granted),
+        MessageBody::Outdated => out.u8(OUTDATED),
+        MessageBody::TimeoutNow => out.u8(TAKE_OVER),
     }
 }
 
-fn read_core(reader: &mut Reader<'_>, kind: u8) -> Result<Body, Malformed> {
-    let answer = |position, reader: &mut Reader<'_>| {
-        Ok(Body::Appended(Appended { position, attempt: reader.u32()?, round: reader.u64()? }))
+fn read_core(reader: &mut FieldReader<'_>, kind: u8) -> Result<MessageBody, Malformed> {
+    let answer = |position, reader: &mut FieldReader<'_>| {
+        Ok(MessageBody::AppendResponse(AppendResponse { position, attempt: reader.u32()?, round: reader.u64()? }))
     };
     Ok(match kind {
-        HEARTBEAT => Body::Heartbeat,
-        ALIVE => Body::Alive { complete: reader.flag()? },
-        AGREES => answer(Position::Agrees { appended: reader.index()?, flushed: reader.index()? }, reader)?,
-        DIFFERS => answer(Position::Differs { candidate: reader.entry_id()? }, reader)?,
-        ASK_PRE_VOTE => Body::AskPreVote { last: reader.entry_id()? },
-        PRE_VOTE => Body::PreVote { granted: reader.flag()? },
-        ASK_VOTE => Body::AskVote { last: reader.entry_id()?, transfer: reader.flag()? },
-        VOTE => Body::Vote { granted: reader.flag()? },
-        OUTDATED => Body::Outdated,
-        TAKE_OVER => Body::TakeOver,
+        HEARTBEAT => MessageBody::Heartbeat,
+        ALIVE => MessageBody::HeartbeatResponse { complete: reader.flag()? },
+        AGREES => answer(LogMatch::Agrees { appended: reader.index()?, flushed: reader.index()? }, reader)?,
+        DIFFERS => answer(LogMatch::Differs { candidate: reader.entry_id()? }, reader)?,
+        ASK_PRE_VOTE => MessageBody::RequestPreVote { last: reader.entry_id()? },
+        PRE_VOTE => MessageBody::PreVoteResponse { granted: reader.flag()? },
+        ASK_VOTE => MessageBody::RequestVote { last: reader.entry_id()?, transfer: reader.flag()? },
+        VOTE => MessageBody::VoteResponse { granted: reader.flag()? },
+        OUTDATED => MessageBody::Outdated,
+        TAKE_OVER => MessageBody::TimeoutNow,
         _ => return Err(Malformed("a row is of an unknown kind")),
     })
 }
 
-fn read_pulse(reader: &mut Reader<'_>) -> Result<Pulse, Malformed> {
+fn read_pulse(reader: &mut FieldReader<'_>) -> Result<Pulse, Malformed> {
     let shard = ShardId(reader.u32()?.try_into().map_err(|_| Malformed("a shard is out of range"))?);
     Ok(Pulse { shard, checksum: reader.u64()?, sent_at: reader.u64()?, confirmed: reader.u64()? })
 }
 
-fn read_append(reader: &mut Reader<'_>, term: Term) -> Result<RowBody, Malformed> {
+fn read_append(reader: &mut FieldReader<'_>, term: Term) -> Result<RowBody, Malformed> {
     let (previous, committed, frames) = (reader.entry_id()?, reader.index()?, reader.frames()?);
     require(frames.last().map_or(previous.term, |last| last.term) <= term, "an entry is newer than its leader")?;
-    let append = Append { attempt: reader.u32()?, round: reader.u64()?, ..describe(previous, &frames, committed)? };
-    Ok(RowBody::Core(Body::Append(append), frames))
+    let append =
+        AppendEntries { attempt: reader.u32()?, round: reader.u64()?, ..describe(previous, &frames, committed)? };
+    Ok(RowBody::Core(MessageBody::AppendEntries(append), frames))
 }
 
 /// Returns the message that describes `frames` to the consensus core. It belongs to no attempt and
@@ -150,18 +151,18 @@ fn read_append(reader: &mut Reader<'_>, term: Term) -> Result<RowBody, Malformed
 ///
 /// # Errors
 /// The entries do not follow `previous` and each other without a gap.
-pub(crate) fn describe(previous: EntryId, frames: &[Frame], committed: Index) -> Result<Append, Malformed> {
-    let (mut entries, mut members, mut last) = (Vec::<Span>::new(), Vec::new(), previous);
+pub(crate) fn describe(previous: EntryId, frames: &[Frame], committed: Index) -> Result<AppendEntries, Malformed> {
+    let (mut entries, mut members, mut last) = (Vec::<TermSpan>::new(), Vec::new(), previous);
     for frame in frames {
         require(frame.index == last.index.next() && frame.term >= last.term, "entries do not follow each other")?;
         last = entry_before(frame.header().end());
         entries.pop_if(|span| span.term == last.term);
-        entries.push(Span { term: last.term, last: last.index });
+        entries.push(TermSpan { term: last.term, last: last.index });
         if let segment::Body::Control { payload, .. } = &frame.body
             && let ControlEntry::Members(membership) = ControlEntry::decode(payload)?
         {
             members.push((frame.index, membership.ids()));
         }
     }
-    Ok(Append { previous, entries, members, committed, attempt: u32::MAX, round: 0 })
+    Ok(AppendEntries { previous, entries, members, committed, attempt: u32::MAX, round: 0 })
 }

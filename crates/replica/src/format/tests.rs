@@ -1,16 +1,16 @@
 //! Tests that all formats are read as they were written, and that damaged bytes do no harm.
 
 use ailurus_model::{Index, NodeId, Offset, ReplicaId, ShardId, Term, Voter};
-use ailurus_raft::{Appended, Body, EntryId, Position};
+use ailurus_raft::{AppendResponse, EntryId, LogMatch, MessageBody};
 use ailurus_record::BatchBuilder;
 use ailurus_rpc::{Content, Received};
 use ailurus_storage::segment::{self, Frame};
 use ailurus_storage::{CopiedState, Piece};
 
 use super::control::ControlEntry;
-use super::fields::{Reader, Writer};
+use super::fields::{FieldReader, FieldWriter};
 use super::pieces::{PieceRequest, PieceResponse};
-use super::rows::{Row, RowBody, describe};
+use super::rows::{MessageRow, RowBody, describe};
 use crate::membership::Membership;
 use crate::transport::pulses::Pulse;
 
@@ -25,16 +25,16 @@ fn frames() -> Vec<Frame> {
     vec![Frame { term: Term(3), index: Index(5), body: control }, Frame { term: Term(3), index: Index(6), body: batch }]
 }
 
-fn row(body: RowBody) -> Row {
-    Row { to: ReplicaId(1), from: ReplicaId(2), term: Term(3), body }
+fn row(body: RowBody) -> MessageRow {
+    MessageRow { to: ReplicaId(1), from: ReplicaId(2), term: Term(3), body }
 }
 
-fn append(frames: Vec<Frame>) -> Row {
-    row(RowBody::Core(Body::Append(describe(LAST, &frames, Index(4)).unwrap()), frames))
+fn append(frames: Vec<Frame>) -> MessageRow {
+    row(RowBody::Core(MessageBody::AppendEntries(describe(LAST, &frames, Index(4)).unwrap()), frames))
 }
 
-fn encode(row: &Row) -> Content {
-    let mut out = Writer::default();
+fn encode(row: &MessageRow) -> Content {
+    let mut out = FieldWriter::default();
     row.write(&mut out);
     out.finish()
 }
@@ -59,18 +59,18 @@ fn piece() -> Content {
 
 #[test]
 fn rows_and_pieces_are_read_as_they_were_written() {
-    let answer = |position| Body::Appended(Appended { position, attempt: 8, round: 9 });
+    let answer = |position| MessageBody::AppendResponse(AppendResponse { position, attempt: 8, round: 9 });
     let bodies = [
-        Body::Heartbeat,
-        Body::Alive { complete: true },
-        answer(Position::Agrees { appended: Index(3), flushed: Index(-1) }),
-        answer(Position::Differs { candidate: LAST }),
-        Body::AskPreVote { last: LAST },
-        Body::PreVote { granted: true },
-        Body::AskVote { last: LAST, transfer: true },
-        Body::Vote { granted: false },
-        Body::Outdated,
-        Body::TakeOver,
+        MessageBody::Heartbeat,
+        MessageBody::HeartbeatResponse { complete: true },
+        answer(LogMatch::Agrees { appended: Index(3), flushed: Index(-1) }),
+        answer(LogMatch::Differs { candidate: LAST }),
+        MessageBody::RequestPreVote { last: LAST },
+        MessageBody::PreVoteResponse { granted: true },
+        MessageBody::RequestVote { last: LAST, transfer: true },
+        MessageBody::VoteResponse { granted: false },
+        MessageBody::Outdated,
+        MessageBody::TimeoutNow,
     ];
     let rows = bodies.into_iter().map(|body| row(RowBody::Core(body, Vec::new())));
     let pulse = RowBody::Pulse(Pulse { shard: ShardId(1), checksum: 2, sent_at: 3, confirmed: 4 });
@@ -78,27 +78,27 @@ fn rows_and_pieces_are_read_as_they_were_written() {
         [RowBody::Busy, RowBody::Behind, RowBody::Quiesce, RowBody::Resume, RowBody::Deleted(Offset(5)), pulse]
             .map(row);
     for row in rows.chain(others).chain([append(frames())]) {
-        assert_eq!(Row::read(&mut Reader::new(&arrived(&encode(&row)))), Ok(row));
+        assert_eq!(MessageRow::read(&mut FieldReader::new(&arrived(&encode(&row)))), Ok(row));
     }
     assert_eq!(PieceResponse::decode(&arrived(&piece())).unwrap().encode(), piece());
 }
 
 #[test]
 fn a_heartbeat_has_the_documented_bytes() {
-    let bytes = encode(&row(RowBody::Core(Body::Heartbeat, Vec::new()))).head;
+    let bytes = encode(&row(RowBody::Core(MessageBody::Heartbeat, Vec::new()))).head;
     assert_eq!(bytes[..], [1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 1]);
 }
 
 #[test]
 fn batches_are_neither_copied_when_sent_nor_when_received() {
-    let address = |row: &Row| match &row.body {
+    let address = |row: &MessageRow| match &row.body {
         RowBody::Core(_, frames) if let segment::Body::Batch(batch) = &frames[1].body => batch.as_ptr(),
         other => panic!("{other:?}"),
     };
     let sent = append(frames());
     assert_eq!(encode(&sent).payload[0].as_ptr(), address(&sent));
     let received = arrived(&encode(&sent));
-    assert_eq!(address(&Row::read(&mut Reader::new(&received)).unwrap()), received.payload.as_ptr());
+    assert_eq!(address(&MessageRow::read(&mut FieldReader::new(&received)).unwrap()), received.payload.as_ptr());
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn each_flipped_bit_of_a_batch_is_detected() {
         let mut damaged = payload.to_vec();
         damaged[bit / 8] ^= 1 << (bit % 8);
         assert!(
-            Row::read(&mut Reader::new(&Received { head: head.clone(), payload: damaged.into() })).is_err(),
+            MessageRow::read(&mut FieldReader::new(&Received { head: head.clone(), payload: damaged.into() })).is_err(),
             "{bit}"
         );
     }
@@ -119,11 +119,11 @@ fn damaged_heads_cause_no_panic_and_short_ones_are_refused() {
     for Received { head, payload } in [arrived(&encode(&append(frames()))), arrived(&piece())] {
         for at in 0..head.len() {
             let short = Received { head: head.slice(..at), payload: payload.clone() };
-            assert!(Row::read(&mut Reader::new(&short)).is_err() || PieceResponse::decode(&short).is_err());
+            assert!(MessageRow::read(&mut FieldReader::new(&short)).is_err() || PieceResponse::decode(&short).is_err());
             for byte in [0, 1, 0x7f, 0xff] {
                 let damaged = [&head[..at], &[byte], &head[at + 1..]].concat();
                 let damaged = Received { head: damaged.into(), payload: payload.clone() };
-                let _ = Row::read(&mut Reader::new(&damaged));
+                let _ = MessageRow::read(&mut FieldReader::new(&damaged));
                 let _ = (PieceRequest::decode(&damaged), PieceResponse::decode(&damaged));
             }
         }

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use ailurus_model::{Offset, ReplicaId, Term};
-use ailurus_raft::Event;
+use ailurus_raft::RaftEvent;
 use ailurus_rt as rt;
 use ailurus_storage::StorageError;
 
@@ -91,20 +91,21 @@ impl Replica {
         if self.leads_in().is_err() || !is_other_voter || !self.consensus.is_in_sync(to) {
             return false;
         }
-        let (_refusing, time_max) = (Counted::new(&self.transfers), self.consensus.links().config.election_timeout);
+        let (_refusing, time_max) =
+            (CounterGuard::new(&self.transfers), self.consensus.links().config.election_timeout);
         let has_stepped_down = || self.role() != Role::Leader;
         let is_acked = || has_stepped_down() || self.acked_by_all() >= self.log.frontiers().appended;
         if rt::timeout(time_max, self.moved.until(|| is_acked().then_some(()))).await.is_err() {
             return false;
         }
-        self.consensus.take(Event::Transfer { to });
+        self.consensus.take(RaftEvent::Transfer { to });
         if self.consensus.core().leads_in().is_some() {
             // The core has refused, because the members are changing (S15).
             return false;
         }
         if rt::timeout(time_max, self.moved.until(|| has_stepped_down().then_some(()))).await.is_err() {
             // Otherwise the core would refuse proposals until its next round.
-            self.consensus.take(Event::Time);
+            self.consensus.take(RaftEvent::Time);
             self.refresh();
         }
         has_stepped_down()
@@ -114,7 +115,7 @@ impl Replica {
     /// A leader first waits until its entries are acknowledged. Every replica then waits for
     /// `flushed`. If the result is `None`, or if the future is dropped, the replica continues here.
     pub async fn leave(&self, flushed: impl Future<Output = ()>) -> Option<ReplicaInTransit> {
-        let _refusing = Counted::new(&self.transfers);
+        let _refusing = CounterGuard::new(&self.transfers);
         let is_acked = || self.role() != Role::Leader || self.acked_by_all() >= self.log.frontiers().appended;
         self.moved.until(|| is_acked().then_some(())).await;
         let _suspension = self.consensus.may_leave().then(|| Suspension::begin(self))?;
@@ -172,16 +173,16 @@ impl Drop for Suspension<'_> {
 }
 
 /// Adds one to a counter until this value is dropped.
-struct Counted<'a>(&'a Cell<u32>);
+struct CounterGuard<'a>(&'a Cell<u32>);
 
-impl<'a> Counted<'a> {
+impl<'a> CounterGuard<'a> {
     fn new(counter: &'a Cell<u32>) -> Self {
         counter.update(|count| count + 1);
-        Counted(counter)
+        CounterGuard(counter)
     }
 }
 
-impl Drop for Counted<'_> {
+impl Drop for CounterGuard<'_> {
     fn drop(&mut self) {
         self.0.update(|count| count - 1);
     }

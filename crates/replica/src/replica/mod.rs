@@ -24,9 +24,9 @@ use crate::consensus::Consensus;
 use crate::inspection::Inspection;
 use crate::observer::Observer;
 pub use leadership::LeadError;
-use positions::{End, Positions};
+use positions::{LogEnd, Positions};
 pub use proposals::{AckOutcome, Proposal, Receipt, Refused};
-use waiters::Waiters;
+use waiters::WaiterList;
 pub use waiters::{Registration, Waiter};
 
 /// The role of a replica.
@@ -59,7 +59,7 @@ pub struct Replica {
     /// wait for a commit would otherwise be woken at each write for nothing.
     moved: Notify,
     /// Notified together with `moved`.
-    waiters: Rc<Waiters>,
+    waiters: Rc<WaiterList>,
     /// The log start at the last notification of `moved`.
     told_start: Cell<Offset>,
     /// The log's number of truncations at the last notification of `moved`.
@@ -81,7 +81,7 @@ impl Replica {
             consensus,
             transfers: Cell::new(0),
             role: Cell::new(Role::Follower),
-            positions: Cell::new(Positions::new(End { last: committed, next: log.offset_after(committed) })),
+            positions: Cell::new(Positions::new(LogEnd { last: committed, next: log.offset_after(committed) })),
             moved: Notify::new(),
             waiters: Rc::default(),
             told_start: Cell::new(log.log_start().offset),
@@ -361,8 +361,8 @@ impl Replica {
         self.positions.set(positions);
     }
 
-    fn end_at(&self, last: Index) -> End {
-        End { last, next: self.log.offset_after(last) }
+    fn end_at(&self, last: Index) -> LogEnd {
+        LogEnd { last, next: self.log.offset_after(last) }
     }
 }
 

@@ -4,7 +4,7 @@ use ailurus_model::{Index, Offset};
 
 /// The end of a part of the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct End {
+pub(crate) struct LogEnd {
     /// Index of the last entry. It is the index before the log's first entry if there is none.
     pub(crate) last: Index,
     /// Offset of the next record.
@@ -21,29 +21,29 @@ pub(crate) struct End {
 /// position.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Positions {
-    committed: End,
-    visible: End,
+    committed: LogEnd,
+    visible: LogEnd,
 }
 
 impl Positions {
     /// Returns the positions of a replica that knows only that the entries up to `committed` are
     /// committed.
-    pub(crate) fn new(committed: End) -> Self {
+    pub(crate) fn new(committed: LogEnd) -> Self {
         Positions { committed, visible: committed }
     }
 
     /// Returns the committed position.
-    pub(crate) fn committed(&self) -> End {
+    pub(crate) fn committed(&self) -> LogEnd {
         self.committed
     }
 
     /// Returns the visible position.
-    pub(crate) fn visible(&self) -> End {
+    pub(crate) fn visible(&self) -> LogEnd {
         self.visible
     }
 
     /// Records that the entries up to `end` are committed. They are visible, too.
-    pub(crate) fn on_committed(&mut self, end: End) {
+    pub(crate) fn on_committed(&mut self, end: LogEnd) {
         assert!(end.last > self.committed.last, "the committed position {:?} does not rise to {end:?}", self.committed);
         assert!(end.next >= self.committed.next, "the offset falls from {:?} to {end:?}", self.committed);
         self.committed = end;
@@ -53,14 +53,14 @@ impl Positions {
     }
 
     /// Records that consumers may read the entries up to `end` before they are committed.
-    pub(crate) fn on_visible(&mut self, end: End) {
+    pub(crate) fn on_visible(&mut self, end: LogEnd) {
         assert!(end.last > self.visible.last, "the visible position {:?} does not rise to {end:?}", self.visible);
         assert!(end.next >= self.visible.next, "the offset falls from {:?} to {end:?}", self.visible);
         self.visible = end;
     }
 
     /// Records that the log was truncated and ends at `end` now.
-    pub(crate) fn on_truncated(&mut self, end: End) {
+    pub(crate) fn on_truncated(&mut self, end: LogEnd) {
         assert!(end.last >= self.committed.last, "a truncation at {end:?} removed committed entries: {self:?}");
         if self.visible.last > end.last {
             self.visible = end;
@@ -72,8 +72,8 @@ impl Positions {
 mod tests {
     use super::*;
 
-    fn end(last: i64) -> End {
-        End { last: Index(last), next: Offset(last) }
+    fn end(last: i64) -> LogEnd {
+        LogEnd { last: Index(last), next: Offset(last) }
     }
 
     #[test]

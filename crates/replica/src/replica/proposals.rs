@@ -4,7 +4,7 @@
 
 use ailurus_base::sync::Notify;
 use ailurus_model::{Acks, Index, Offset, ReplicaId, Term};
-use ailurus_raft::Event;
+use ailurus_raft::RaftEvent;
 use ailurus_rt as rt;
 use ailurus_storage::{Entry, StorageError};
 
@@ -67,7 +67,7 @@ impl Replica {
         let term = self.leads_in()?;
         assert_eq!(base, self.next_offset(), "a proposal follows the log's end");
         let index = self.log.writer().append(term, entry)?;
-        self.consensus.take(Event::Proposed { last: index });
+        self.consensus.take(RaftEvent::Proposed { last: index });
         if self.log.frontiers().visible >= index {
             // Consumers may read the entry from memory, and the log does not notify the driver in
             // this case.

@@ -47,30 +47,30 @@ impl Waiter {
 
 /// The waiters that are registered with one replica.
 #[derive(Default)]
-pub(crate) struct Waiters {
-    entries: RefCell<Vec<Entry>>,
+pub(crate) struct WaiterList {
+    entries: RefCell<Vec<RegisteredWaiter>>,
 }
 
 /// A registered waiter with its position in the list. The position is shared with the registration,
 /// so that a waiter can be removed in constant time: thousands may be registered with one
 /// replica, and they are removed one by one after a notification.
-struct Entry {
+struct RegisteredWaiter {
     waiter: Rc<Waiter>,
     place: Rc<Cell<usize>>,
 }
 
 /// The registration of a waiter with a replica. The waiter is removed when this is dropped.
 pub struct Registration {
-    waiters: Rc<Waiters>,
+    waiters: Rc<WaiterList>,
     place: Rc<Cell<usize>>,
 }
 
-impl Waiters {
+impl WaiterList {
     /// Registers `waiter` with the replica.
     pub(crate) fn register(self: &Rc<Self>, waiter: &Rc<Waiter>) -> Registration {
         let mut entries = self.entries.borrow_mut();
         let place = Rc::new(Cell::new(entries.len()));
-        entries.push(Entry { waiter: waiter.clone(), place: place.clone() });
+        entries.push(RegisteredWaiter { waiter: waiter.clone(), place: place.clone() });
         Registration { waiters: self.clone(), place }
     }
 
@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn a_waiter_is_notified_once_for_many_replicas_and_removed_with_its_registrations() {
-        let (waiter, one, two) = (Waiter::new(), Rc::new(Waiters::default()), Rc::new(Waiters::default()));
+        let (waiter, one, two) = (Waiter::new(), Rc::new(WaiterList::default()), Rc::new(WaiterList::default()));
         let registrations = [one.register(&waiter), two.register(&waiter)];
         one.notify_all();
         two.notify_all();
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn registrations_can_be_dropped_in_any_order() {
-        let waiters = Rc::new(Waiters::default());
+        let waiters = Rc::new(WaiterList::default());
         let all: Vec<_> = (0..10).map(|_| Waiter::new()).collect();
         let mut registrations: Vec<_> = all.iter().map(|waiter| Some(waiters.register(waiter))).collect();
         for dropped in [3, 9, 0, 8, 4, 1] {

@@ -17,8 +17,8 @@ use super::network::{Endpoint, Network};
 use super::pulses::Pulses;
 use crate::activity::Activity;
 use crate::config::Config;
-use crate::format::fields::Writer;
-use crate::format::rows::Row;
+use crate::format::fields::FieldWriter;
+use crate::format::rows::MessageRow;
 
 /// A message takes no further rows once it has this many bytes.
 const MESSAGE_BYTES: usize = 192 << 10;
@@ -31,23 +31,23 @@ const OVERFLOW_BYTES: usize = 4 << 20;
 type OnSpace = Rc<dyn Fn(ReplicaId, Endpoint)>;
 
 /// The links of one shard, and what else its replicas share.
-pub(crate) struct Links {
+pub(crate) struct ShardLinks {
     pub(crate) node: NodeId,
     pub(crate) config: Config,
     pub(crate) network: Rc<dyn Network>,
     /// Whether there is a link. Until then no replica knows of another one, and none needs a timer.
     pub(crate) is_used: Watch<bool>,
     pub(crate) activity: RefCell<Activity>,
-    links: RefCell<HashMap<Endpoint, Rc<Link>>>,
+    links: RefCell<HashMap<Endpoint, Rc<ShardLink>>>,
     senders: RefCell<Vec<rt::Task<()>>>,
     on_space: OnSpace,
 }
 
 /// The rows that wait to be sent to one shard of another broker.
-pub(crate) struct Link {
+pub(crate) struct ShardLink {
     pub(crate) to: Endpoint,
     pub(crate) pulses: RefCell<Pulses>,
-    messages: RefCell<VecDeque<Writer>>,
+    messages: RefCell<VecDeque<FieldWriter>>,
     /// Bytes of `messages`.
     bytes: Cell<usize>,
     bytes_max: usize,
@@ -56,19 +56,19 @@ pub(crate) struct Link {
     blocked: RefCell<VecDeque<ReplicaId>>,
 }
 
-impl Links {
-    pub(crate) fn new(node: NodeId, config: Config, network: Rc<dyn Network>, on_space: OnSpace) -> Rc<Links> {
+impl ShardLinks {
+    pub(crate) fn new(node: NodeId, config: Config, network: Rc<dyn Network>, on_space: OnSpace) -> Rc<ShardLinks> {
         let (is_used, links, senders) = (Watch::new(false), RefCell::default(), RefCell::default());
-        Rc::new(Links { node, config, network, is_used, activity: RefCell::default(), links, senders, on_space })
+        Rc::new(ShardLinks { node, config, network, is_used, activity: RefCell::default(), links, senders, on_space })
     }
 
     /// Returns the link to an endpoint.
-    pub(crate) fn link(&self, to: Endpoint) -> Rc<Link> {
+    pub(crate) fn link(&self, to: Endpoint) -> Rc<ShardLink> {
         self.links.borrow_mut().entry(to).or_insert_with(|| self.create(to)).clone()
     }
 
-    fn create(&self, to: Endpoint) -> Rc<Link> {
-        let link = Rc::new(Link {
+    fn create(&self, to: Endpoint) -> Rc<ShardLink> {
+        let link = Rc::new(ShardLink {
             to,
             pulses: RefCell::default(),
             messages: RefCell::default(),
@@ -95,7 +95,7 @@ impl Links {
     pub(crate) fn send_pulses(&self, now: u64) {
         for link in self.links.borrow().values() {
             if let Some(pulse) = link.pulses.borrow().next(link.to.shard, now) {
-                link.push(&Row::of_pulse(pulse));
+                link.push(&MessageRow::of_pulse(pulse));
             }
         }
     }
@@ -106,7 +106,7 @@ impl Links {
     }
 }
 
-impl Link {
+impl ShardLink {
     /// Returns whether there is space for more entries after `planned` bytes are added.
     pub(crate) fn has_space(&self, planned: usize) -> bool {
         self.bytes.get() + planned < self.bytes_max
@@ -118,13 +118,13 @@ impl Link {
     }
 
     /// Adds a row to the next message.
-    pub(crate) fn push(&self, row: &Row) {
+    pub(crate) fn push(&self, row: &MessageRow) {
         if self.bytes.get() >= self.bytes_max + OVERFLOW_BYTES {
             return;
         }
         let mut messages = self.messages.borrow_mut();
         if messages.back().is_none_or(|last| last.bytes() >= MESSAGE_BYTES) {
-            messages.push_back(Writer::default());
+            messages.push_back(FieldWriter::default());
             self.filled.notify_all();
         }
         let message = messages.back_mut().expect("there is a message with space");

@@ -30,9 +30,9 @@ pub trait Network {
 }
 
 /// The network of a broker that has no connections to other brokers.
-pub(crate) struct Isolated;
+pub(crate) struct IsolatedNetwork;
 
-impl Network for Isolated {
+impl Network for IsolatedNetwork {
     fn send(&self, _: Endpoint, _: Content) -> LocalBoxFuture<()> {
         Box::pin(async {})
     }

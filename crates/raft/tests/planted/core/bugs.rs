@@ -53,15 +53,15 @@ pub(crate) const BUGS: &[Bug] = &[
     Bug {
         name: "impatient",
         file: "follower.rs",
-        correct: "Position::Differs { candidate }",
-        wrong: "{ self.election_at = turn.now; Position::Differs { candidate } }",
+        correct: "LogMatch::Differs { candidate }",
+        wrong: "{ self.election_at = step.now; LogMatch::Differs { candidate } }",
     },
     Bug { name: "silent disk", file: "follower.rs", correct: "!is_new", wrong: "false" },
     // Leaders.
     Bug { name: "S9", file: "leader/mod.rs", correct: "flushed >= term_start", wrong: "true" },
     Bug { name: "S14", file: "leader/mod.rs", correct: "!self.members.current().is_voter(self.id)", wrong: "false" },
     Bug { name: "S15", file: "leader/mod.rs", correct: "self.members_are_committed()", wrong: "true" },
-    Bug { name: "deaf leader", file: "leader/mod.rs", correct: "self.hears_majority(turn.now)", wrong: "true" },
+    Bug { name: "deaf leader", file: "leader/mod.rs", correct: "self.hears_majority(step.now)", wrong: "true" },
     Bug {
         name: "early transfer",
         file: "leader/mod.rs",
@@ -100,7 +100,7 @@ pub(crate) const BUGS: &[Bug] = &[
         name: "reads move the timer",
         file: "leader/mod.rs",
         correct: "leadership.round += 1",
-        wrong: "{ leadership.round += 1; leadership.next_round_at = self.options.round_after(turn.now) }",
+        wrong: "{ leadership.round += 1; leadership.next_round_at = self.options.round_after(step.now) }",
     },
     // Majorities and changes of members.
     Bug {

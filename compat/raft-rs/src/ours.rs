@@ -75,7 +75,7 @@ impl Ours {
         let options = RaftOptions {
             election_timeout: ELECTION_TIMEOUT,
             round_interval: ELECTION_TIMEOUT,
-            in_transit_max: 3,
+            in_flight_max: 3,
             early_answers: false,
         };
         let restored = Restored { hard_state, log: terms, members, committed };

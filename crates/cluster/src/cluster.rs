@@ -14,7 +14,7 @@ use std::time::Duration;
 use ailurus_base::sync::{Notify, Semaphore};
 use ailurus_model::{NodeId, ShardId, Term, TopicId, TopicIdPartition, Voter};
 use ailurus_partition::Partition;
-use ailurus_replica::{Host, Replica, Role};
+use ailurus_replica::{Replica, ReplicaHost, ReplicaRole};
 use ailurus_rpc::{Peer, Rpc};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_security::acl::{Authorizer, Caller, Operation, ResourceType};
@@ -68,7 +68,7 @@ pub struct Cluster {
     catch_up_turn: Rc<Semaphore>,
     /// This shard has applied all changes that were committed before this time.
     caught_up_at: Cell<rt::Instant>,
-    host: Rc<Host>,
+    host: Rc<ReplicaHost>,
     rpc: Rc<Rpc>,
     /// The way to the controller and the lock on the data directory. Only shard 0 has them.
     attached: OnceCell<(Transport, Rc<DataDir>)>,
@@ -80,7 +80,7 @@ pub struct Cluster {
 #[derive(Clone, Copy)]
 pub(crate) struct Parts {
     pub(crate) views: Sharded<View>,
-    pub(crate) hosts: Sharded<Host>,
+    pub(crate) hosts: Sharded<ReplicaHost>,
     pub(crate) rpcs: Sharded<Rpc>,
 }
 
@@ -287,14 +287,14 @@ impl Cluster {
                 CONTROLLER => Some(local.controller()?.replica().clone()),
                 partition => Some(local.partition(partition)?.replica().clone()),
             };
-            let open = partitions.iter().filter_map(replica).filter(|replica| replica.role() != Role::Offline);
+            let open = partitions.iter().filter_map(replica).filter(|replica| replica.role() != ReplicaRole::Offline);
             open.map(|replica| position(&local.state(), &replica)).collect::<Vec<_>>()
         };
         cluster.map(Lane::Cluster, of_shard).await.concat()
     }
 
     /// Returns the host of this shard's replicas.
-    pub fn host(&self) -> &Host {
+    pub fn host(&self) -> &ReplicaHost {
         &self.host
     }
 

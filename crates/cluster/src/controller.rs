@@ -34,7 +34,7 @@ use ailurus_model::{Acks, NodeId, Offset, Revision, Term, TopicId};
 use ailurus_partition::append::Origin;
 use ailurus_partition::{AppendOutcome, Appended, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
-use ailurus_replica::{AckOutcome, Receipt, Replica, Role};
+use ailurus_replica::{AckOutcome, Receipt, Replica, ReplicaRole};
 use ailurus_rt as rt;
 use ailurus_settings::BrokerSettings;
 use ailurus_storage::Log;
@@ -189,7 +189,7 @@ impl Controller {
 
     /// Returns whether this broker's replica of the log has failed or was closed.
     pub(crate) fn is_offline(&self) -> bool {
-        self.replica().role() == Role::Offline
+        self.replica().role() == ReplicaRole::Offline
     }
 
     /// Borrows the state to which the published deltas lead.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ailurus_model::{NodeId, ReplicaId, Voter};
 use ailurus_partition::Partition;
-use ailurus_replica::{Membership, Replica};
+use ailurus_replica::{Replica, ReplicaSet};
 use ailurus_rt::{self as rt, TaskClass};
 
 use crate::cluster::Cluster;
@@ -92,16 +92,16 @@ async fn until_several_brokers(view: &View) {
 
 /// Returns whether `state` contains the placement of all `members`. Otherwise an earlier leader has
 /// acted on a newer state, and this one must not undo that.
-fn is_current(state: &ClusterState, members: &Membership) -> bool {
+fn is_current(state: &ClusterState, members: &ReplicaSet) -> bool {
     members.iter().all(|member| member.replica <= state.last_replica())
 }
 
 /// Returns the members that the log of a partition should have, unless the view is outdated.
-pub(crate) fn desired_members(view: &View, partition: &Partition) -> Option<Membership> {
+pub(crate) fn desired_members(view: &View, partition: &Partition) -> Option<ReplicaSet> {
     let state = view.state();
     let placed = state.partition(partition.id()).filter(|_| is_current(&state, &partition.replica().members()))?;
     let voters = state.target(partition.id(), placed).iter().map(|replica| replica.voter()).collect();
-    Some(Membership { voters, learners: Vec::new() })
+    Some(ReplicaSet { voters, learners: Vec::new() })
 }
 
 /// Returns whether a partition leads, and must change its members or end a move.
@@ -113,7 +113,7 @@ pub(crate) fn needs_steps(view: &View, partition: &Partition) -> bool {
 /// Performs the duties of one leader. Returns false if it should be checked again soon.
 fn lead_partition(cluster: &Cluster, partition: &Partition) -> bool {
     let (view, replica) = (cluster.view(), partition.replica());
-    let Some(Membership { voters: mut preferred, .. }) = desired_members(view, partition) else { return true };
+    let Some(ReplicaSet { voters: mut preferred, .. }) = desired_members(view, partition) else { return true };
     let is_new = needs_steps(view, partition) && cluster.balancing().pending.borrow_mut().insert(partition.id());
     if is_new {
         cluster.balancing().more_pending.notify_all();

@@ -65,7 +65,7 @@ mod transport;
 mod view;
 mod voters;
 
-pub use ailurus_replica::Config as ReplicationConfig;
+pub use ailurus_replica::ReplicationConfig;
 pub use ailurus_rpc::Protection;
 pub use cluster::Cluster;
 pub use identity::Identity;

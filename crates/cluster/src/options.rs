@@ -45,7 +45,7 @@ pub struct Peering {
     /// cluster of one. See [`crate::INVITATION_TIME_MAX`].
     pub invitation_wait: Duration,
     /// The timeouts and limits of replication.
-    pub replication: ailurus_replica::Config,
+    pub replication: ailurus_replica::ReplicationConfig,
     /// Whether the cluster is to continue with the data of this broker alone.
     pub rescue: Rescue,
 }

@@ -16,7 +16,7 @@ use ailurus_base::HashMap;
 use ailurus_base::sync::{Notify, Semaphore};
 use ailurus_model::{NodeId, OwnerEpoch, ReplicaId, ShardId, TopicId, TopicIdPartition, Voter};
 use ailurus_partition::{Partition, PartitionInTransit, ProducerBudget};
-use ailurus_replica::{Host, Role};
+use ailurus_replica::{ReplicaHost, ReplicaRole};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerConfig, TopicConfig};
 use ailurus_storage::{Log, LogConfig, LogId, Storage, StorageError};
@@ -70,7 +70,7 @@ pub(crate) struct Reconciler {
     views: Sharded<View>,
     view: Rc<View>,
     storage: Rc<Storage>,
-    host: Rc<Host>,
+    host: Rc<ReplicaHost>,
     local: RefCell<HashMap<TopicIdPartition, Local>>,
     /// Notified when an open replica has begun or ceased to lead.
     roles_changed: Rc<Notify>,
@@ -93,7 +93,7 @@ impl Reconciler {
     /// The producers of all partitions together take `producer_bytes` of memory.
     pub(crate) fn new(
         views: Sharded<View>,
-        host: Rc<Host>,
+        host: Rc<ReplicaHost>,
         storage: Rc<Storage>,
         found: Vec<Rc<Log>>,
         producer_bytes: u64,
@@ -438,7 +438,7 @@ impl Reconciler {
             let in_sync = replica.in_sync_voters().iter().map(|voter| voter.node).collect();
             Leadership { term: replica.term(), in_sync }
         });
-        let shard = (replica.role() != Role::Offline).then_some(self.shard);
+        let shard = (replica.role() != ReplicaRole::Offline).then_some(self.shard);
         let start = leads.is_none().then(|| replica.log_start());
         let report =
             Report { partition: open.partition.id(), broker: self.node, replica: open.id, shard, leads, start };

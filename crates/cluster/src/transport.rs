@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::io;
 use std::rc::Rc;
 
-use ailurus_replica::{Host, RpcNetwork};
+use ailurus_replica::{ReplicaHost, RpcNetwork};
 use ailurus_rpc::{self as rpc, Rpc, Server};
 use ailurus_rt::{self as rt, Lane, Sharded};
 
@@ -22,7 +22,7 @@ const QUEUE_BYTES_MAX: u64 = 1 << 20;
 /// Returns the memory that one shard plans for replication with `peers` other brokers: a full link
 /// and a full connection for each, and the pieces of segments that it copies or serves.
 pub fn replication_bytes(peers: u64) -> u64 {
-    let config = ailurus_replica::Config::default();
+    let config = ailurus_replica::ReplicationConfig::default();
     peers * (config.link_bytes_max as u64 + QUEUE_BYTES_MAX) + config.copies_max * u64::from(config.piece_bytes)
 }
 
@@ -32,11 +32,11 @@ pub(crate) struct Transport {
     pub(crate) gateway: Rc<Gateway>,
     /// The address to which other brokers connect.
     pub(crate) address: Option<Address>,
-    replication: ailurus_replica::Config,
+    replication: ailurus_replica::ReplicationConfig,
     /// The port for other brokers, while it is not known whether it is needed.
     reserved: RefCell<Option<rt::Listener>>,
     server: RefCell<Option<Server>>,
-    hosts: Cell<Option<Sharded<Host>>>,
+    hosts: Cell<Option<Sharded<ReplicaHost>>>,
 }
 
 impl Transport {
@@ -87,7 +87,7 @@ impl Transport {
 
     /// Tells other brokers from now on who this broker is, and starts the hosts of its replicas.
     /// Earlier connections are closed, because their cluster id was not checked.
-    pub(crate) async fn start_hosts(&self, identity: &Identity) -> Sharded<Host> {
+    pub(crate) async fn start_hosts(&self, identity: &Identity) -> Sharded<ReplicaHost> {
         let Identity { cluster_id, node, directory, controller_replica: replica, .. } = identity.clone();
         let told = rpc::Identity {
             cluster: Some(cluster_id),
@@ -98,7 +98,8 @@ impl Transport {
         let (rpcs, config) = (self.rpcs, self.replication.clone());
         let networks = Sharded::start(move |_| RpcNetwork::new(rpcs.local())).await;
         let hosts =
-            Sharded::start(move |_| Host::new(node, config.clone(), Rc::<RpcNetwork>::clone(&networks.local()))).await;
+            Sharded::start(move |_| ReplicaHost::new(node, config.clone(), Rc::<RpcNetwork>::clone(&networks.local())))
+                .await;
         self.hosts.set(Some(hosts));
         networks.map(Lane::Cluster, move |network| network.deliver_to(hosts)).await;
         networks.stop().await;

@@ -1,7 +1,7 @@
 //! Chooses which brokers vote in the controller's log. Pure.
 
 use ailurus_model::Voter;
-use ailurus_replica::Membership;
+use ailurus_replica::ReplicaSet;
 
 /// Maximum number of voters. Five survive two failures; more would slow down each change.
 const VOTERS_MAX: usize = 5;
@@ -12,7 +12,7 @@ const VOTERS_MAX: usize = 5;
 /// The number of voters is odd, because an even number survives no more failures than the next
 /// lower one. A voter stays unless it is among those that are `gone` for long and a broker that is
 /// `in_sync` can replace it.
-pub(crate) fn desired(all: &[Voter], current: &[Voter], in_sync: &[Voter], gone: &[Voter]) -> Membership {
+pub(crate) fn desired(all: &[Voter], current: &[Voter], in_sync: &[Voter], gone: &[Voter]) -> ReplicaSet {
     let able = all.iter().filter(|member| current.contains(member) || in_sync.contains(member)).count();
     // Two voters mean that a third one is being added or replaced.
     let least = if current.len() == 2 { 3 } else { current.len() };
@@ -27,7 +27,7 @@ pub(crate) fn desired(all: &[Voter], current: &[Voter], in_sync: &[Voter], gone:
     let mut voters = all.to_vec();
     voters.sort_by_key(rank);
     let learners = voters.split_off((possible - 1) / 2 * 2 + 1);
-    Membership { voters, learners }
+    ReplicaSet { voters, learners }
 }
 
 #[cfg(test)]

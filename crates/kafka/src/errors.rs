@@ -7,7 +7,7 @@ use ailurus_cluster::plan::TopicRefusal;
 use ailurus_coordinator::CoordinatorError;
 use ailurus_coordinator::share::ShareError;
 use ailurus_coordinator::transaction::{MarkerError, TransactionError};
-use ailurus_partition::{EpochMismatch, ReadError, Refusal, Refused};
+use ailurus_partition::{EpochMismatch, ProposeError, ReadError, Refusal};
 use ailurus_record::RecordError;
 use ailurus_replica::AckOutcome;
 use ailurus_settings::AlterError;
@@ -139,10 +139,10 @@ pub(crate) fn of_read(error: ReadError) -> ErrorCode {
 }
 
 /// Returns the code for a deletion of records that was not committed.
-pub(crate) fn of_deletion(refused: Refused) -> ErrorCode {
+pub(crate) fn of_deletion(refused: ProposeError) -> ErrorCode {
     match refused {
-        Refused::NotLeader => ErrorCode::NotLeaderOrFollower,
-        Refused::Log(_) => ErrorCode::KafkaStorageError,
+        ProposeError::NotLeader => ErrorCode::NotLeaderOrFollower,
+        ProposeError::Log(_) => ErrorCode::KafkaStorageError,
     }
 }
 

@@ -3,7 +3,7 @@
 
 use ailurus_model::{Acks, TimestampType};
 use ailurus_record::VerifiedBatch;
-use ailurus_replica::{AckOutcome, Receipt, Refused};
+use ailurus_replica::{AckOutcome, ProposeError, Receipt};
 use ailurus_settings::TopicConfig;
 use ailurus_storage::{Entry, StorageError};
 
@@ -333,11 +333,11 @@ fn stamp_time(config: &TopicConfig, time: i64) -> Option<i64> {
     (config.message_timestamp_type == TimestampType::LogAppendTime).then_some(time)
 }
 
-pub(crate) fn refusal(refused: Refused) -> Refusal {
+pub(crate) fn refusal(refused: ProposeError) -> Refusal {
     match refused {
-        Refused::NotLeader => Refusal::NotLeader,
-        Refused::Log(StorageError::Full) => Refusal::DiskFull,
-        Refused::Log(StorageError::Stalled) => Refusal::Stalled,
-        Refused::Log(_) => Refusal::Offline,
+        ProposeError::NotLeader => Refusal::NotLeader,
+        ProposeError::Log(StorageError::Full) => Refusal::DiskFull,
+        ProposeError::Log(StorageError::Stalled) => Refusal::Stalled,
+        ProposeError::Log(_) => Refusal::Offline,
     }
 }

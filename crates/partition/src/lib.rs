@@ -26,7 +26,7 @@ pub mod producers;
 pub mod read;
 pub mod transactions;
 
-pub use ailurus_replica::{LeadError, Refused, Registration, Waiter};
+pub use ailurus_replica::{LeadError, ProposeError, Waiter, WaiterRegistration};
 pub use ailurus_storage::{Background, Damage};
 pub use append::{AppendOutcome, Appended, Refusal};
 pub use backlog::BacklogSlot;

@@ -7,7 +7,8 @@ use std::time::Duration;
 use ailurus_model::{Index, NodeId, Offset, Term, TopicIdPartition, Voter};
 use ailurus_record::BatchHeader;
 use ailurus_replica::{
-    AckOutcome, Host, LeadError, Observer, Receipt, Refused, Registration, Replica, ReplicaInTransit, Role, Waiter,
+    AckOutcome, LeadError, ProposeError, Receipt, Replica, ReplicaHost, ReplicaInTransit, ReplicaObserver, ReplicaRole,
+    Waiter, WaiterRegistration,
 };
 use ailurus_rt as rt;
 use ailurus_settings::TopicConfig;
@@ -131,7 +132,7 @@ impl LogObserver {
     }
 }
 
-impl Observer for LogObserver {
+impl ReplicaObserver for LogObserver {
     fn on_replicated(&self, header: &BatchHeader, batch: &[u8], committed: Offset) {
         self.count(header.size_in_bytes() as u64, 0);
         if header.has_producer() {
@@ -157,13 +158,13 @@ impl Observer for LogObserver {
 
 impl Partition {
     /// Opens the partition over its log and rebuilds the producer state. The partition accepts
-    /// nothing before its replica leads. See [`Host::open`] for `founders`.
+    /// nothing before its replica leads. See [`ReplicaHost::open`] for `founders`.
     ///
     /// # Errors
     /// [`OpenError`].
     pub async fn open(
         log: Rc<Log>,
-        host: &Host,
+        host: &ReplicaHost,
         founders: &[Voter],
         config: Rc<TopicConfig>,
     ) -> Result<Rc<Partition>, OpenError> {
@@ -222,7 +223,12 @@ impl Partition {
     }
 
     /// Continues a partition that has left another shard.
-    pub fn take_over(log: Rc<Log>, host: &Host, transit: PartitionInTransit, config: Rc<TopicConfig>) -> Rc<Partition> {
+    pub fn take_over(
+        log: Rc<Log>,
+        host: &ReplicaHost,
+        transit: PartitionInTransit,
+        config: Rc<TopicConfig>,
+    ) -> Rc<Partition> {
         let state = LogObserver::attach(transit.producers, &log);
         state.interrupted_at.set(transit.interrupted_at);
         Partition::assemble(host.take_over(log, transit.replica, state.clone()), state, config, transit.stats)
@@ -235,7 +241,7 @@ impl Partition {
     /// [`OpenError`].
     pub async fn open_alone(log: Rc<Log>, node: NodeId, config: Rc<TopicConfig>) -> Result<Rc<Partition>, OpenError> {
         let own = Voter { node, replica: log.id().replica };
-        Partition::open(log, &Host::isolated(node), &[own], config).await
+        Partition::open(log, &ReplicaHost::isolated(node), &[own], config).await
     }
 
     /// Begins a new term with this replica, the only member of its log, as the leader. Returns when
@@ -259,7 +265,7 @@ impl Partition {
     /// [`LeadError`].
     pub async fn lead_if_alone(&self) -> Result<(), LeadError> {
         let own = Voter { node: self.replica.node(), replica: self.replica.log().id().replica };
-        if self.replica.members().iter().eq([own]) && self.replica.role() == Role::Follower {
+        if self.replica.members().iter().eq([own]) && self.replica.role() == ReplicaRole::Follower {
             self.lead().await
         } else {
             Ok(())
@@ -299,12 +305,12 @@ impl Partition {
 
     /// Returns whether the partition accepts appends and serves reads.
     pub fn is_leader(&self) -> bool {
-        self.replica.role() == Role::Leader
+        self.replica.role() == ReplicaRole::Leader
     }
 
     /// Returns whether the partition follows its log, as a leader or as a follower.
     pub fn is_open(&self) -> bool {
-        self.replica.role() != Role::Offline
+        self.replica.role() != ReplicaRole::Offline
     }
 
     /// Returns the leader epoch.
@@ -339,7 +345,7 @@ impl Partition {
 
     /// Registers `waiter`, which is notified whenever more records can be read, the log start
     /// moves, or the partition is closed.
-    pub fn register(&self, waiter: &Rc<Waiter>) -> Registration {
+    pub fn register(&self, waiter: &Rc<Waiter>) -> WaiterRegistration {
         self.replica.register(waiter)
     }
 
@@ -394,7 +400,7 @@ impl Partition {
     ///
     /// # Errors
     /// The log is offline, or the partition does not lead.
-    pub fn delete_records(&self, offset: Offset) -> Result<Receipt, Refused> {
+    pub fn delete_records(&self, offset: Offset) -> Result<Receipt, ProposeError> {
         self.replica.truncate_prefix(offset)
     }
 
@@ -402,11 +408,11 @@ impl Partition {
     ///
     /// # Errors
     /// The log is offline, or the partition no longer leads.
-    pub async fn records_deleted(&self, deletion: Receipt) -> Result<Offset, Refused> {
+    pub async fn records_deleted(&self, deletion: Receipt) -> Result<Offset, ProposeError> {
         match self.replica.until_flushed_by_majority(deletion).await {
             AckOutcome::Acked => Ok(self.log_start()),
-            _ if self.replica.log().failed() => Err(Refused::Log(StorageError::Offline)),
-            AckOutcome::Truncated | AckOutcome::Unknown => Err(Refused::NotLeader),
+            _ if self.replica.log().failed() => Err(ProposeError::Log(StorageError::Offline)),
+            AckOutcome::Truncated | AckOutcome::Unknown => Err(ProposeError::NotLeader),
         }
     }
 

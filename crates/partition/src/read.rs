@@ -1,7 +1,7 @@
 //! Reads a partition: batches, and offsets by timestamp.
 
 use ailurus_model::{Offset, Term};
-use ailurus_replica::Role;
+use ailurus_replica::ReplicaRole;
 use ailurus_storage::{self as storage, AbortIndex, Damage, SegmentError};
 use bytes::Bytes;
 
@@ -248,7 +248,7 @@ impl Partition {
     fn read_error(&self, error: &storage::ReadError) -> ReadError {
         match error {
             // The replica has left during the read.
-            _ if self.replica().role() == Role::Offline => ReadError::NotLeader,
+            _ if self.replica().role() == ReplicaRole::Offline => ReadError::NotLeader,
             // The leader may have the records.
             storage::ReadError::OutOfRange | storage::ReadError::Damaged(_) if !self.is_leader() => {
                 ReadError::NotLeader

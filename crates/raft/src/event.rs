@@ -15,7 +15,7 @@ pub struct RaftOptions {
     /// The interval at which a leader sends a message to every member.
     pub round_interval: u64,
     /// Maximum number of messages with entries that are on the way to one member.
-    pub in_transit_max: usize,
+    pub in_flight_max: usize,
     /// Whether entries are visible once a majority has them in memory. A log with `write.caching`
     /// needs this. Followers then answer before entries are durable, and once more afterwards.
     pub early_answers: bool,
@@ -31,7 +31,7 @@ impl RaftOptions {
 
 impl Default for RaftOptions {
     fn default() -> Self {
-        RaftOptions { election_timeout: 1500, round_interval: 150, in_transit_max: 16, early_answers: false }
+        RaftOptions { election_timeout: 1500, round_interval: 150, in_flight_max: 16, early_answers: false }
     }
 }
 

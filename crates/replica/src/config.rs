@@ -8,7 +8,7 @@ use crate::inspection::Inspection;
 
 /// The timeouts and limits of all replicas of a shard.
 #[derive(Clone, Debug)]
-pub struct Config {
+pub struct ReplicationConfig {
     /// A follower that hears nothing from a leader for this long, or for up to twice as long,
     /// begins an election.
     pub election_timeout: Duration,
@@ -17,7 +17,7 @@ pub struct Config {
     /// Bytes of entries in one message. A larger entry is sent alone.
     pub message_bytes: usize,
     /// Maximum number of unanswered messages with entries per log and follower.
-    pub in_transit_max: usize,
+    pub in_flight_max: usize,
     /// Bytes that may wait in one link. Beyond this limit, leaders leave entries in their logs.
     pub link_bytes_max: usize,
     /// Bytes of entries that a replica requests at a time when it copies segments.
@@ -31,13 +31,13 @@ pub struct Config {
     pub inspect: Option<fn(&Inspection<'_>)>,
 }
 
-impl Default for Config {
+impl Default for ReplicationConfig {
     fn default() -> Self {
-        Config {
+        ReplicationConfig {
             election_timeout: Duration::from_millis(1200),
             round_interval: Duration::from_millis(150),
             message_bytes: 256 << 10,
-            in_transit_max: 64,
+            in_flight_max: 64,
             link_bytes_max: 2 << 20,
             piece_bytes: 1 << 20,
             copy_bytes_per_second: 100 << 20,
@@ -47,16 +47,16 @@ impl Default for Config {
     }
 }
 
-impl Config {
+impl ReplicationConfig {
     /// Returns a configuration for tests, whose limits are reached all the time.
     pub fn tiny() -> Self {
-        Config {
+        ReplicationConfig {
             message_bytes: 1 << 10,
-            in_transit_max: 4,
+            in_flight_max: 4,
             link_bytes_max: 4 << 10,
             piece_bytes: 1 << 10,
             copies_max: 2,
-            ..Config::default()
+            ..ReplicationConfig::default()
         }
     }
 
@@ -71,7 +71,7 @@ impl Config {
         RaftOptions {
             election_timeout: self.election_timeout.as_millis() as u64,
             round_interval: self.round_interval.as_millis() as u64,
-            in_transit_max: self.in_transit_max,
+            in_flight_max: self.in_flight_max,
             early_answers: false,
         }
     }

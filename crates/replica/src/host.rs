@@ -18,7 +18,7 @@ use ailurus_rpc::{Content, Received};
 use ailurus_rt::{self as rt, TaskClass};
 use ailurus_storage::{Log, Storage};
 
-use crate::config::{Config, now_ms};
+use crate::config::{ReplicationConfig, now_ms};
 use crate::consensus::{Consensus, ReplicaInTransit};
 use crate::copy::catch_up::catch_up;
 use crate::copy::copier::{CopyError, CopyThrottle};
@@ -27,11 +27,11 @@ use crate::copy::source;
 use crate::format::fields::FieldReader;
 use crate::format::pieces::{PieceRequest, PieceResponse};
 use crate::format::rows::{MessageRow, RowBody};
-use crate::membership::Membership;
-use crate::observer::Observer;
-use crate::replica::{Replica, Role};
+use crate::membership::ReplicaSet;
+use crate::observer::ReplicaObserver;
+use crate::replica::{Replica, ReplicaRole};
 use crate::transport::links::ShardLinks;
-use crate::transport::network::{Endpoint, IsolatedNetwork, Network};
+use crate::transport::network::{IsolatedNetwork, ReplicaNetwork, ShardAddress};
 
 /// The pause after a copy has failed, and between two attempts to repair the same damage.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -43,7 +43,7 @@ const TIMERS_PER_STEP: usize = 256;
 const WARNINGS_MAX: u64 = 5;
 
 /// The replicas of one shard.
-pub struct Host {
+pub struct ReplicaHost {
     links: Rc<ShardLinks>,
     replicas: Rc<OpenReplicas>,
     copies: Rc<Copies>,
@@ -66,10 +66,10 @@ struct Copies {
     warnings: rt::LogLimit<&'static str>,
 }
 
-/// See [`Host::forbid_copies`].
-pub struct NoCopies(Rc<Copies>, ReplicaId);
+/// See [`ReplicaHost::forbid_copies`].
+pub struct NoCopiesGuard(Rc<Copies>, ReplicaId);
 
-impl Drop for NoCopies {
+impl Drop for NoCopiesGuard {
     fn drop(&mut self) {
         self.0.running.borrow_mut().remove(&self.1);
     }
@@ -82,9 +82,9 @@ enum CopyPurpose {
     Repair,
 }
 
-impl Host {
+impl ReplicaHost {
     /// Creates the host of this shard of the broker `node`.
-    pub fn new(node: NodeId, config: Config, network: Rc<dyn Network>) -> Host {
+    pub fn new(node: NodeId, config: ReplicationConfig, network: Rc<dyn ReplicaNetwork>) -> ReplicaHost {
         let replicas = Rc::new(OpenReplicas::default());
         let known = replicas.clone();
         let on_space = move |replica, endpoint| {
@@ -106,12 +106,12 @@ impl Host {
         };
         let links = ShardLinks::new(node, config, network, Rc::new(on_space));
         let timer = rt::spawn(TaskClass::Raft, run_timers(replicas.clone(), links.clone()));
-        Host { links, replicas, copies: Rc::new(copies), timer: RefCell::new(Some(timer)) }
+        ReplicaHost { links, replicas, copies: Rc::new(copies), timer: RefCell::new(Some(timer)) }
     }
 
     /// Creates a host that reaches no other broker.
-    pub fn isolated(node: NodeId) -> Host {
-        Host::new(node, Config::default(), Rc::new(IsolatedNetwork))
+    pub fn isolated(node: NodeId) -> ReplicaHost {
+        ReplicaHost::new(node, ReplicationConfig::default(), Rc::new(IsolatedNetwork))
     }
 
     /// Opens the replica of `log` as a follower. All entries of the log must be durable.
@@ -120,7 +120,7 @@ impl Host {
     /// the same ones, each time that they are opened. The first founder tries to lead a new log at
     /// once. A replica that was added later may name none; it learns the members from the leader.
     pub fn open(&self, log: Rc<Log>, founders: &[Voter]) -> Rc<Replica> {
-        let consensus = Consensus::new(log.clone(), Membership::of_voters(founders), self.links.clone());
+        let consensus = Consensus::new(log.clone(), ReplicaSet::of_voters(founders), self.links.clone());
         let replica = Replica::open(log, consensus);
         self.replicas.add(&replica);
         if founders.len() > 1 {
@@ -130,7 +130,12 @@ impl Host {
     }
 
     /// Continues a replica that has left another shard, in the same role and term.
-    pub fn take_over(&self, log: Rc<Log>, mut transit: ReplicaInTransit, observer: Rc<dyn Observer>) -> Rc<Replica> {
+    pub fn take_over(
+        &self,
+        log: Rc<Log>,
+        mut transit: ReplicaInTransit,
+        observer: Rc<dyn ReplicaObserver>,
+    ) -> Rc<Replica> {
         let rows = std::mem::take(&mut transit.rows);
         let replica = Replica::open(log.clone(), Consensus::arrive(log, transit, self.links.clone()));
         self.replicas.add(&replica);
@@ -142,9 +147,9 @@ impl Host {
 
     /// Keeps a replica from copying segments until the result is dropped. Returns `None` if a copy
     /// is in progress.
-    pub fn forbid_copies(&self, replica: ReplicaId) -> Option<NoCopies> {
+    pub fn forbid_copies(&self, replica: ReplicaId) -> Option<NoCopiesGuard> {
         let is_idle = self.copies.running.borrow_mut().insert(replica);
-        is_idle.then(|| NoCopies(self.copies.clone(), replica))
+        is_idle.then(|| NoCopiesGuard(self.copies.clone(), replica))
     }
 
     /// Sets the replicas that moves bring to this shard, and the rate at which they copy together.
@@ -167,7 +172,7 @@ impl Host {
 
     /// Delivers the rows of a message. Returns false if some are for replicas that are not open on
     /// this shard.
-    pub fn receive(&self, from: Endpoint, message: &Received) -> bool {
+    pub fn receive(&self, from: ShardAddress, message: &Received) -> bool {
         let (mut reader, now, mut is_delivered) = (FieldReader::new(message), now_ms(), true);
         while !reader.is_empty() {
             match MessageRow::read(&mut reader) {
@@ -183,7 +188,7 @@ impl Host {
         is_delivered
     }
 
-    fn deliver(&self, now: u64, from: Endpoint, row: MessageRow) -> bool {
+    fn deliver(&self, now: u64, from: ShardAddress, row: MessageRow) -> bool {
         if let RowBody::Pulse(pulse) = row.body {
             let is_here = pulse.shard == rt::this_shard();
             if is_here {
@@ -279,7 +284,7 @@ impl OpenReplicas {
 }
 
 fn if_open(replica: &Weak<Replica>) -> Option<Rc<Replica>> {
-    replica.upgrade().filter(|replica| replica.role() != Role::Offline)
+    replica.upgrade().filter(|replica| replica.role() != ReplicaRole::Offline)
 }
 
 /// Wakes the replicas at each round. Elections begin at their own times between the rounds, because
@@ -317,7 +322,7 @@ impl Copies {
             let result = copy(&replica, if is_moving { &this.throttle_of_moves } else { &this.throttle }).await;
             this.running.borrow_mut().remove(&id.replica);
             match result {
-                Err(error) if !matches!(error, CopyError::Outdated) && replica.role() != Role::Offline => {
+                Err(error) if !matches!(error, CopyError::Outdated) && replica.role() != ReplicaRole::Offline => {
                     if this.warnings.admits("copies") {
                         tracing::warn!(partition = %id.topic, %error, "records cannot be copied from another broker yet");
                     }

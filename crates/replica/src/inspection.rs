@@ -3,7 +3,7 @@
 use ailurus_model::{ReplicaId, Term, Voter};
 use ailurus_storage::Log;
 
-/// The state of a replica after an event. See [`crate::Config::inspect`].
+/// The state of a replica after an event. See [`crate::ReplicationConfig::inspect`].
 pub struct Inspection<'a> {
     /// The replica.
     pub own: Voter,

@@ -6,10 +6,10 @@
 //!  proposals -> Replica -> Consensus -> Log (tail, journal, segments)
 //!                             |  ^                      ^
 //!                        rows v  |                      | pieces of segments
-//!                           Link Host ----------------> copy
+//!                   ShardLinks, ReplicaHost ----------> copy
 //!                             |  ^                      |
 //!                             v  |                      v
-//!                           Network (rpc): the shards of other brokers
+//!                        ReplicaNetwork (rpc): the shards of other brokers
 //! ```
 //!
 //! A leader sends entries from the tail of its log, while it writes them to its own journal. A
@@ -51,13 +51,15 @@ mod refound;
 mod replica;
 mod transport;
 
-pub use config::Config;
+pub use config::ReplicationConfig;
 pub use consensus::ReplicaInTransit;
-pub use host::{Host, NoCopies};
+pub use host::{NoCopiesGuard, ReplicaHost};
 pub use inspection::Inspection;
-pub use membership::Membership;
-pub use observer::Observer;
+pub use membership::ReplicaSet;
+pub use observer::ReplicaObserver;
 pub use refound::{REFOUNDINGS_MAX, refound, refoundings};
-pub use replica::{AckOutcome, LeadError, Proposal, Receipt, Refused, Registration, Replica, Role, Waiter};
-pub use transport::network::{Endpoint, Network};
+pub use replica::{
+    AckOutcome, LeadError, ProposeError, ProposedBatch, Receipt, Replica, ReplicaRole, Waiter, WaiterRegistration,
+};
+pub use transport::network::{ReplicaNetwork, ShardAddress};
 pub use transport::rpc::RpcNetwork;

@@ -5,17 +5,17 @@ use ailurus_raft::MemberIds;
 
 /// The members of a log, each with its broker.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Membership {
+pub struct ReplicaSet {
     /// Replicas that vote and count towards a majority.
     pub voters: Vec<Voter>,
     /// Replicas that only receive entries.
     pub learners: Vec<Voter>,
 }
 
-impl Membership {
+impl ReplicaSet {
     /// Returns a membership without learners.
-    pub fn of_voters(voters: &[Voter]) -> Membership {
-        Membership { voters: voters.to_vec(), learners: Vec::new() }
+    pub fn of_voters(voters: &[Voter]) -> ReplicaSet {
+        ReplicaSet { voters: voters.to_vec(), learners: Vec::new() }
     }
 
     /// Iterates over all members, voters first.
@@ -41,10 +41,10 @@ impl Membership {
     ///
     /// A voter whose broker has a newer replica is lost, and leaves first. Otherwise this broker
     /// would have two of four votes, and its next failure would cost the majority.
-    pub(crate) fn step_towards(&self, desired: &Membership, in_sync: &[Voter], leader: Voter) -> Option<Membership> {
+    pub(crate) fn step_towards(&self, desired: &ReplicaSet, in_sync: &[Voter], leader: Voter) -> Option<ReplicaSet> {
         let with_voters = |voters: Vec<Voter>| {
             let learners = desired.iter().filter(|member| !voters.contains(member)).collect();
-            Membership { voters, learners }
+            ReplicaSet { voters, learners }
         };
         let with_learners = with_voters(self.voters.clone());
         if with_learners.ids() != self.ids() {
@@ -80,9 +80,9 @@ mod tests {
     }
 
     /// Parses "voters+learners", with one digit for each member.
-    fn parse(text: &str) -> Membership {
+    fn parse(text: &str) -> ReplicaSet {
         let (voting, learning) = text.split_once('+').unwrap_or((text, ""));
-        Membership { voters: voters(voting), learners: voters(learning) }
+        ReplicaSet { voters: voters(voting), learners: voters(learning) }
     }
 
     #[test]

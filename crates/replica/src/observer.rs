@@ -7,7 +7,7 @@ use ailurus_record::BatchHeader;
 ///
 /// The methods are called in the step in which the log changes. They must not call the replica.
 /// Copied segments are not reported here; see [`ailurus_storage::LogHooks::set_state_sink`].
-pub trait Observer {
+pub trait ReplicaObserver {
     /// A batch of the leader was appended. The records before the offset `committed` are committed.
     fn on_replicated(&self, header: &BatchHeader, batch: &[u8], committed: Offset);
 

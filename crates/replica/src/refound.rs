@@ -6,7 +6,7 @@ use ailurus_model::{NodeId, Term, Voter};
 use ailurus_storage::{Entry, HardState, Log, StorageError};
 
 use crate::format::control::ControlEntry;
-use crate::membership::Membership;
+use crate::membership::ReplicaSet;
 
 /// Terms between two refoundings of a log. A refounded log begins in a term that the lost replicas
 /// have not reached, because clients ignore a leader whose epoch is lower than one that they know.
@@ -36,6 +36,6 @@ pub async fn refound(log: &Rc<Log>, node: NodeId, count: u16) -> Result<(), Stor
     let own = Voter { node, replica: log.id().replica };
     let term = Term(i32::from(count) * TERMS_PER_FOUNDING).max(log.hard_state().term);
     log.writer()
-        .append(term, Entry::Control { payload: ControlEntry::Members(Membership::of_voters(&[own])).encode() })?;
+        .append(term, Entry::Control { payload: ControlEntry::Members(ReplicaSet::of_voters(&[own])).encode() })?;
     log.until_durable(log.writer().save_hard_state(HardState { term, vote: Some(own) })).await
 }

@@ -14,7 +14,7 @@ use ailurus_model::{
     TopicIdPartition, Voter,
 };
 use ailurus_record::{BatchBuilder, Limits, verify};
-use ailurus_replica::{AckOutcome, Host, LeadError, Receipt, Refused, Replica, Role, Waiter};
+use ailurus_replica::{AckOutcome, LeadError, ProposeError, Receipt, Replica, ReplicaHost, ReplicaRole, Waiter};
 use ailurus_rt as rt;
 use ailurus_rt::sim::{Sim, SimConfig};
 use ailurus_storage::{DataDir, Entry, LogConfig, LogId, Storage, StorageConfig, WriteCaching};
@@ -45,7 +45,7 @@ async fn open(config: LogConfig) -> (DataDir, Rc<Storage>, Rc<Replica>) {
         }
     };
     log.set_config(config);
-    (dir, storage, Host::isolated(NodeId(1)).open(log, &[Voter { node: NodeId(1), replica: ReplicaId(50) }]))
+    (dir, storage, ReplicaHost::isolated(NodeId(1)).open(log, &[Voter { node: NodeId(1), replica: ReplicaId(50) }]))
 }
 
 fn caching() -> LogConfig {
@@ -60,7 +60,7 @@ async fn lead(replica: &Replica) -> Term {
 }
 
 /// Proposes a batch with `count` records.
-fn propose(replica: &Replica, count: i64) -> Result<Receipt, Refused> {
+fn propose(replica: &Replica, count: i64) -> Result<Receipt, ProposeError> {
     let mut builder = BatchBuilder::new();
     for _ in 0..count {
         builder.push(rt::unix_ms(), None, Some(b"value"), &[]);
@@ -89,8 +89,8 @@ async fn now<T>(future: impl Future<Output = T>) -> Option<T> {
 #[test]
 fn an_open_replica_does_not_lead() {
     with_replica(LogConfig::default(), |replica| async move {
-        assert_eq!((replica.role(), replica.high_watermark()), (Role::Follower, None));
-        assert!(matches!(propose(&replica, 1), Err(Refused::NotLeader)));
+        assert_eq!((replica.role(), replica.high_watermark()), (ReplicaRole::Follower, None));
+        assert!(matches!(propose(&replica, 1), Err(ProposeError::NotLeader)));
         assert_eq!(replica.log().frontiers().appended, Index(-1), "opening writes nothing");
     });
 }
@@ -102,15 +102,15 @@ fn nothing_is_served_before_an_entry_of_the_own_term_is_committed() {
         let first = propose(&replica, 3).unwrap();
         assert_eq!(acked(&replica, first).await, AckOutcome::Acked);
         replica.resign();
-        assert_eq!((replica.role(), replica.high_watermark()), (Role::Follower, None));
+        assert_eq!((replica.role(), replica.high_watermark()), (ReplicaRole::Follower, None));
         replica.lead().unwrap();
         for _ in 0..2 {
-            assert_eq!((replica.role(), replica.high_watermark()), (Role::Elected, None));
-            assert!(matches!(propose(&replica, 1), Err(Refused::NotLeader)));
+            assert_eq!((replica.role(), replica.high_watermark()), (ReplicaRole::Elected, None));
+            assert!(matches!(propose(&replica, 1), Err(ProposeError::NotLeader)));
             rt::yield_now().await;
         }
         replica.until_leader().await.unwrap();
-        assert_eq!((replica.role(), replica.high_watermark()), (Role::Leader, Some(Offset(3))));
+        assert_eq!((replica.role(), replica.high_watermark()), (ReplicaRole::Leader, Some(Offset(3))));
         assert_eq!(propose(&replica, 1).unwrap().base, Offset(3));
     });
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use ailurus_model::{NodeId, Voter};
 use ailurus_partition::Partition;
-use ailurus_replica::Membership;
+use ailurus_replica::ReplicaSet;
 use ailurus_rt::{self as rt, TaskClass};
 
 use crate::cluster::Cluster;
@@ -74,7 +74,7 @@ async fn change_members(cluster: &Cluster, partitions: &[Rc<Partition>]) {
 
 /// Returns false if `next` has two voters, and the other one has just failed. Two voters need each
 /// other, so this step would stop the log.
-async fn can_commit(partition: Rc<Partition>, next: Membership, own: NodeId) -> bool {
+async fn can_commit(partition: Rc<Partition>, next: ReplicaSet, own: NodeId) -> bool {
     match next.voters[..] {
         [leader, other] | [other, leader] if leader.node == own => {
             rt::timeout(PROBE_TIME_MAX, partition.replica().probe(other.replica)).await.unwrap_or(false)
@@ -85,7 +85,7 @@ async fn can_commit(partition: Rc<Partition>, next: Membership, own: NodeId) -> 
 
 /// Returns the desired members and the next ones, if a step is possible now. An in-sync voter is
 /// removed only when all replicas that the move adds are in-sync voters.
-fn next_step(cluster: &Cluster, partition: &Partition) -> Option<(Membership, Membership)> {
+fn next_step(cluster: &Cluster, partition: &Partition) -> Option<(ReplicaSet, ReplicaSet)> {
     let desired = leading::desired_members(cluster.view(), partition)?;
     let (next, in_sync) = (partition.replica().next_members(&desired)?, partition.replica().in_sync_voters());
     let is_behind = |broker| in_sync.iter().all(|voter: &Voter| voter.node != broker);

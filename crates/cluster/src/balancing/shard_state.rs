@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use ailurus_base::sync::{Notify, Semaphore, Watch};
 use ailurus_model::TopicIdPartition;
-use ailurus_replica::Host;
+use ailurus_replica::ReplicaHost;
 use ailurus_rt as rt;
 use ailurus_storage::Arrival;
 
@@ -60,7 +60,7 @@ impl Balancing {
     }
 
     /// Gives this shard its part of the pace. The shards that receive replicas have equal parts.
-    pub(crate) fn share_pace(&self, view: &View, host: &Host) {
+    pub(crate) fn share_pace(&self, view: &View, host: &ReplicaHost) {
         let (state, settings) = (view.state(), view.settings());
         let arriving = state.plan().moves.iter().filter(|(_, it)| it.added().any(|broker| broker == view.node()));
         let arriving: Vec<_> = arriving.filter_map(|(id, _)| view.shard_of(*id).zip(view.replica_here(*id))).collect();

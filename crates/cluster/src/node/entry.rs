@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ailurus_model::{NodeId, OwnerEpoch, ReplicaId};
 use ailurus_partition::Partition;
-use ailurus_replica::Host;
+use ailurus_replica::ReplicaHost;
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_settings::{BrokerSettings, TopicOverrides};
 use ailurus_storage::{DataDir, Log, LogConfig, LogId, StorageError};
@@ -34,7 +34,7 @@ const ELECTION_TIMEOUTS_MAX: u32 = 5;
 pub(super) struct Entered {
     pub(super) stores: Stores,
     pub(super) identity: Identity,
-    pub(super) hosts: Sharded<Host>,
+    pub(super) hosts: Sharded<ReplicaHost>,
     pub(super) controller: Rc<Controller>,
 }
 
@@ -231,7 +231,7 @@ impl Entry<'_> {
         &self,
         identity: &Identity,
         log: Rc<Log>,
-    ) -> Result<(Sharded<Host>, Rc<Controller>), StartError> {
+    ) -> Result<(Sharded<ReplicaHost>, Rc<Controller>), StartError> {
         let hosts = self.transport.start_hosts(identity).await;
         // Use Kafka's defaults regardless of the broker's settings. The latter are meant for users'
         // topics and may not suit this log, whose records have no keys, for example.

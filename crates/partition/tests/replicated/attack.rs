@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::panic::catch_unwind;
 
-use ailurus_replica::Role;
+use ailurus_replica::ReplicaRole;
 use ailurus_rt::sim::{Dice, DiskFaults, seeds};
 use ailurus_storage::WriteCaching;
 
@@ -126,7 +126,7 @@ impl Attack {
             self.replace_offline(log);
             self.reconcile(log);
             self.check_majority(log);
-            let open = self.cluster.replicas(log).filter(|(_, replica)| replica.role() != Role::Offline);
+            let open = self.cluster.replicas(log).filter(|(_, replica)| replica.role() != ReplicaRole::Offline);
             open.for_each(|(_, replica)| self.workloads[log].history.borrow_mut().observe(&replica));
             is_done &= self.workloads[log].produce(&mut self.cluster, &mut self.dice) && self.is_reconciled[log];
         }
@@ -146,7 +146,8 @@ impl Attack {
     /// Replaces a replica whose damage has taken its log offline.
     fn replace_offline(&mut self, log: usize) {
         for node in self.desired[log].clone() {
-            let is_open = self.cluster.partition(node, log).is_some_and(|one| one.replica().role() != Role::Offline);
+            let is_open =
+                self.cluster.partition(node, log).is_some_and(|one| one.replica().role() != ReplicaRole::Offline);
             if self.cluster.is_running(node) && !is_open {
                 let reasons = self.cluster.shard(node, log).storage.take_offline();
                 assert_eq!(node, VICTIM, "log {log} is offline without damage: {reasons:?}");

@@ -9,7 +9,7 @@ use ailurus_model::{
     DirectoryId, NodeId, OwnerEpoch, PartitionId, ReplicaId, Revision, TopicId, TopicIdPartition, Voter,
 };
 use ailurus_partition::Partition;
-use ailurus_replica::{Config, Host, RpcNetwork};
+use ailurus_replica::{ReplicaHost, ReplicationConfig, RpcNetwork};
 use ailurus_rpc::{Address, Broker, Identity, Registration, Rpc, Server};
 use ailurus_rt::{self as rt, Lane, Listener, Sharded};
 use ailurus_settings::{BrokerSettings, TopicOverrides};
@@ -22,7 +22,7 @@ const PORT: u16 = 7000;
 /// One shard of a running broker.
 pub(crate) struct Shard {
     pub(crate) storage: Rc<Storage>,
-    pub(crate) host: Rc<Host>,
+    pub(crate) host: Rc<ReplicaHost>,
     pub(crate) by_hand: ByHand,
     /// By the number of the log.
     pub(crate) partitions: RefCell<BTreeMap<usize, Rc<Partition>>>,
@@ -39,7 +39,7 @@ impl Shard {
     /// Opens the storage of the current shard. The shard lives until the process ends.
     pub(crate) async fn start(
         config: StorageConfig,
-        host: Rc<Host>,
+        host: Rc<ReplicaHost>,
         by_hand: ByHand,
     ) -> Result<Weak<Shard>, StorageError> {
         let (storage, _) = Storage::open(config, rt::this_shard()).await?;
@@ -81,11 +81,12 @@ pub(crate) fn name(node: usize) -> String {
 }
 
 /// Starts the hosts of all shards, connected over `rpc` with the other ones of `nodes` brokers.
-pub(crate) async fn connect(node: usize, nodes: usize, config: Config) -> Sharded<Host> {
+pub(crate) async fn connect(node: usize, nodes: usize, config: ReplicationConfig) -> Sharded<ReplicaHost> {
     let rpcs = Sharded::start(move |_| rpc(node, nodes)).await;
     let networks = Sharded::start(move |_| RpcNetwork::new(rpcs.local())).await;
     let hosts =
-        Sharded::start(move |_| Host::new(NodeId(node as i32), config.clone(), (*networks.local()).clone())).await;
+        Sharded::start(move |_| ReplicaHost::new(NodeId(node as i32), config.clone(), (*networks.local()).clone()))
+            .await;
     networks.map(Lane::Raft, move |network| network.deliver_to(hosts)).await;
     keep(Server::start(rpcs, Listener::bind(SocketAddr::from((Ipv4Addr::UNSPECIFIED, PORT))).await.unwrap()));
     hosts

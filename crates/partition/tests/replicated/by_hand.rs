@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
 use ailurus_model::{NodeId, ShardId};
-use ailurus_replica::{Endpoint, Host, Network};
+use ailurus_replica::{ReplicaHost, ReplicaNetwork, ShardAddress};
 use ailurus_rpc::{CallError, Content, Received};
 use ailurus_rt::sim::Dice;
 use ailurus_rt::{self as rt, LocalBoxFuture};
@@ -109,9 +109,9 @@ impl ByHand {
     }
 
     /// Takes a packet that has arrived at this broker.
-    pub(crate) fn receive(&self, host: &Rc<Host>, Packet { from, kind, content, .. }: Packet) {
+    pub(crate) fn receive(&self, host: &Rc<ReplicaHost>, Packet { from, kind, content, .. }: Packet) {
         match kind {
-            Kind::Message => _ = host.receive(Endpoint { node: NodeId(from as i32), shard: ShardId(0) }, &content),
+            Kind::Message => _ = host.receive(ShardAddress { node: NodeId(from as i32), shard: ShardId(0) }, &content),
             Kind::Response(call) => _ = self.calls.borrow_mut().remove(&call).map(|caller| caller.send(content)),
             Kind::Request(call) => {
                 let (this, host) = (self.clone(), host.clone());
@@ -126,8 +126,8 @@ impl ByHand {
     }
 }
 
-impl Network for ByHand {
-    fn send(&self, to: Endpoint, message: Content) -> LocalBoxFuture<()> {
+impl ReplicaNetwork for ByHand {
+    fn send(&self, to: ShardAddress, message: Content) -> LocalBoxFuture<()> {
         let (this, to) = (self.clone(), to.node.0 as usize);
         Box::pin(async move {
             while this.wire.borrow().deaf == Some(to) {
@@ -137,7 +137,7 @@ impl Network for ByHand {
         })
     }
 
-    fn call(&self, to: Endpoint, request: Content, bytes_max: u32) -> LocalBoxFuture<Result<Received, CallError>> {
+    fn call(&self, to: ShardAddress, request: Content, bytes_max: u32) -> LocalBoxFuture<Result<Received, CallError>> {
         let (call, (sender, response)) = (self.wire.borrow().sent.len(), oneshot::channel());
         self.calls.borrow_mut().insert(call, sender);
         self.put(to.node.0 as usize, Kind::Request(call), &request);

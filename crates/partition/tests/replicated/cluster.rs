@@ -10,7 +10,7 @@ use std::time::Duration;
 use ailurus_model::{Acks, NodeId, Offset, ReplicaId, ShardId, Term, Voter};
 use ailurus_partition::append::Origin;
 use ailurus_partition::{AppendOutcome, Partition};
-use ailurus_replica::{AckOutcome, Config, Host, Membership, Receipt, Replica, Role};
+use ailurus_replica::{AckOutcome, Receipt, Replica, ReplicaHost, ReplicaRole, ReplicaSet, ReplicationConfig};
 use ailurus_rt as rt;
 use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, World, WorldConfig};
 use ailurus_storage::{DataDir, LogConfig, StorageConfig, StorageError};
@@ -45,7 +45,7 @@ pub(crate) struct Setup {
     pub(crate) logs: usize,
     pub(crate) log: LogConfig,
     pub(crate) storage: StorageConfig,
-    pub(crate) replica: Config,
+    pub(crate) replica: ReplicationConfig,
 }
 
 impl Setup {
@@ -54,7 +54,7 @@ impl Setup {
         let storage =
             StorageConfig { housekeeping_interval: 500 * MS, clean_interval: 200 * MS, ..StorageConfig::tiny("/data") };
         let log = LogConfig { segment_bytes: 4 << 10, shares_start: true, ..LogConfig::keeping() };
-        Setup { net, nodes: 3, founders: 3, logs: 1, log, storage, replica: Config::tiny() }
+        Setup { net, nodes: 3, founders: 3, logs: 1, log, storage, replica: ReplicationConfig::tiny() }
     }
 
     /// Lets the logs be compacted as often as possible.
@@ -125,7 +125,7 @@ impl Cluster {
         for shard in 0..shard_count {
             let (setup, by_hand) = (self.setup.clone(), ByHand::new(node, self.wire.clone()));
             let started = self.run_on(node, ShardId(shard), async move {
-                let own = || Rc::new(Host::new(NodeId(node as i32), setup.replica, Rc::new(by_hand.clone())));
+                let own = || Rc::new(ReplicaHost::new(NodeId(node as i32), setup.replica, Rc::new(by_hand.clone())));
                 Shard::start(setup.storage, hosts.map_or_else(own, |hosts| hosts.local()), by_hand).await
             })?;
             self.nodes[node].shards.push(started);
@@ -241,7 +241,7 @@ impl Cluster {
 
     /// Returns the broker that leads in the latest term.
     pub(crate) fn leader(&self, log: usize) -> Option<usize> {
-        let leaders = self.replicas(log).filter(|(_, replica)| replica.role() == Role::Leader);
+        let leaders = self.replicas(log).filter(|(_, replica)| replica.role() == ReplicaRole::Leader);
         leaders.max_by_key(|(_, replica)| replica.term()).map(|(node, _)| node)
     }
 
@@ -456,7 +456,7 @@ impl Cluster {
 
     /// Takes a step to make the replicas on `nodes` the voters. Returns whether they are.
     pub(crate) fn reconcile(&mut self, log: usize, nodes: &[usize]) -> bool {
-        let desired = Membership::of_voters(&nodes.iter().map(|node| self.voter(*node, log)).collect::<Vec<_>>());
+        let desired = ReplicaSet::of_voters(&nodes.iter().map(|node| self.voter(*node, log)).collect::<Vec<_>>());
         let Some(leader) = self.leader(log) else { return false };
         self.on(leader, log, |partition| partition.replica().reconcile_members(&desired)) == Some(true)
     }

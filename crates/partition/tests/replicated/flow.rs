@@ -69,7 +69,7 @@ fn a_peer_that_stops_reading_costs_limited_memory() {
     for net in [Net::ByHand, Net::Rpc] {
         let mut setup = Setup::new(net);
         // Only the link limits the bytes that wait.
-        setup.replica.in_transit_max = 1000;
+        setup.replica.in_flight_max = 1000;
         let mut cluster = Cluster::new(1, setup);
         match net {
             Net::ByHand => cluster.wire.borrow_mut().deaf = Some(2),

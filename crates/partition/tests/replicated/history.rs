@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ailurus_model::{Index, Offset, ReplicaId, Term};
-use ailurus_replica::{Replica, Role};
+use ailurus_replica::{Replica, ReplicaRole};
 use ailurus_storage::LogConfig;
 
 use crate::records::{Batch, Content, Records, table};
@@ -49,7 +49,7 @@ impl History {
             assert_eq!(*self.entries.entry(index).or_insert(entry), entry, "logs differ at index {index}");
         }
         self.committed.insert(log.id().replica, before.max(log.last_committed()));
-        if replica.role() == Role::Leader && replica.term() >= self.led.0 {
+        if replica.role() == ReplicaRole::Leader && replica.term() >= self.led.0 {
             assert!(replica.log_start() >= self.led.1, "the log start falls from {}", self.led.1);
             self.led = (replica.term(), replica.log_start());
         }

@@ -2,7 +2,7 @@
 
 use ailurus_model::{Acks, Offset};
 use ailurus_partition::{AppendOutcome, Refusal};
-use ailurus_replica::{AckOutcome, Role};
+use ailurus_replica::{AckOutcome, ReplicaRole};
 use ailurus_rt::sim::{DiskFaults, seeds};
 use ailurus_storage::WriteCaching;
 
@@ -129,7 +129,7 @@ fn a_new_leader_serves_nothing_before_its_first_commit() {
     cluster.crash(0);
     cluster.world.disk(cluster.machine(2)).set_faults(DiskFaults { latency: 50 * MS, ..DiskFaults::default() });
     cluster.on(1, 0, |partition| partition.replica().lead().unwrap());
-    cluster.until(|cluster| cluster.replica(1, 0).role() == Role::Elected);
+    cluster.until(|cluster| cluster.replica(1, 0).role() == ReplicaRole::Elected);
     assert_eq!(cluster.replica(1, 0).high_watermark(), None);
     assert!(matches!(cluster.try_append(1, 0, &Batch::plain(1)), AppendOutcome::Refused(Refusal::NotLeader)));
     assert_eq!(cluster.run(1, 0, async |partition| partition.replica().read_barrier().await.unwrap()), Offset(1));
@@ -143,7 +143,7 @@ fn a_former_leader_passes_no_read_barrier() {
     cluster.on(1, 0, |partition| partition.replica().lead().unwrap());
     successor(&mut cluster);
     cluster.produce(0, [Batch::plain(0)]);
-    assert_eq!(cluster.replica(0, 0).role(), Role::Leader);
+    assert_eq!(cluster.replica(0, 0).role(), ReplicaRole::Leader);
     for node in [0, 2] {
         assert!(cluster.run(node, 0, async |partition| partition.replica().read_barrier().await.is_err()));
     }

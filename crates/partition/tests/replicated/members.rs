@@ -1,6 +1,6 @@
 //! Replicas that are added, removed and replaced.
 
-use ailurus_replica::Role;
+use ailurus_replica::ReplicaRole;
 use ailurus_storage::{StorageConfig, StorageError};
 
 use crate::cluster::{Cluster, MS, Net, SECOND, Setup};
@@ -21,7 +21,7 @@ fn a_log_grows_from_one_member_and_leaves_its_founder() {
         assert!(cluster.replicas(0).all(|(_, replica)| replica.members().voters.len() == 3));
         cluster.transfer(0, 0);
         cluster.until(|cluster| cluster.reconcile(0, &[2]));
-        assert_eq!(cluster.replica(0, 0).role(), Role::Follower);
+        assert_eq!(cluster.replica(0, 0).role(), ReplicaRole::Follower);
         (0..2).for_each(|node| cluster.remove_replica(node, 0));
         cluster.restart(2);
         cluster.produce(0, [Batch::plain(60)]);

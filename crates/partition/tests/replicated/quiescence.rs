@@ -1,6 +1,6 @@
 //! Idle logs become quiescent, and still notice every failure in time.
 
-use ailurus_replica::Role;
+use ailurus_replica::ReplicaRole;
 
 use crate::cluster::{Cluster, MS, Net, SECOND, Setup};
 use crate::records::Batch;
@@ -44,7 +44,7 @@ fn a_quiescent_leader_that_is_cut_off_in_either_direction_is_replaced() {
         let mut cluster = quiescent();
         cuts.into_iter().for_each(|(from, to)| cluster.cut(from, to));
         cluster.run_for(1400 * MS);
-        assert!((0..LOGS).all(|log| cluster.replica(0, log).role() == Role::Follower));
+        assert!((0..LOGS).all(|log| cluster.replica(0, log).role() == ReplicaRole::Follower));
         cluster.run_for(2500 * MS);
         assert!((0..LOGS).all(|log| cluster.leader(log).is_some()));
     }

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use ailurus_model::{Acks, Offset};
 use ailurus_partition::append::Origin;
 use ailurus_partition::{AppendOutcome, Partition, Refusal, Waiter};
-use ailurus_replica::{AckOutcome, Role};
+use ailurus_replica::{AckOutcome, ReplicaRole};
 use ailurus_rt as rt;
 use ailurus_rt::sim::Dice;
 
@@ -82,7 +82,7 @@ impl Workload {
     }
 
     fn any_leader(&self, cluster: &Cluster, dice: &mut Dice) -> Option<usize> {
-        let leaders = cluster.replicas(self.log).filter(|(_, replica)| replica.role() == Role::Leader);
+        let leaders = cluster.replicas(self.log).filter(|(_, replica)| replica.role() == ReplicaRole::Leader);
         leaders.map(|(node, _)| node).min_by_key(|_| dice.below(100))
     }
 

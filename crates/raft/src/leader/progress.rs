@@ -73,8 +73,8 @@ impl FollowerProgress {
     }
 
     /// Returns whether the next message has to wait for an answer.
-    pub(crate) fn must_wait(&self, in_transit_max: usize) -> bool {
-        self.in_flight.len() >= if self.is_found { in_transit_max } else { 1 }
+    pub(crate) fn must_wait(&self, in_flight_max: usize) -> bool {
+        self.in_flight.len() >= if self.is_found { in_flight_max } else { 1 }
     }
 
     /// Takes an answer of the member. Begins a new attempt if it shows that messages were lost.

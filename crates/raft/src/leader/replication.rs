@@ -57,7 +57,7 @@ impl Raft {
         loop {
             let RaftRole::Leader(leadership) = &mut self.role else { return };
             let (to, peer) = &mut leadership.peers[place];
-            if peer.must_wait(self.options.in_transit_max) || peer.is_found && peer.sent == last {
+            if peer.must_wait(self.options.in_flight_max) || peer.is_found && peer.sent == last {
                 return;
             }
             let Some(previous) = self.log.at(peer.sent) else {

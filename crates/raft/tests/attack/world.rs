@@ -99,7 +99,7 @@ impl World {
         let options = RaftOptions {
             election_timeout: 100,
             round_interval: 20,
-            in_transit_max: 3,
+            in_flight_max: 3,
             early_answers: random.below(2) == 0,
         };
         let empty = Log::new(founders, 1 + random.below(3) as usize);

@@ -9,7 +9,7 @@ use ailurus_storage::{Entry, StorageError};
 use super::Consensus;
 use crate::format::control::ControlEntry;
 use crate::format::rows::{MessageRow, RowBody};
-use crate::membership::Membership;
+use crate::membership::ReplicaSet;
 
 /// The reason why an action was not performed. The core and the log differ from then on.
 #[derive(Debug, thiserror::Error)]
@@ -154,7 +154,7 @@ impl Consensus {
         }
     }
 
-    pub(super) fn add_routes(&self, members: &Membership) {
+    pub(super) fn add_routes(&self, members: &ReplicaSet) {
         let others = members.iter().filter(|member| member.replica != self.own.replica);
         others.for_each(|member| self.routes.borrow_mut().add(member, &self.links));
     }

@@ -39,10 +39,10 @@ use crate::config::now_ms;
 use crate::format::control::ControlEntry;
 use crate::format::fields::entry_before;
 use crate::format::rows::{MessageRow, RowBody, describe};
-use crate::membership::Membership;
-use crate::observer::Observer;
+use crate::membership::ReplicaSet;
+use crate::observer::ReplicaObserver;
 use crate::transport::links::ShardLinks;
-use crate::transport::network::Endpoint;
+use crate::transport::network::ShardAddress;
 pub use relocation::ReplicaInTransit;
 use routes::{Routes, SendableEntries};
 use starts::{LeaderRetention, LogStarts};
@@ -72,7 +72,7 @@ enum CoreMode {
 pub(crate) struct Consensus {
     log: Rc<Log>,
     own: Voter,
-    founders: Membership,
+    founders: ReplicaSet,
     links: Rc<ShardLinks>,
     routes: RefCell<Routes>,
     raft: RefCell<Raft>,
@@ -92,9 +92,9 @@ pub(crate) struct Consensus {
     busy_until: Cell<u64>,
     /// Reads that wait for a majority, by their tokens, which ascend.
     reads: RefCell<Vec<(u64, oneshot::Sender<Index>)>>,
-    observer: OnceCell<Rc<dyn Observer>>,
+    observer: OnceCell<Rc<dyn ReplicaObserver>>,
     /// The rows that wait for the end of a relocation.
-    deferred: RefCell<Option<Vec<(Endpoint, MessageRow)>>>,
+    deferred: RefCell<Option<Vec<(ShardAddress, MessageRow)>>>,
 }
 
 thread_local! {
@@ -105,7 +105,7 @@ thread_local! {
 
 impl Consensus {
     /// Creates the core from the state in the log.
-    pub(crate) fn new(log: Rc<Log>, founders: Membership, links: Rc<ShardLinks>) -> Consensus {
+    pub(crate) fn new(log: Rc<Log>, founders: ReplicaSet, links: Rc<ShardLinks>) -> Consensus {
         let own = Voter { node: links.node, replica: log.id().replica };
         let restored = stored::restored(&log, &founders);
         let consensus = Consensus {
@@ -166,7 +166,7 @@ impl Consensus {
     }
 
     /// Returns the shard on which another replica was last seen.
-    pub(crate) fn endpoint(&self, replica: ReplicaId) -> Option<Endpoint> {
+    pub(crate) fn endpoint(&self, replica: ReplicaId) -> Option<ShardAddress> {
         self.routes.borrow().get(replica).map(|route| route.link.to)
     }
 
@@ -184,11 +184,11 @@ impl Consensus {
     }
 
     /// Returns the current members.
-    pub(crate) fn membership(&self) -> Membership {
+    pub(crate) fn membership(&self) -> ReplicaSet {
         let locate =
             |ids: &[ReplicaId]| ids.iter().map(|id| self.locate(*id).expect("each member has a route")).collect();
         let core = self.core();
-        Membership { voters: locate(&core.members().voters), learners: locate(&core.members().learners) }
+        ReplicaSet { voters: locate(&core.members().voters), learners: locate(&core.members().learners) }
     }
 
     /// Returns whether a member answers this leader, and has all committed entries or receives them
@@ -234,7 +234,7 @@ impl Consensus {
         self.log.hold_tail(None);
     }
 
-    pub(crate) fn observe(&self, observer: Rc<dyn Observer>) {
+    pub(crate) fn observe(&self, observer: Rc<dyn ReplicaObserver>) {
         assert!(self.observer.set(observer).is_ok(), "a replica has one observer");
     }
 
@@ -305,7 +305,7 @@ impl Consensus {
     }
 
     /// Takes a row of another replica. Returns whether the role or a position may have changed.
-    pub(crate) fn on_row(&self, now: u64, endpoint: Endpoint, row: MessageRow) -> bool {
+    pub(crate) fn on_row(&self, now: u64, endpoint: ShardAddress, row: MessageRow) -> bool {
         if let Some(deferred) = &mut *self.deferred.borrow_mut() {
             deferred.push((endpoint, row));
             return false;
@@ -408,7 +408,7 @@ impl Consensus {
     }
 
     /// Continues to send entries, because the link to `endpoint` has space again.
-    pub(crate) fn on_space(&self, endpoint: Endpoint) {
+    pub(crate) fn on_space(&self, endpoint: ShardAddress) {
         self.routes.borrow().on_space(endpoint);
         self.take(RaftEvent::Unblocked);
     }
@@ -431,7 +431,7 @@ impl Consensus {
     }
 
     /// Proposes other members. The core refuses while an earlier change is not committed.
-    pub(crate) fn change_members(&self, next: &Membership) {
+    pub(crate) fn change_members(&self, next: &ReplicaSet) {
         self.resume(None);
         self.forget_former_members();
         self.add_routes(next);

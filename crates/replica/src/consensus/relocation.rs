@@ -11,21 +11,21 @@ use super::starts::LogStarts;
 use super::{Consensus, CoreMode};
 use crate::config::now_ms;
 use crate::format::rows::MessageRow;
-use crate::membership::Membership;
+use crate::membership::ReplicaSet;
 use crate::transport::links::ShardLinks;
-use crate::transport::network::Endpoint;
+use crate::transport::network::ShardAddress;
 
 /// The state of a replica on its way between two shards.
 pub struct ReplicaInTransit {
     raft: Raft,
-    founders: Membership,
-    routes: Vec<(ReplicaId, Endpoint)>,
+    founders: ReplicaSet,
+    routes: Vec<(ReplicaId, ShardAddress)>,
     /// The number of truncations that the core has requested.
     truncations: u32,
     term_start: Index,
     starts: LogStarts,
     /// The rows that have arrived since the core took its last event.
-    pub(crate) rows: Vec<(Endpoint, MessageRow)>,
+    pub(crate) rows: Vec<(ShardAddress, MessageRow)>,
 }
 
 impl Consensus {
@@ -48,7 +48,7 @@ impl Consensus {
         self.take_rows(self.deferred.take().unwrap_or_default());
     }
 
-    pub(crate) fn take_rows(&self, rows: Vec<(Endpoint, MessageRow)>) {
+    pub(crate) fn take_rows(&self, rows: Vec<(ShardAddress, MessageRow)>) {
         rows.into_iter().for_each(|(from, row)| _ = self.on_row(now_ms(), from, row));
     }
 

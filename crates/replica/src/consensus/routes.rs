@@ -13,7 +13,7 @@ use ailurus_rt as rt;
 use ailurus_storage::Log;
 
 use crate::transport::links::{ShardLink, ShardLinks};
-use crate::transport::network::Endpoint;
+use crate::transport::network::ShardAddress;
 
 /// The way to another replica.
 pub(super) struct Route {
@@ -49,7 +49,7 @@ impl Routes {
     /// Adds the route to a member, unless it is known.
     pub(super) fn add(&mut self, member: Voter, links: &ShardLinks) {
         if self.get(member.replica).is_none() {
-            let link = links.link(Endpoint { node: member.node, shard: ShardId(0) });
+            let link = links.link(ShardAddress { node: member.node, shard: ShardId(0) });
             let (is_blocked, busy_until, lags_until, denies_since) = Default::default();
             self.0.reserve_exact(1);
             self.0.push(Route { replica: member.replica, link, is_blocked, busy_until, lags_until, denies_since });
@@ -58,7 +58,7 @@ impl Routes {
 
     /// Records that a row of `sender` has arrived from an endpoint. Returns false if the row must
     /// be refused (S17): the sender is on another broker, or its broker has a newer replica.
-    pub(super) fn admit(&mut self, sender: ReplicaId, from: Endpoint, links: &ShardLinks) -> bool {
+    pub(super) fn admit(&mut self, sender: ReplicaId, from: ShardAddress, links: &ShardLinks) -> bool {
         let contradicts = |route: &Route| match route.link.to.node == from.node {
             true => route.replica > sender,
             false => route.replica == sender,
@@ -72,7 +72,7 @@ impl Routes {
     }
 
     /// Records on which shard a replica is.
-    pub(super) fn set(&mut self, replica: ReplicaId, at: Endpoint, links: &ShardLinks) {
+    pub(super) fn set(&mut self, replica: ReplicaId, at: ShardAddress, links: &ShardLinks) {
         self.add(Voter { node: at.node, replica }, links);
         if let Some(route) = self.0.iter_mut().find(|route| route.replica == replica && route.link.to != at) {
             route.link = links.link(at);
@@ -81,7 +81,7 @@ impl Routes {
     }
 
     /// Records that the link to an endpoint has space again.
-    pub(super) fn on_space(&self, endpoint: Endpoint) {
+    pub(super) fn on_space(&self, endpoint: ShardAddress) {
         self.0.iter().filter(|route| route.link.to == endpoint).for_each(|route| route.is_blocked.set(false));
     }
 

@@ -10,7 +10,7 @@ use ailurus_storage::segment::Body;
 
 use crate::format::control::ControlEntry;
 use crate::format::fields::entry_before;
-use crate::membership::Membership;
+use crate::membership::ReplicaSet;
 
 /// Returns the control entries that still matter: those that the checkpoint keeps, and those of the
 /// tail.
@@ -28,7 +28,7 @@ pub(super) fn controls(log: &Log) -> Vec<(Index, ControlEntry)> {
 
 /// Returns the state with which the core of a log starts. `founders` are the members until an entry
 /// sets others.
-pub(super) fn restored(log: &Log, founders: &Membership) -> Restored {
+pub(super) fn restored(log: &Log, founders: &ReplicaSet) -> Restored {
     let base = entry_before(log.drained());
     let mut terms = TermTable::new(base);
     log.visit_tail(base.index, |_, end| {

@@ -22,7 +22,7 @@ use ailurus_rpc::{CallError, Received};
 use ailurus_rt as rt;
 use ailurus_storage::{Log, Piece, Position, SegmentCopy, StorageError};
 
-use crate::config::Config;
+use crate::config::ReplicationConfig;
 use crate::format::fields::Malformed;
 use crate::format::pieces::{PieceRequest, PieceResponse};
 use crate::replica::Replica;
@@ -59,7 +59,7 @@ pub(crate) struct CopyThrottle {
 }
 
 impl CopyThrottle {
-    pub(crate) fn new(config: &Config) -> CopyThrottle {
+    pub(crate) fn new(config: &ReplicationConfig) -> CopyThrottle {
         CopyThrottle {
             turns: Semaphore::new(config.copies_max),
             keeps_turns: false,
@@ -71,7 +71,7 @@ impl CopyThrottle {
 
     /// Returns a throttle under which copies end one after the other, because only a complete move
     /// relieves a broker.
-    pub(crate) fn of_moves(config: &Config) -> CopyThrottle {
+    pub(crate) fn of_moves(config: &ReplicationConfig) -> CopyThrottle {
         CopyThrottle { keeps_turns: true, ..CopyThrottle::new(config) }
     }
 

@@ -4,7 +4,7 @@ use ailurus_model::{NodeId, Offset, Voter};
 use bytes::Bytes;
 
 use super::fields::{FieldReader, FieldWriter, Malformed};
-use crate::membership::Membership;
+use crate::membership::ReplicaSet;
 
 const TERM_START: u8 = 1;
 const MEMBERS: u8 = 2;
@@ -16,7 +16,7 @@ pub(crate) enum ControlEntry {
     /// The first entry of a term, with the broker of its leader.
     TermStart(NodeId),
     /// Sets the members, as soon as the entry is appended (S13).
-    Members(Membership),
+    Members(ReplicaSet),
     /// Deletes the records before this offset, once the entry is committed.
     LogStart(Offset),
 }
@@ -41,7 +41,7 @@ impl ControlEntry {
         Ok(match reader.u8()? {
             TERM_START => ControlEntry::TermStart(NodeId(reader.i32()?)),
             MEMBERS => {
-                ControlEntry::Members(Membership { voters: reader.list(member)?, learners: reader.list(member)? })
+                ControlEntry::Members(ReplicaSet { voters: reader.list(member)?, learners: reader.list(member)? })
             }
             LOG_START => ControlEntry::LogStart(reader.offset()?),
             _ => return Err(Malformed("a control entry is of an unknown kind")),

@@ -11,13 +11,13 @@ use super::control::ControlEntry;
 use super::fields::{FieldReader, FieldWriter};
 use super::pieces::{PieceRequest, PieceResponse};
 use super::rows::{MessageRow, RowBody, describe};
-use crate::membership::Membership;
+use crate::membership::ReplicaSet;
 use crate::transport::pulses::Pulse;
 
 const LAST: EntryId = EntryId { term: Term(2), index: Index(4) };
 
 fn frames() -> Vec<Frame> {
-    let members = Membership::of_voters(&[Voter { node: NodeId(1), replica: ReplicaId(7) }]);
+    let members = ReplicaSet::of_voters(&[Voter { node: NodeId(1), replica: ReplicaId(7) }]);
     let control = segment::Body::Control { offset: Offset(0), payload: ControlEntry::Members(members).encode() };
     let mut batch = BatchBuilder::new();
     batch.push(1, None, Some(b"value"), &[]);

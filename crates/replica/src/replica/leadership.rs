@@ -8,8 +8,8 @@ use ailurus_raft::RaftEvent;
 use ailurus_rt as rt;
 use ailurus_storage::StorageError;
 
-use super::proposals::Refused;
-use super::{Replica, Role};
+use super::proposals::ProposeError;
+use super::{Replica, ReplicaRole};
 use crate::consensus::ReplicaInTransit;
 
 /// The last term in which a replica may lead. The next one is left for [`Replica::resign`].
@@ -46,13 +46,13 @@ impl Replica {
         if self.log.failed() {
             return Err(LeadError::Log(StorageError::Offline));
         }
-        assert_eq!(self.role.get(), Role::Follower, "only a follower begins a term");
+        assert_eq!(self.role.get(), ReplicaRole::Follower, "only a follower begins a term");
         if self.term() >= TERM_MAX {
             return Err(LeadError::TermsExhausted(self.term()));
         }
         self.consensus.stand_for_election();
         self.refresh();
-        if self.role() == Role::Offline { Err(LeadError::Log(StorageError::Offline)) } else { Ok(self.term()) }
+        if self.role() == ReplicaRole::Offline { Err(LeadError::Log(StorageError::Offline)) } else { Ok(self.term()) }
     }
 
     /// Waits until an entry of the term that [`Replica::lead`] began is committed. All entries of
@@ -63,10 +63,10 @@ impl Replica {
     pub async fn until_leader(&self) -> Result<(), LeadError> {
         let outcome = || match self.role.get() {
             _ if self.log.failed() => Some(Err(LeadError::Log(StorageError::Offline))),
-            Role::Elected => None,
-            Role::Follower if self.consensus.is_saving() && self.members().iter().count() == 1 => None,
-            Role::Leader => Some(Ok(())),
-            Role::Follower | Role::Offline => Some(Err(LeadError::Resigned)),
+            ReplicaRole::Elected => None,
+            ReplicaRole::Follower if self.consensus.is_saving() && self.members().iter().count() == 1 => None,
+            ReplicaRole::Leader => Some(Ok(())),
+            ReplicaRole::Follower | ReplicaRole::Offline => Some(Err(LeadError::Resigned)),
         };
         self.moved.until(outcome).await
     }
@@ -75,7 +75,7 @@ impl Replica {
     /// Tasks that wait for an acknowledgement are notified at once, because this replica may never
     /// learn whether their entries are kept.
     pub fn resign(&self) {
-        if matches!(self.role.get(), Role::Elected | Role::Leader) {
+        if matches!(self.role.get(), ReplicaRole::Elected | ReplicaRole::Leader) {
             self.consensus.resign();
             self.refresh();
         }
@@ -93,7 +93,7 @@ impl Replica {
         }
         let (_refusing, time_max) =
             (CounterGuard::new(&self.transfers), self.consensus.links().config.election_timeout);
-        let has_stepped_down = || self.role() != Role::Leader;
+        let has_stepped_down = || self.role() != ReplicaRole::Leader;
         let is_acked = || has_stepped_down() || self.acked_by_all() >= self.log.frontiers().appended;
         if rt::timeout(time_max, self.moved.until(|| is_acked().then_some(()))).await.is_err() {
             return false;
@@ -111,12 +111,12 @@ impl Replica {
         has_stepped_down()
     }
 
-    /// Closes the replica, and returns its state for [`crate::Host::take_over`] on another shard.
-    /// A leader first waits until its entries are acknowledged. Every replica then waits for
+    /// Closes the replica, and returns its state for [`crate::ReplicaHost::take_over`] on another
+    /// shard. A leader first waits until its entries are acknowledged. Every replica then waits for
     /// `flushed`. If the result is `None`, or if the future is dropped, the replica continues here.
     pub async fn leave(&self, flushed: impl Future<Output = ()>) -> Option<ReplicaInTransit> {
         let _refusing = CounterGuard::new(&self.transfers);
-        let is_acked = || self.role() != Role::Leader || self.acked_by_all() >= self.log.frontiers().appended;
+        let is_acked = || self.role() != ReplicaRole::Leader || self.acked_by_all() >= self.log.frontiers().appended;
         self.moved.until(|| is_acked().then_some(())).await;
         let _suspension = self.consensus.may_leave().then(|| Suspension::begin(self))?;
         flushed.await;
@@ -129,12 +129,12 @@ impl Replica {
     /// majority has confirmed since the call that this replica leads; no clock is involved.
     ///
     /// # Errors
-    /// [`Refused::NotLeader`].
-    pub async fn read_barrier(&self) -> Result<Offset, Refused> {
-        let index = self.consensus.read().await.map_err(|_| Refused::NotLeader)?;
+    /// [`ProposeError::NotLeader`].
+    pub async fn read_barrier(&self) -> Result<Offset, ProposeError> {
+        let index = self.consensus.read().await.map_err(|_| ProposeError::NotLeader)?;
         let outcome = || match self.positions.get().committed() {
             committed if committed.last >= index => Some(Ok(committed.next)),
-            _ => (self.role() == Role::Offline).then_some(Err(Refused::NotLeader)),
+            _ => (self.role() == ReplicaRole::Offline).then_some(Err(ProposeError::NotLeader)),
         };
         self.moved.until(outcome).await
     }

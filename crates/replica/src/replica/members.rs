@@ -3,11 +3,11 @@
 use ailurus_model::Voter;
 
 use super::Replica;
-use crate::membership::Membership;
+use crate::membership::ReplicaSet;
 
 impl Replica {
     /// Returns the current members. They may not be committed yet.
-    pub fn members(&self) -> Membership {
+    pub fn members(&self) -> ReplicaSet {
         self.consensus.membership()
     }
 
@@ -47,7 +47,7 @@ impl Replica {
     ///
     /// A leader that removes itself steps down. To avoid the wait for an election, transfer the
     /// leadership first.
-    pub fn reconcile_members(&self, desired: &Membership) -> bool {
+    pub fn reconcile_members(&self, desired: &ReplicaSet) -> bool {
         let is_done = self.has_members(desired);
         if let Some(next) = self.next_members(desired) {
             self.consensus.change_members(&next);
@@ -57,13 +57,13 @@ impl Replica {
     }
 
     /// Returns whether this replica leads, and `desired` are the committed members.
-    pub fn has_members(&self, desired: &Membership) -> bool {
+    pub fn has_members(&self, desired: &ReplicaSet) -> bool {
         let core = self.consensus.core();
         self.accepts() && core.members_are_committed() && *core.members() == desired.ids()
     }
 
     /// Returns the members that [`Replica::reconcile_members`] would propose now.
-    pub fn next_members(&self, desired: &Membership) -> Option<Membership> {
+    pub fn next_members(&self, desired: &ReplicaSet) -> Option<ReplicaSet> {
         let may_change = self.accepts() && self.consensus.core().members_are_committed() && !self.has_members(desired);
         may_change.then(|| self.members().step_towards(desired, &self.in_sync(), self.consensus.own()))?
     }

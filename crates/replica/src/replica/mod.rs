@@ -22,16 +22,16 @@ use ailurus_storage::{Log, StorageError};
 
 use crate::consensus::Consensus;
 use crate::inspection::Inspection;
-use crate::observer::Observer;
+use crate::observer::ReplicaObserver;
 pub use leadership::LeadError;
 use positions::{LogEnd, Positions};
-pub use proposals::{AckOutcome, Proposal, Receipt, Refused};
+pub use proposals::{AckOutcome, ProposeError, ProposedBatch, Receipt};
 use waiters::WaiterList;
-pub use waiters::{Registration, Waiter};
+pub use waiters::{Waiter, WaiterRegistration};
 
 /// The role of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Role {
+pub enum ReplicaRole {
     /// The replica does not lead. It accepts no proposals.
     Follower,
     /// The replica has begun a term, but no entry of this term is committed yet. Until then it
@@ -50,7 +50,7 @@ pub enum Role {
 pub struct Replica {
     log: Rc<Log>,
     consensus: Consensus,
-    role: Cell<Role>,
+    role: Cell<ReplicaRole>,
     /// Number of transfers that wait until all entries are committed. No proposal is accepted then.
     transfers: Cell<u32>,
     positions: Cell<Positions>,
@@ -74,13 +74,13 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// See [`crate::Host::open`].
+    /// See [`crate::ReplicaHost::open`].
     pub(crate) fn open(log: Rc<Log>, consensus: Consensus) -> Rc<Replica> {
         let committed = log.last_committed();
         let replica = Rc::new(Replica {
             consensus,
             transfers: Cell::new(0),
-            role: Cell::new(Role::Follower),
+            role: Cell::new(ReplicaRole::Follower),
             positions: Cell::new(Positions::new(LogEnd { last: committed, next: log.offset_after(committed) })),
             moved: Notify::new(),
             waiters: Rc::default(),
@@ -120,7 +120,7 @@ impl Replica {
 
     /// Returns whether this replica follows a leader that it has heard within the election timeout.
     pub fn hears_leader(&self) -> bool {
-        self.role() == Role::Follower && self.consensus.hears_leader()
+        self.role() == ReplicaRole::Follower && self.consensus.hears_leader()
     }
 
     /// Returns the bytes of a segment that is being copied, and is not part of the log yet.
@@ -129,7 +129,7 @@ impl Replica {
     }
 
     /// Returns the current role.
-    pub fn role(&self) -> Role {
+    pub fn role(&self) -> ReplicaRole {
         self.role.get()
     }
 
@@ -143,7 +143,7 @@ impl Replica {
     }
 
     /// Returns whether `role` is another role than before.
-    fn change_role(&self, role: Role) -> bool {
+    fn change_role(&self, role: ReplicaRole) -> bool {
         let has_changed = self.role.replace(role) != role;
         if let Some(changed) = self.status_changed.get().filter(|_| has_changed) {
             changed.notify_all();
@@ -162,7 +162,7 @@ impl Replica {
     /// While the replica leads, the high watermark never decreases. In a topic with `write.caching`
     /// it may be lower in a later term.
     pub fn high_watermark(&self) -> Option<Offset> {
-        (self.role.get() == Role::Leader).then(|| self.positions.get().visible().next)
+        (self.role.get() == ReplicaRole::Leader).then(|| self.positions.get().visible().next)
     }
 
     /// Returns the offset after the last record that is known to be committed. Unlike the high
@@ -184,7 +184,7 @@ impl Replica {
 
     /// Registers `waiter`, which is notified together with [`Replica::moved`]. For tasks that wait
     /// for several replicas.
-    pub fn register(&self, waiter: &Rc<Waiter>) -> Registration {
+    pub fn register(&self, waiter: &Rc<Waiter>) -> WaiterRegistration {
         self.waiters.register(waiter)
     }
 
@@ -199,7 +199,7 @@ impl Replica {
     ///
     /// # Panics
     /// If the function was called before.
-    pub fn observe(&self, observer: Rc<dyn Observer>) {
+    pub fn observe(&self, observer: Rc<dyn ReplicaObserver>) {
         self.consensus.observe(observer);
     }
 
@@ -214,7 +214,7 @@ impl Replica {
     /// # Panics
     /// If a committed entry would be removed (S3), or if the replica leads.
     pub async fn truncate_suffix(&self, to: Index) -> Result<(), StorageError> {
-        assert_eq!(self.role.get(), Role::Follower, "only a follower truncates its log");
+        assert_eq!(self.role.get(), ReplicaRole::Follower, "only a follower truncates its log");
         assert!(to > self.positions.get().committed().last, "committed entries are never truncated");
         self.consensus.follow_rival(to);
         self.refresh();
@@ -229,7 +229,7 @@ impl Replica {
     /// Closes the replica. It accepts no more proposals, and all waiting tasks are notified. The
     /// log is kept.
     pub fn close(&self) {
-        self.change_role(Role::Offline);
+        self.change_role(ReplicaRole::Offline);
         self.consensus.stop();
         self.driver.set(None);
         self.notify_everyone();
@@ -241,7 +241,7 @@ impl Replica {
 
     /// Returns whether this replica follows `leader` in `term`.
     pub(crate) fn follows(&self, leader: ReplicaId, term: Term) -> bool {
-        let follows = self.role() == Role::Follower && !self.consensus.is_stopped();
+        let follows = self.role() == ReplicaRole::Follower && !self.consensus.is_stopped();
         follows && self.term() == term && self.consensus.core().leader() == Some(leader)
     }
 
@@ -297,7 +297,7 @@ impl Replica {
         }
         // Committed entries may be drained, which must not be durable before the term is (S20).
         if !self.consensus.is_stopped() && !self.consensus.is_saving() {
-            if self.role() != Role::Leader && self.consensus.is_elected() {
+            if self.role() != ReplicaRole::Leader && self.consensus.is_elected() {
                 self.consensus.share_own_start();
             }
             self.commit();
@@ -310,32 +310,32 @@ impl Replica {
         if (self.role.get(), self.positions.get()) != before || has_truncated || start > told {
             self.notify_moved();
         }
-        if start > told && self.role() == Role::Follower {
+        if start > told && self.role() == ReplicaRole::Follower {
             self.status_changed.get().into_iter().for_each(|changed| changed.notify_all());
         }
-        if before.0 == Role::Leader && self.role.get() != Role::Leader {
+        if before.0 == ReplicaRole::Leader && self.role.get() != ReplicaRole::Leader {
             self.log.progress().notify_all();
         }
     }
 
     fn inspect(&self) {
-        if let Some(inspect) = self.consensus.links().config.inspect.filter(|_| self.role() != Role::Offline) {
+        if let Some(inspect) = self.consensus.links().config.inspect.filter(|_| self.role() != ReplicaRole::Offline) {
             let (core, own, is_elected) = (self.consensus.core(), self.consensus.own(), self.consensus.is_elected());
             inspect(&Inspection { own, log: &self.log, term: core.term(), is_elected, voters: &core.members().voters });
         }
     }
 
     /// Returns the role that follows from the state of the core and the log.
-    fn current_role(&self) -> Role {
+    fn current_role(&self) -> ReplicaRole {
         let is_committed = || self.positions.get().committed().last >= self.consensus.term_start();
         match self.role.get() {
-            Role::Offline => Role::Offline,
-            _ if self.log.failed() || self.consensus.is_stopped() => Role::Offline,
-            _ if !self.consensus.is_elected() => Role::Follower,
+            ReplicaRole::Offline => ReplicaRole::Offline,
+            _ if self.log.failed() || self.consensus.is_stopped() => ReplicaRole::Offline,
+            _ if !self.consensus.is_elected() => ReplicaRole::Follower,
             // Entries of earlier terms are committed only together with an entry of the own term
             // (S9).
-            _ if is_committed() => Role::Leader,
-            _ => Role::Elected,
+            _ if is_committed() => ReplicaRole::Leader,
+            _ => ReplicaRole::Elected,
         }
     }
 
@@ -373,7 +373,7 @@ async fn drive(replica: Rc<Replica>) {
     loop {
         let progress = log.progress().notified();
         replica.advance();
-        if replica.role() == Role::Offline {
+        if replica.role() == ReplicaRole::Offline {
             return;
         }
         progress.await;

@@ -8,11 +8,11 @@ use ailurus_raft::RaftEvent;
 use ailurus_rt as rt;
 use ailurus_storage::{Entry, StorageError};
 
-use super::{Replica, Role};
+use super::{Replica, ReplicaRole};
 
 /// A batch to append. Its header has the offset [`Replica::next_offset`] and the term
 /// [`Replica::term`].
-pub type Proposal = Entry;
+pub type ProposedBatch = Entry;
 
 /// The position of a proposed entry. Its place in the log is fixed as long as the replica leads,
 /// but it may not be committed yet.
@@ -31,7 +31,7 @@ pub struct Receipt {
 
 /// The reason why a proposal was refused. The log is unchanged.
 #[derive(Debug, thiserror::Error)]
-pub enum Refused {
+pub enum ProposeError {
     /// The replica is not the leader, or it is closed.
     #[error("this replica does not lead")]
     NotLeader,
@@ -57,8 +57,8 @@ impl Replica {
     /// returns.
     ///
     /// # Errors
-    /// [`Refused`]. The log is unchanged then.
-    pub fn propose(&self, base: Offset, last: Offset, entry: Proposal) -> Result<Receipt, Refused> {
+    /// [`ProposeError`]. The log is unchanged then.
+    pub fn propose(&self, base: Offset, last: Offset, entry: ProposedBatch) -> Result<Receipt, ProposeError> {
         if self.log.frontiers().durable > self.positions.get().committed().last {
             // The driver may not have run since the last flush. The log refuses entries while too
             // many earlier ones are not committed.
@@ -81,8 +81,8 @@ impl Replica {
     /// waits for this. A log start never moves back.
     ///
     /// # Errors
-    /// [`Refused`]. The log is unchanged then.
-    pub fn truncate_prefix(&self, offset: Offset) -> Result<Receipt, Refused> {
+    /// [`ProposeError`]. The log is unchanged then.
+    pub fn truncate_prefix(&self, offset: Offset) -> Result<Receipt, ProposeError> {
         let term = self.leads_in()?;
         assert!(offset <= self.next_offset(), "the log start never passes the end of the log");
         let index = self.consensus.propose_start(offset)?;
@@ -95,9 +95,9 @@ impl Replica {
     }
 
     /// Returns the term in which entries may be appended in this step (S7).
-    pub(super) fn leads_in(&self) -> Result<Term, Refused> {
-        let accepts = self.role.get() == Role::Leader && self.transfers.get() == 0;
-        self.consensus.core().leads_in().filter(|_| accepts).ok_or(Refused::NotLeader)
+    pub(super) fn leads_in(&self) -> Result<Term, ProposeError> {
+        let accepts = self.role.get() == ReplicaRole::Leader && self.transfers.get() == 0;
+        self.consensus.core().leads_in().filter(|_| accepts).ok_or(ProposeError::NotLeader)
     }
 
     /// Returns a receipt for entries that are already in the log, such as the original of a
@@ -106,7 +106,7 @@ impl Replica {
     /// # Panics
     /// If the replica does not lead.
     pub fn receipt_of(&self, base: Offset, last: Offset) -> Receipt {
-        assert_eq!(self.role.get(), Role::Leader, "only a leader knows which entries remain");
+        assert_eq!(self.role.get(), ReplicaRole::Leader, "only a leader knows which entries remain");
         let index = self.log.index_of(last);
         // All entries of earlier terms are committed.
         let term = (index > self.positions.get().committed().last).then(|| self.term());
@@ -142,7 +142,7 @@ impl Replica {
     pub async fn until_committed(&self, offset: Offset) -> Result<(), StorageError> {
         let outcome = || match self.committed_end() >= offset {
             true => Some(Ok(())),
-            false => (self.role.get() != Role::Leader).then_some(Err(StorageError::Offline)),
+            false => (self.role.get() != ReplicaRole::Leader).then_some(Err(StorageError::Offline)),
         };
         self.moved.until(outcome).await
     }
@@ -180,7 +180,7 @@ impl Replica {
     /// Entries up to `acked` are acknowledged.
     fn outcome(&self, term: Term, index: Index, acked: Index) -> Option<AckOutcome> {
         // A leader never truncates its log, so the entry is still there.
-        let leads = self.role.get() == Role::Leader && self.term() == term;
+        let leads = self.role.get() == ReplicaRole::Leader && self.term() == term;
         if !leads {
             match self.log.term_at(index) {
                 Some(found) if found == term => {}

@@ -60,18 +60,18 @@ struct RegisteredWaiter {
 }
 
 /// The registration of a waiter with a replica. The waiter is removed when this is dropped.
-pub struct Registration {
+pub struct WaiterRegistration {
     waiters: Rc<WaiterList>,
     place: Rc<Cell<usize>>,
 }
 
 impl WaiterList {
     /// Registers `waiter` with the replica.
-    pub(crate) fn register(self: &Rc<Self>, waiter: &Rc<Waiter>) -> Registration {
+    pub(crate) fn register(self: &Rc<Self>, waiter: &Rc<Waiter>) -> WaiterRegistration {
         let mut entries = self.entries.borrow_mut();
         let place = Rc::new(Cell::new(entries.len()));
         entries.push(RegisteredWaiter { waiter: waiter.clone(), place: place.clone() });
-        Registration { waiters: self.clone(), place }
+        WaiterRegistration { waiters: self.clone(), place }
     }
 
     /// Notifies all registered waiters.
@@ -82,7 +82,7 @@ impl WaiterList {
     }
 }
 
-impl Drop for Registration {
+impl Drop for WaiterRegistration {
     fn drop(&mut self) {
         let mut entries = self.waiters.entries.borrow_mut();
         entries.swap_remove(self.place.get());

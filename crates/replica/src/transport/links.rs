@@ -13,39 +13,40 @@ use ailurus_base::sync::{Notify, Watch};
 use ailurus_model::{NodeId, ReplicaId};
 use ailurus_rt as rt;
 
-use super::network::{Endpoint, Network};
+use super::network::{ReplicaNetwork, ShardAddress};
 use super::pulses::Pulses;
 use crate::activity::Activity;
-use crate::config::Config;
+use crate::config::ReplicationConfig;
 use crate::format::fields::FieldWriter;
 use crate::format::rows::MessageRow;
 
 /// A message takes no further rows once it has this many bytes.
 const MESSAGE_BYTES: usize = 192 << 10;
 
-/// Bytes beyond [`Config::link_bytes_max`] at which a link drops all rows, also those without
-/// entries. This is sufficient for the heartbeats of 100,000 logs. Raft repeats what is lost.
+/// Bytes beyond [`ReplicationConfig::link_bytes_max`] at which a link drops all rows, also those
+/// without entries. This is sufficient for the heartbeats of 100,000 logs. Raft repeats what is
+/// lost.
 const OVERFLOW_BYTES: usize = 4 << 20;
 
 /// A function that tells a replica that its link to an endpoint has space again.
-type OnSpace = Rc<dyn Fn(ReplicaId, Endpoint)>;
+type OnSpace = Rc<dyn Fn(ReplicaId, ShardAddress)>;
 
 /// The links of one shard, and what else its replicas share.
 pub(crate) struct ShardLinks {
     pub(crate) node: NodeId,
-    pub(crate) config: Config,
-    pub(crate) network: Rc<dyn Network>,
+    pub(crate) config: ReplicationConfig,
+    pub(crate) network: Rc<dyn ReplicaNetwork>,
     /// Whether there is a link. Until then no replica knows of another one, and none needs a timer.
     pub(crate) is_used: Watch<bool>,
     pub(crate) activity: RefCell<Activity>,
-    links: RefCell<HashMap<Endpoint, Rc<ShardLink>>>,
+    links: RefCell<HashMap<ShardAddress, Rc<ShardLink>>>,
     senders: RefCell<Vec<rt::Task<()>>>,
     on_space: OnSpace,
 }
 
 /// The rows that wait to be sent to one shard of another broker.
 pub(crate) struct ShardLink {
-    pub(crate) to: Endpoint,
+    pub(crate) to: ShardAddress,
     pub(crate) pulses: RefCell<Pulses>,
     messages: RefCell<VecDeque<FieldWriter>>,
     /// Bytes of `messages`.
@@ -57,17 +58,22 @@ pub(crate) struct ShardLink {
 }
 
 impl ShardLinks {
-    pub(crate) fn new(node: NodeId, config: Config, network: Rc<dyn Network>, on_space: OnSpace) -> Rc<ShardLinks> {
+    pub(crate) fn new(
+        node: NodeId,
+        config: ReplicationConfig,
+        network: Rc<dyn ReplicaNetwork>,
+        on_space: OnSpace,
+    ) -> Rc<ShardLinks> {
         let (is_used, links, senders) = (Watch::new(false), RefCell::default(), RefCell::default());
         Rc::new(ShardLinks { node, config, network, is_used, activity: RefCell::default(), links, senders, on_space })
     }
 
     /// Returns the link to an endpoint.
-    pub(crate) fn link(&self, to: Endpoint) -> Rc<ShardLink> {
+    pub(crate) fn link(&self, to: ShardAddress) -> Rc<ShardLink> {
         self.links.borrow_mut().entry(to).or_insert_with(|| self.create(to)).clone()
     }
 
-    fn create(&self, to: Endpoint) -> Rc<ShardLink> {
+    fn create(&self, to: ShardAddress) -> Rc<ShardLink> {
         let link = Rc::new(ShardLink {
             to,
             pulses: RefCell::default(),
@@ -134,7 +140,7 @@ impl ShardLink {
     }
 
     /// Sends messages until the future is dropped.
-    async fn send(self: Rc<Self>, network: Rc<dyn Network>, on_space: OnSpace) {
+    async fn send(self: Rc<Self>, network: Rc<dyn ReplicaNetwork>, on_space: OnSpace) {
         loop {
             self.filled.until(|| (self.bytes.get() > 0).then_some(())).await;
             // The other replicas that are ready to run add their rows to the same message.

@@ -6,7 +6,7 @@ use ailurus_rt::LocalBoxFuture;
 
 /// A shard of a broker.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Endpoint {
+pub struct ShardAddress {
     /// The broker.
     pub node: NodeId,
     /// The shard.
@@ -15,15 +15,16 @@ pub struct Endpoint {
 
 /// Carries bytes to the replicas of other brokers. The broker uses [`crate::RpcNetwork`]; tests
 /// also carry messages by hand.
-pub trait Network {
-    /// Sends a message for [`crate::Host::receive`]. The future is ready when the next message may
-    /// be sent. Messages may be lost, repeated and reordered.
-    fn send(&self, to: Endpoint, message: Content) -> LocalBoxFuture<()>;
+pub trait ReplicaNetwork {
+    /// Sends a message for [`crate::ReplicaHost::receive`]. The future is ready when the next
+    /// message may be sent. Messages may be lost, repeated and reordered.
+    fn send(&self, to: ShardAddress, message: Content) -> LocalBoxFuture<()>;
 
-    /// Sends a request for [`crate::Host::serve`], and waits a limited time for its response.
+    /// Sends a request for [`crate::ReplicaHost::serve`], and waits a limited time for its
+    /// response.
     fn call(
         &self,
-        to: Endpoint,
+        to: ShardAddress,
         request: Content,
         response_bytes_max: u32,
     ) -> LocalBoxFuture<Result<Received, CallError>>;
@@ -32,12 +33,12 @@ pub trait Network {
 /// The network of a broker that has no connections to other brokers.
 pub(crate) struct IsolatedNetwork;
 
-impl Network for IsolatedNetwork {
-    fn send(&self, _: Endpoint, _: Content) -> LocalBoxFuture<()> {
+impl ReplicaNetwork for IsolatedNetwork {
+    fn send(&self, _: ShardAddress, _: Content) -> LocalBoxFuture<()> {
         Box::pin(async {})
     }
 
-    fn call(&self, _: Endpoint, _: Content, _: u32) -> LocalBoxFuture<Result<Received, CallError>> {
+    fn call(&self, _: ShardAddress, _: Content, _: u32) -> LocalBoxFuture<Result<Received, CallError>> {
         Box::pin(async { Err(CallError::Unconnected("this broker is not part of a cluster".to_owned())) })
     }
 }

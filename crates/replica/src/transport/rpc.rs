@@ -12,9 +12,9 @@ use ailurus_model::ShardId;
 use ailurus_rpc::{CallError, Channel, Connection, Content, Peer, Received, Rpc};
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
 
-use super::network::{Endpoint, Network};
+use super::network::{ReplicaNetwork, ShardAddress};
 use crate::format::pieces::PieceResponse;
-use crate::host::Host;
+use crate::host::ReplicaHost;
 
 /// Time limit for a request for one piece. A connection that fails ends the request much earlier.
 const CALL_TIME_MAX: Duration = Duration::from_secs(30);
@@ -27,13 +27,13 @@ const CONNECT_WAIT_MAX: Duration = Duration::from_millis(250);
 /// at once. Otherwise the rows for a broker that is down would pile up.
 const CONNECT_WAIT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The [`Network`] of one shard of a broker.
+/// The [`ReplicaNetwork`] of one shard of a broker.
 pub struct RpcNetwork {
     rpc: Rc<Rpc>,
     /// The connection that is used for each endpoint, until it ends. Rows keep their order so long.
-    connections: RefCell<HashMap<Endpoint, Rc<Connection>>>,
+    connections: RefCell<HashMap<ShardAddress, Rc<Connection>>>,
     /// The time from which a message for each endpoint may wait for a connection again.
-    next_waits: RefCell<HashMap<Endpoint, rt::Instant>>,
+    next_waits: RefCell<HashMap<ShardAddress, rt::Instant>>,
 }
 
 impl RpcNetwork {
@@ -44,11 +44,11 @@ impl RpcNetwork {
 
     /// Gives the messages and requests that arrive on this shard to `hosts`. The connections of all
     /// shards must be closed before `hosts` is stopped.
-    pub fn deliver_to(self: &Rc<Self>, hosts: Sharded<Host>) {
+    pub fn deliver_to(self: &Rc<Self>, hosts: Sharded<ReplicaHost>) {
         let (this, host) = (self.clone(), hosts.local());
         self.rpc.on_messages(Channel::Raft, move |connection, message| {
             let Some(node) = connection.remote().broker.node else { return };
-            let from = Endpoint { node, shard: connection.remote().shard };
+            let from = ShardAddress { node, shard: connection.remote().shard };
             this.connection_or(from, || Some(connection.clone()));
             if !host.receive(from, &message) {
                 pass_on(hosts, from, &message);
@@ -58,7 +58,11 @@ impl RpcNetwork {
     }
 
     /// Returns the connection that is used for `to`. If there is none, `other` takes its place.
-    fn connection_or(&self, to: Endpoint, other: impl FnOnce() -> Option<Rc<Connection>>) -> Option<Rc<Connection>> {
+    fn connection_or(
+        &self,
+        to: ShardAddress,
+        other: impl FnOnce() -> Option<Rc<Connection>>,
+    ) -> Option<Rc<Connection>> {
         let mut connections = self.connections.borrow_mut();
         if connections.get(&to).is_none_or(|connection| connection.is_ended()) {
             connections.insert(to, other()?);
@@ -68,13 +72,14 @@ impl RpcNetwork {
 
     /// Returns an open connection to the shard, or else to shard 0 of its broker, which may have
     /// started again with fewer shards.
-    fn connection(&self, to: Endpoint) -> Option<Rc<Connection>> {
-        let open = |shard| self.connection_or(Endpoint { shard, ..to }, || self.rpc.peer(to.node, shard).connection());
+    fn connection(&self, to: ShardAddress) -> Option<Rc<Connection>> {
+        let open =
+            |shard| self.connection_or(ShardAddress { shard, ..to }, || self.rpc.peer(to.node, shard).connection());
         open(to.shard).or_else(|| open(ShardId(0)))
     }
 
     /// Returns the peer for whose connection a message may wait now. Every broker has a shard 0.
-    fn begin_wait(&self, to: Endpoint) -> Option<Rc<Peer>> {
+    fn begin_wait(&self, to: ShardAddress) -> Option<Rc<Peer>> {
         let (mut next_waits, now) = (self.next_waits.borrow_mut(), rt::now());
         if next_waits.get(&to).is_some_and(|next| now < *next) {
             return None;
@@ -84,8 +89,8 @@ impl RpcNetwork {
     }
 }
 
-impl Network for RpcNetwork {
-    fn send(&self, to: Endpoint, message: Content) -> LocalBoxFuture<()> {
+impl ReplicaNetwork for RpcNetwork {
+    fn send(&self, to: ShardAddress, message: Content) -> LocalBoxFuture<()> {
         let mut connection = self.connection(to);
         let opening = if connection.is_none() { self.begin_wait(to) } else { None };
         Box::pin(async move {
@@ -101,7 +106,7 @@ impl Network for RpcNetwork {
 
     fn call(
         &self,
-        to: Endpoint,
+        to: ShardAddress,
         request: Content,
         response_bytes_max: u32,
     ) -> LocalBoxFuture<Result<Received, CallError>> {
@@ -119,7 +124,7 @@ fn other_shards() -> impl Iterator<Item = ShardId> {
 }
 
 /// Gives a message to all other shards. A shard that is overloaded loses it.
-fn pass_on(hosts: Sharded<Host>, from: Endpoint, message: &Received) {
+fn pass_on(hosts: Sharded<ReplicaHost>, from: ShardAddress, message: &Received) {
     for shard in other_shards() {
         let message = message.clone();
         let _ = hosts.try_on(shard, Lane::Raft, move |host| host.receive(from, &message));
@@ -127,7 +132,7 @@ fn pass_on(hosts: Sharded<Host>, from: Endpoint, message: &Received) {
 }
 
 /// Answers a request on the shard that has its replica.
-async fn serve(hosts: Sharded<Host>, request: Received) -> Content {
+async fn serve(hosts: Sharded<ReplicaHost>, request: Received) -> Content {
     if let Some(response) = hosts.local().serve(&request).await {
         return response;
     }

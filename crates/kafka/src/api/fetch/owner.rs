@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use ailurus_cluster::Cluster;
 use ailurus_model::{NodeId, Offset, Term, TopicIdPartition};
-use ailurus_partition::{AbortedTransaction, CommittedRead, Partition, Read, Registration, Waiter};
+use ailurus_partition::{AbortedTransaction, CommittedRead, Partition, Read, Waiter, WaiterRegistration};
 use ailurus_rt::{self as rt, Foreign, Instant, Notice, Permit};
 use ailurus_wire::ErrorCode;
 use bytes::Bytes;
@@ -227,7 +227,7 @@ fn offsets_of_leaders(cluster: &Cluster, fetch: &OwnerFetch) -> Option<Vec<Told>
 }
 
 /// Registers for the notifications of every partition. No event after this call is missed.
-fn register(cluster: &Cluster, fetch: &OwnerFetch, waiter: &Rc<Waiter>) -> Vec<Registration> {
+fn register(cluster: &Cluster, fetch: &OwnerFetch, waiter: &Rc<Waiter>) -> Vec<WaiterRegistration> {
     let open = fetch.partitions.iter().filter_map(|(target, _)| cluster.partition(*target));
     open.map(|partition| partition.register(waiter)).collect()
 }
@@ -239,7 +239,7 @@ async fn until_enough(
     fetch: &OwnerFetch,
     waiting: &Waiting,
     mut standing: Standing,
-    registered: &mut Option<Vec<Registration>>,
+    registered: &mut Option<Vec<WaiterRegistration>>,
 ) -> Standing {
     while !standing.suffices(fetch) && !fetch.is_over(waiting) {
         registered.get_or_insert_with(|| register(cluster, fetch, waiting.waiter()));

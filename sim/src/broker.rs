@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_cluster::node::{self, StartError};
+use ailurus_cluster::node::{self, NodeStartError};
 use ailurus_cluster::{ClientLimits, Cluster, ClusterOptions, Peering, ReplicationConfig, Rescue, brokers};
 use ailurus_coordinator::Groups;
 use ailurus_kafka::listener::registration;
@@ -59,7 +59,7 @@ pub struct Arguments {
 ///
 /// # Errors
 /// Returns the reason if the broker cannot start.
-pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), StartError> {
+pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), NodeStartError> {
     let Arguments { addr, direct, seeds } = arguments;
     let shards = if direct { rt::shard_count() } else { 1 };
     let mut sockets = Vec::new();

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_client::{ClientError, Isolation};
-use ailurus_cluster::node::StartError;
+use ailurus_cluster::node::NodeStartError;
 use ailurus_model::Acks;
 use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, Run, World};
 use ailurus_rt::{Fatal, Instant, Sharded};
@@ -35,7 +35,7 @@ pub struct Broker {
     pub name: String,
     arguments: Arguments,
     control: Rc<Control>,
-    process: Option<Run<Result<(), StartError>>>,
+    process: Option<Run<Result<(), NodeStartError>>>,
     /// When the broker starts again, while no process runs.
     start_at: Instant,
     has_disk_errors: bool,
@@ -133,7 +133,7 @@ impl Broker {
                 Outcome::Finished(Ok(())) if self.control.stop.get() => {}
                 Outcome::Crashed | Outcome::Killed => {}
                 Outcome::Fatal(Fatal::Decommissioned) => self.is_removed = true,
-                Outcome::Finished(Err(StartError::Refused(why))) if why.0.contains("decommissioned") => {
+                Outcome::Finished(Err(NodeStartError::Refused(why))) if why.0.contains("decommissioned") => {
                     self.is_removed = true
                 }
                 // A broker ends when its disk fails, and a supervisor starts it again.

@@ -9,7 +9,7 @@ use clap::{ArgGroup, Args, Subcommand};
 use serde_json::{Value, json};
 
 use crate::consent::Consent;
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::names::remarks;
 use crate::report::Section;
 use crate::session::Session;
@@ -148,7 +148,7 @@ fn parse_operation(text: &str) -> Result<Operation, String> {
 }
 
 impl AclCommand {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
             AclCommand::Add(add) => add.run(session).await,
             AclCommand::List(list) => list.run(session).await,
@@ -169,8 +169,8 @@ impl Resources {
         named.chain(self.cluster.then_some((ResourceType::Cluster, CLUSTER_NAME))).collect()
     }
 
-    fn at_least_one(&self) -> Result<Vec<(ResourceType, &str)>, Fault> {
-        let missing = || Fault::usage("name a resource with --topic, --group, --transactional-id or --cluster");
+    fn at_least_one(&self) -> Result<Vec<(ResourceType, &str)>, CommandError> {
+        let missing = || CommandError::usage("name a resource with --topic, --group, --transactional-id or --cluster");
         Some(self.all()).filter(|all| !all.is_empty()).ok_or_else(missing)
     }
 }
@@ -206,7 +206,7 @@ impl Rules {
 }
 
 impl Add {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let acls = self.acls()?;
         remarks::warn(
             self.rules.principals().into_iter().filter_map(|(principal, _)| remarks::on_principal(principal)),
@@ -218,14 +218,14 @@ impl Add {
         session.output.show(&to_json(&acls), &[table(&acls)])
     }
 
-    fn acls(&self) -> Result<Vec<Acl>, Fault> {
+    fn acls(&self) -> Result<Vec<Acl>, CommandError> {
         let (resources, hosts) = (self.rules.resources.at_least_one()?, self.hosts()?);
         let mut acls = Vec::new();
         for (principal, allows) in self.rules.principals() {
             for &(resource_type, name) in &resources {
                 let is_prefix = self.rules.is_prefix(resource_type);
                 if is_prefix && name.ends_with(WILDCARD) {
-                    return Err(Fault::usage(format!(
+                    return Err(CommandError::usage(format!(
                         "the prefix `{name}` ends with *, which is an ordinary character"
                     )));
                 }
@@ -238,22 +238,24 @@ impl Add {
             }
         }
         // Only the broker knows its limit for names.
-        acls.iter().try_for_each(|acl| acl.validate(ailurus_security::NameLimit(usize::MAX))).map_err(Fault::usage)?;
+        acls.iter()
+            .try_for_each(|acl| acl.validate(ailurus_security::NameLimit(usize::MAX)))
+            .map_err(CommandError::usage)?;
         Ok(acls)
     }
 
     /// Returns the hosts. Brokers store any text, but an ACL with a host name has no effect.
-    fn hosts(&self) -> Result<Vec<String>, Fault> {
+    fn hosts(&self) -> Result<Vec<String>, CommandError> {
         let hosts = &self.rules.host;
         match hosts.iter().find(|host| *host != WILDCARD && Network::parse(host).is_none()) {
-            Some(host) => Err(Fault::usage(format!("`{host}` is not an IP address or a range like 10.0.0.0/8"))),
+            Some(host) => Err(CommandError::usage(format!("`{host}` is not an IP address or a range like 10.0.0.0/8"))),
             None if hosts.is_empty() => Ok(vec![WILDCARD.to_owned()]),
             None => Ok(hosts.clone()),
         }
     }
 
     /// Returns those of the requested operations that exist for resources of this type.
-    fn operations(&self, resource_type: ResourceType) -> Result<Vec<Operation>, Fault> {
+    fn operations(&self, resource_type: ResourceType) -> Result<Vec<Operation>, CommandError> {
         use ResourceType::{Group, Topic, TransactionalId};
         let mut operations = self.rules.operation.clone();
         operations.retain(|operation| *operation == Operation::All || resource_type.operations().contains(*operation));
@@ -265,14 +267,16 @@ impl Add {
         operations.sort();
         operations.dedup();
         match operations.is_empty() {
-            true => Err(Fault::usage(format!("none of the operations exists for the resource type {resource_type}"))),
+            true => {
+                Err(CommandError::usage(format!("none of the operations exists for the resource type {resource_type}")))
+            }
             false => Ok(operations),
         }
     }
 }
 
 impl List {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let filter = Filter { principal: self.principal.as_deref(), ..Filter::default() };
         let mut acls = session.client.describe_acls(filter).await?;
         let resources = self.resources.all();
@@ -288,14 +292,14 @@ impl List {
 }
 
 impl Remove {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         if self.rules.principals().is_empty() && self.rules.resources.all().is_empty() {
-            return Err(Fault::usage("name a principal or a resource whose ACLs are removed"));
+            return Err(CommandError::usage("name a principal or a resource whose ACLs are removed"));
         }
         let mut acls = session.client.describe_acls(Filter::default()).await?;
         acls.retain(|acl| self.rules.selects(acl));
         if acls.is_empty() {
-            return Err(Fault::refused("there is no such ACL").hint("`ailurus acl list` shows all ACLs"));
+            return Err(CommandError::refused("there is no such ACL").hint("`ailurus acl list` shows all ACLs"));
         }
         // Denials come last, so that they outlast the permissions that they limit.
         acls.sort_by_key(|acl| !acl.allows);
@@ -311,7 +315,7 @@ impl Remove {
 }
 
 impl Check {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let caller = Caller { principal: &self.principal, host: self.host };
         let (mut values, mut rows, mut answers) = (Vec::new(), Vec::new(), Vec::new());
         for (resource_type, name) in self.resources.at_least_one()? {
@@ -337,7 +341,7 @@ impl Check {
             sections.push(Section::line("authorizer.mode is observe, so denied operations are carried out"));
         }
         session.output.show(&Value::Array(values), &sections)?;
-        if answers.iter().all(|answer| answer.is_allowed) { Ok(()) } else { Err(Fault::reported()) }
+        if answers.iter().all(|answer| answer.is_allowed) { Ok(()) } else { Err(CommandError::reported()) }
     }
 }
 
@@ -390,7 +394,7 @@ mod tests {
         command
     }
 
-    fn added(flags: &str) -> Result<Vec<Acl>, Fault> {
+    fn added(flags: &str) -> Result<Vec<Acl>, CommandError> {
         let AclCommand::Add(add) = parsed(&format!("add {flags}")) else { unreachable!() };
         add.acls()
     }

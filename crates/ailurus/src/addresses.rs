@@ -7,7 +7,7 @@ use std::time::Duration;
 use ailurus_client::address;
 use ailurus_rt as rt;
 
-use crate::broken::Broken;
+use crate::broken::StartError;
 
 /// Time that a start waits for its port to become free. After a killed process has ended, the
 /// kernel still has to release its io_uring instances, and its listening socket stays open until
@@ -50,10 +50,10 @@ pub(crate) fn everywhere_without_ipv6(port: u16) -> SocketAddr {
 }
 
 /// Resolves a host name from a setting.
-pub(crate) async fn first_address(setting: &str, host: &str, port: u16) -> Result<SocketAddr, Broken> {
+pub(crate) async fn first_address(setting: &str, host: &str, port: u16) -> Result<SocketAddr, StartError> {
     let found = address::resolve(host, port).await;
-    let found = found.map_err(|error| Broken::settings(format!("{setting}: {error}")))?;
-    found.first().copied().ok_or_else(|| Broken::settings(format!("{setting}: {host} has no address")))
+    let found = found.map_err(|error| StartError::settings(format!("{setting}: {error}")))?;
+    found.first().copied().ok_or_else(|| StartError::settings(format!("{setting}: {host} has no address")))
 }
 
 /// Waits until a host name resolves. The name of a new machine or container may be published only

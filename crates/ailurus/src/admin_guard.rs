@@ -14,7 +14,7 @@ use ailurus_security::audit::{Action, Actor, Event, Verdict};
 use ailurus_security::sasl::Failure;
 use ailurus_settings::BrokerSettings;
 
-use crate::broken::Broken;
+use crate::broken::StartError;
 use crate::certificates::Certificates;
 use crate::gather::ask_first;
 
@@ -22,10 +22,13 @@ use crate::gather::ask_first;
 const LISTENER: &str = "admin";
 
 /// Returns the protection that the settings ask for, and loads its certificates.
-pub(crate) async fn protection(settings: &BrokerSettings, certificates: &Certificates) -> Result<Protection, Broken> {
+pub(crate) async fn protection(
+    settings: &BrokerSettings,
+    certificates: &Certificates,
+) -> Result<Protection, StartError> {
     let config = settings.of_listener(LISTENER).config();
     let tls = match config.admin_tls_enable {
-        true => Some(certificates.open(LISTENER, &config, &[]).await.map_err(Broken::settings)?),
+        true => Some(certificates.open(LISTENER, &config, &[]).await.map_err(StartError::settings)?),
         false => None,
     };
     Ok(Protection { anonymous: Anonymous::named(&config.admin_anonymous_access), tls })

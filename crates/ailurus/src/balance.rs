@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use crate::dry_run;
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::report::Section;
 use crate::resolve::{parse_topic_partitions, partitions_of};
 use crate::session::Session;
@@ -41,7 +41,7 @@ pub(crate) enum Explain {
 }
 
 impl Balance {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         session.client.require_majority().await?;
         let balance = session.client.describe_balance(None, true).await?;
         let (json, mut sections) = report(&balance);
@@ -180,7 +180,7 @@ fn move_row(partition: &PartitionBalance) -> Vec<String> {
 }
 
 impl Explain {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let Explain::Partition { choice: (topic, numbers) } = self;
         // Reports a topic or a partition that does not exist.
         partitions_of(&session.client, &topic, numbers.as_deref(), false).await?;

@@ -24,7 +24,7 @@ use ailurus_storage::StorageConfig;
 use crate::access;
 use crate::addresses::{everywhere, everywhere_without_ipv6, first_address};
 use crate::banner::{Banner, Files, ListenerLine, Mode};
-use crate::broken::{Broken, cannot_listen};
+use crate::broken::{StartError, cannot_listen};
 use crate::certificates::Certificates;
 use crate::memory::{MemoryPlan, Part};
 use crate::{admin_guard, listeners, metrics, peering, secrets};
@@ -46,7 +46,7 @@ const UNAUTHENTICATED_BYTES: u64 = rt::net::TLS_HANDSHAKE_MEMORY_MAX as u64 / 2;
 
 /// The checked input for starting a broker.
 #[derive(Clone)]
-pub(crate) struct Plan {
+pub(crate) struct BrokerOptions {
     /// All layers of settings.
     pub(crate) settings: Arc<BrokerSettings>,
     /// The values of `settings`, with their types.
@@ -75,7 +75,7 @@ pub(crate) struct Broker {
 
 /// A broker that has its ports and has not opened its data directory yet.
 pub(crate) struct Prepared {
-    pub(crate) options: ClusterOptions,
+    pub(crate) cluster_options: ClusterOptions,
     listeners: Vec<BoundListener>,
     admin: Option<Admin>,
     cluster_ip: IpAddr,
@@ -84,15 +84,15 @@ pub(crate) struct Prepared {
 
 /// Reserves the ports, so that a wrong or used address is reported before the data directory is
 /// changed. From here on, the admin server answers the liveness probe.
-pub(crate) async fn prepare(plan: &Plan, rescue: Rescue) -> Result<Prepared, Broken> {
-    let config = &plan.config;
+pub(crate) async fn prepare(options: &BrokerOptions, rescue: Rescue) -> Result<Prepared, StartError> {
+    let config = &options.config;
     if config.shard_direct {
         have_ids(NodeId(config.node_id), rt::shard_count())?;
     }
-    let settings = with_unauthenticated_max(plan)?;
+    let settings = with_unauthenticated_max(options)?;
     let certificates = Certificates::default();
-    sasl::startup::check(&settings).await.map_err(Broken::settings)?;
-    let listeners = listeners::open(&settings, plan.mode, connections_max(plan), &certificates).await?;
+    sasl::startup::check(&settings).await.map_err(StartError::settings)?;
+    let listeners = listeners::open(&settings, options.mode, connections_max(options), &certificates).await?;
     let admin = match &config.admin_listener {
         Some(addr) => {
             Some(Admin::start(listen_admin(addr).await?, admin_guard::protection(&settings, &certificates).await?)?)
@@ -102,30 +102,30 @@ pub(crate) async fn prepare(plan: &Plan, rescue: Rescue) -> Result<Prepared, Bro
     let peering = peering::prepare(config, listeners[0].sockets[0].local_addr(), &certificates, rescue).await?;
     let cluster_ip = peering.listen.ip();
     let files = ailurus_kafka::audit::files::check(config).await;
-    files.map_err(|error| Broken::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
+    files.map_err(|error| StartError::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
     let data_dir = data_dir(config).await?;
-    let options = ClusterOptions {
+    let cluster_options = ClusterOptions {
         settings: Arc::new(settings),
-        storage: storage(plan, &data_dir),
-        limits: limits(&plan.memory),
+        storage: storage(options, &data_dir),
+        limits: limits(&options.memory),
         peering: Some(peering),
         endpoints: registration(&listeners, config.shard_direct),
     };
-    Ok(Prepared { options, listeners, admin, cluster_ip, certificates })
+    Ok(Prepared { cluster_options, listeners, admin, cluster_ip, certificates })
 }
 
 /// Starts all parts of the broker. Runs on shard 0. Clients can connect only after everything else
 /// has started, because some of them treat a connection that ends without an answer as a different
 /// protocol.
-pub(crate) async fn up(plan: &Plan) -> Result<Broker, Broken> {
-    let Prepared { options, listeners, admin, cluster_ip, certificates } = prepare(plan, Rescue::No).await?;
-    let (config, data_dir) = (&plan.config, options.storage.dir.clone());
-    let cluster = node::start(options).await?;
+pub(crate) async fn start(options: &BrokerOptions) -> Result<Broker, StartError> {
+    let Prepared { cluster_options, listeners, admin, cluster_ip, certificates } = prepare(options, Rescue::No).await?;
+    let (config, data_dir) = (&options.config, cluster_options.storage.dir.clone());
+    let cluster = node::start(cluster_options).await?;
     if config.shard_direct
-        && let Err(broken) = have_ids(cluster.local().node(), rt::shard_count())
+        && let Err(error) = have_ids(cluster.local().node(), rt::shard_count())
     {
         node::stop(cluster).await;
-        return Err(broken);
+        return Err(error);
     }
     let groups = Groups::start(cluster).await;
     let refused = |listener: &rt::Listener| Some((listener.local_addr(), listener.listen().err()?));
@@ -145,18 +145,18 @@ pub(crate) async fn up(plan: &Plan) -> Result<Broker, Broken> {
 }
 
 /// Checks that each shard of this broker can have its own node id.
-fn have_ids(broker: NodeId, shards: u16) -> Result<(), Broken> {
-    why_not_direct(broker, shards.into()).map_or(Ok(()), |why| Err(Broken::settings(why)))
+fn have_ids(broker: NodeId, shards: u16) -> Result<(), StartError> {
+    why_not_direct(broker, shards.into()).map_or(Ok(()), |why| Err(StartError::settings(why)))
 }
 
 impl Broker {
     /// Stops all parts in reverse order. Acknowledged records are flushed, and the data directory
     /// is marked as cleanly closed.
-    pub(crate) async fn down(self) {
+    pub(crate) async fn stop(self) {
         // Start flushing the records that `write.caching` acknowledged from memory before waiting
         // for clients and scrapes. A second signal in that time would otherwise lose them.
-        node::hasten(self.cluster);
-        self.kafka.hasten().await;
+        node::flush_now(self.cluster);
+        self.kafka.flush_now().await;
         self.hand_over().await;
         if let Some(admin) = self.admin {
             // Stopping the admin server blocks, and may wait for a scrape that needs this shard. So
@@ -176,7 +176,7 @@ impl Broker {
         }
     }
 
-    pub(crate) fn banner(&self, plan: &Plan) -> Banner {
+    pub(crate) fn banner(&self, options: &BrokerOptions) -> Banner {
         let cluster = self.cluster.local();
         let program = std::env::args_os().next().unwrap_or_else(|| "ailurus".into()).to_string_lossy().into_owned();
         let nodes = self.kafka.nodes();
@@ -191,20 +191,20 @@ impl Broker {
         Banner {
             cluster_addr: address.map(|address| address.to_string()),
             cluster_on_loopback: self.cluster_ip.is_loopback(),
-            cluster_requires_tls: plan.config.cluster_ssl_mode == "require",
-            mode: plan.mode,
+            cluster_requires_tls: options.config.cluster_ssl_mode == "require",
+            mode: options.mode,
             program,
             listeners: self.kafka.shards().local().listeners().iter().map(line).collect(),
             nodes: if nodes.is_direct() { told } else { Vec::new() },
             admin: self.admin.as_ref().map(|admin| admin.local_addr().to_string()),
-            admin_has_tls: plan.config.admin_tls_enable,
+            admin_has_tls: options.config.admin_tls_enable,
             cluster: cluster.cluster_id().to_owned(),
             node: cluster.node().0,
             shards: rt::active_shards(),
             pin_state: rt::pin_state(),
             backend: rt::backend().to_string(),
             files: self.files,
-            memory: plan.memory.clone(),
+            memory: options.memory.clone(),
             data_dir: self.data_dir.display().to_string(),
             started_in: Duration::ZERO,
         }
@@ -212,20 +212,21 @@ impl Broker {
 }
 
 /// Returns the number of connections for which there are files and memory.
-fn connections_max(plan: &Plan) -> usize {
+fn connections_max(options: &BrokerOptions) -> usize {
     let files = files_max();
-    let has_tls = plan.config.client_listeners().is_ok_and(|all| all.iter().any(|it| it.protocol.ends_with("SSL")));
-    (files - FILES_KEPT.min(files / 4) - segment_files_max(&plan.config)).min(plan.memory.connections_max(has_tls))
+    let has_tls = options.config.client_listeners().is_ok_and(|all| all.iter().any(|it| it.protocol.ends_with("SSL")));
+    (files - FILES_KEPT.min(files / 4) - segment_files_max(&options.config))
+        .min(options.memory.connections_max(has_tls))
 }
 
 /// Returns the settings with the default of `max.connections.unauthenticated` for this machine.
-fn with_unauthenticated_max(plan: &Plan) -> Result<BrokerSettings, Broken> {
-    let with_memory = (plan.memory.size(Part::Connections) / UNAUTHENTICATED_BYTES) as usize;
+fn with_unauthenticated_max(options: &BrokerOptions) -> Result<BrokerSettings, StartError> {
+    let with_memory = (options.memory.size(Part::Connections) / UNAUTHENTICATED_BYTES) as usize;
     // Authenticated clients keep at least half of the files.
     let most =
-        with_memory.min(connections_max(plan) / 2).clamp(1, plan.config.max_connections_unauthenticated as usize);
-    let mut settings = (*plan.settings).clone();
-    settings.set(Layer::Profile, "max.connections.unauthenticated", &most.to_string()).map_err(Broken::settings)?;
+        with_memory.min(connections_max(options) / 2).clamp(1, options.config.max_connections_unauthenticated as usize);
+    let mut settings = (*options.settings).clone();
+    settings.set(Layer::Profile, "max.connections.unauthenticated", &most.to_string()).map_err(StartError::settings)?;
     Ok(settings)
 }
 
@@ -249,13 +250,13 @@ pub(crate) fn disk_reserve(min_free: i64, max: Option<i64>) -> i64 {
     max.map_or(min_free, |max| min_free.min(max / 4))
 }
 
-async fn listen_admin(text: &str) -> Result<Bound, Broken> {
+async fn listen_admin(text: &str) -> Result<Bound, StartError> {
     if let Ok(addr) = text.parse() {
         return Ok(Bound::bind(addr)?);
     }
-    let wrong = |error| Broken::settings(format!("admin.listener: {error}"));
+    let wrong = |error| StartError::settings(format!("admin.listener: {error}"));
     if let Some(how) = incomplete_address(text) {
-        return Err(Broken::settings(format!("admin.listener: {how}")));
+        return Err(StartError::settings(format!("admin.listener: {how}")));
     }
     match text.strip_prefix(':').map(str::parse) {
         Some(Ok(port)) => match Bound::bind(everywhere(port)) {
@@ -283,36 +284,36 @@ fn incomplete_address(text: &str) -> Option<String> {
     }
 }
 
-async fn data_dir(config: &BrokerConfig) -> Result<PathBuf, Broken> {
+async fn data_dir(config: &BrokerConfig) -> Result<PathBuf, StartError> {
     let dir = match &config.log_dirs[..] {
         [dir] => PathBuf::from(dir),
-        [] => return Err(Broken::settings("log.dirs: the data directory is missing")),
+        [] => return Err(StartError::settings("log.dirs: the data directory is missing")),
         _ => {
-            return Err(Broken::settings(
+            return Err(StartError::settings(
                 "log.dirs: only one directory is supported; join several disks in one file system",
             ));
         }
     };
-    let broken = |error: io::Error| cannot_use(&dir, &error);
-    rt::fs::create_dir_all(&dir).await.map_err(broken)?;
+    let unusable = |error: io::Error| cannot_use(&dir, &error);
+    rt::fs::create_dir_all(&dir).await.map_err(unusable)?;
     rustix::fs::access(&dir, rustix::fs::Access::WRITE_OK | rustix::fs::Access::EXEC_OK)
         .map_err(|error| cannot_use(&dir, &error.into()))?;
-    if rt::fs::exists(&dir.join("meta.properties")).await.map_err(broken)? {
+    if rt::fs::exists(&dir.join("meta.properties")).await.map_err(unusable)? {
         let sentence = format!("{} holds data of Apache Kafka, which Ailurus cannot read", dir.display());
-        return Err(Broken::settings(sentence).hint(
+        return Err(StartError::settings(sentence).hint(
             "choose another directory with --data-dir; clients can copy topics from the old broker to the new one",
         ));
     }
-    std::path::absolute(&dir).map_err(broken)
+    std::path::absolute(&dir).map_err(unusable)
 }
 
-fn cannot_use(dir: &Path, error: &io::Error) -> Broken {
+fn cannot_use(dir: &Path, error: &io::Error) -> StartError {
     match error.kind() {
-        io::ErrorKind::PermissionDenied => Broken::new(rt::Fatal::System, access::no_write_access(dir))
+        io::ErrorKind::PermissionDenied => StartError::new(rt::Fatal::System, access::no_write_access(dir))
             .hint("change its owner, or choose another directory with --data-dir"),
         _ => {
             let sentence = format!("cannot use the data directory {}: {}", dir.display(), plain(error));
-            Broken::new(rt::Fatal::System, sentence).hint("choose another directory with --data-dir")
+            StartError::new(rt::Fatal::System, sentence).hint("choose another directory with --data-dir")
         }
     }
 }
@@ -353,10 +354,10 @@ fn limits(memory: &MemoryPlan) -> ClientLimits {
     }
 }
 
-fn storage(plan: &Plan, dir: &Path) -> StorageConfig {
-    let config = &plan.config;
+fn storage(options: &BrokerOptions, dir: &Path) -> StorageConfig {
+    let config = &options.config;
     StorageConfig {
-        commit_bytes_max: plan.memory.commit_bytes_max(),
+        commit_bytes_max: options.memory.commit_bytes_max(),
         journal_file_bytes: config.journal_file_bytes as u64,
         journal_bytes_max: config.journal_max_bytes as u64,
         write_caching_bytes_max: config.storage_write_caching_max_bytes as u64,

@@ -8,25 +8,25 @@ use std::process::ExitCode;
 use ailurus_admin::AdminError;
 use ailurus_client::error::plain;
 use ailurus_cluster::identity::IdentityError;
-use ailurus_cluster::node::StartError;
+use ailurus_cluster::node::NodeStartError;
 use ailurus_rt as rt;
 use ailurus_storage::StorageError;
 
 /// The reason why the broker cannot start or serve.
 #[derive(Debug)]
-pub(crate) struct Broken {
+pub(crate) struct StartError {
     fatal: rt::Fatal,
     sentence: String,
     hint: Option<String>,
 }
 
-impl Broken {
+impl StartError {
     pub(crate) fn new(fatal: rt::Fatal, sentence: impl fmt::Display) -> Self {
-        Broken { fatal, sentence: sentence.to_string(), hint: None }
+        StartError { fatal, sentence: sentence.to_string(), hint: None }
     }
 
     pub(crate) fn settings(sentence: impl fmt::Display) -> Self {
-        Broken::new(rt::Fatal::Config, sentence)
+        StartError::new(rt::Fatal::Config, sentence)
     }
 
     pub(crate) fn hint(mut self, hint: impl fmt::Display) -> Self {
@@ -39,11 +39,11 @@ impl Broken {
     }
 }
 
-impl crate::report::Notice for Broken {
+impl crate::report::Notice for StartError {
     const HAS_LINES: bool = true;
 }
 
-impl fmt::Display for Broken {
+impl fmt::Display for StartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "error: {}", self.sentence)?;
         self.hint.iter().try_for_each(|hint| write!(f, "\n hint: {hint}"))?;
@@ -57,103 +57,101 @@ impl fmt::Display for Broken {
     }
 }
 
-impl From<StorageError> for Broken {
+impl From<StorageError> for StartError {
     fn from(error: StorageError) -> Self {
         match &error {
-            StorageError::NoSpaceToMove { found, .. } => Broken::new(rt::Fatal::DiskFull, &error).hint(format!(
+            StorageError::NoSpaceToMove { found, .. } => StartError::new(rt::Fatal::DiskFull, &error).hint(format!(
                 "free some disk space, or start with --shards {found} as before, which needs no space; no data was lost"
             )),
-            error if error.is_full() => Broken::new(rt::Fatal::DiskFull, error)
+            error if error.is_full() => StartError::new(rt::Fatal::DiskFull, error)
                 .hint("free some space on the disk of the data directory; no data was lost"),
-            StorageError::InUse(_) => Broken::new(rt::Fatal::DataDirInUse, &error)
+            StorageError::InUse(_) => StartError::new(rt::Fatal::DataDirInUse, &error)
                 .hint("stop the other broker, or choose another directory with --data-dir"),
-            StorageError::Version { .. } => Broken::new(rt::Fatal::DataDirVersion, &error)
+            StorageError::Version { .. } => StartError::new(rt::Fatal::DataDirVersion, &error)
                 .hint("use the version of Ailurus that wrote it, or choose another directory with --data-dir"),
             StorageError::Corrupt { path, .. } if path.ends_with("ailurus.version") => {
-                Broken::new(rt::Fatal::DataDirCorrupt, &error).hint(format!(
+                StartError::new(rt::Fatal::DataDirCorrupt, &error).hint(format!(
                     "nothing was changed; if this version of Ailurus wrote the directory, `echo {} > {}` repairs it",
                     ailurus_storage::DATA_DIR_VERSION,
                     path.display()
                 ))
             }
-            StorageError::Corrupt { .. } => Broken::new(rt::Fatal::DataDirCorrupt, &error)
+            StorageError::Corrupt { .. } => StartError::new(rt::Fatal::DataDirCorrupt, &error)
                 .hint("nothing was changed; make a copy of the directory before you try to repair it"),
             StorageError::Io { source, .. } => refused(&error, source),
-            _ => Broken::new(rt::Fatal::System, &error),
+            _ => StartError::new(rt::Fatal::System, &error),
         }
     }
 }
 
 /// Adds a hint to an operating system error that concerns the data directory.
-fn refused(error: &dyn fmt::Display, source: &io::Error) -> Broken {
+fn refused(error: &dyn fmt::Display, source: &io::Error) -> StartError {
     match source.kind() {
-        io::ErrorKind::PermissionDenied => Broken::new(rt::Fatal::System, error)
+        io::ErrorKind::PermissionDenied => StartError::new(rt::Fatal::System, error)
             .hint("the user that runs the broker needs read and write access to the whole data directory"),
-        io::ErrorKind::ReadOnlyFilesystem => {
-            Broken::new(rt::Fatal::System, error).hint("mount the file system of the data directory with write access")
-        }
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Broken::new(rt::Fatal::DiskFull, error)
+        io::ErrorKind::ReadOnlyFilesystem => StartError::new(rt::Fatal::System, error)
+            .hint("mount the file system of the data directory with write access"),
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => StartError::new(rt::Fatal::DiskFull, error)
             .hint("free some space on the disk of the data directory; no data was lost"),
-        io::ErrorKind::IsADirectory | io::ErrorKind::NotADirectory => Broken::new(rt::Fatal::DataDirCorrupt, error)
+        io::ErrorKind::IsADirectory | io::ErrorKind::NotADirectory => StartError::new(rt::Fatal::DataDirCorrupt, error)
             .hint(
                 "the data directory contains a directory instead of a file, or a file instead of a directory; \
             restore a backup",
             ),
-        _ => Broken::new(rt::Fatal::DiskFailed, error).hint("`ailurus doctor --data-dir DIR` tests the disk"),
+        _ => StartError::new(rt::Fatal::DiskFailed, error).hint("`ailurus doctor --data-dir DIR` tests the disk"),
     }
 }
 
-impl From<StartError> for Broken {
-    fn from(error: StartError) -> Self {
+impl From<NodeStartError> for StartError {
+    fn from(error: NodeStartError) -> Self {
         match error {
-            StartError::Storage(error) => error.into(),
-            StartError::Identity(error) => identity(&error),
-            StartError::HistoryMissing => Broken::new(rt::Fatal::DataDirCorrupt, error)
+            NodeStartError::Storage(error) => error.into(),
+            NodeStartError::Identity(error) => identity(&error),
+            NodeStartError::HistoryMissing => StartError::new(rt::Fatal::DataDirCorrupt, error)
                 .hint("nothing was changed; restore a backup of the whole directory"),
-            StartError::Unavailable => Broken::new(rt::Fatal::DiskFailed, error),
-            StartError::Listen(addr, error) => cannot_listen(addr, &error, "--cluster-addr"),
+            NodeStartError::Unavailable => StartError::new(rt::Fatal::DiskFailed, error),
+            NodeStartError::Listen(addr, error) => cannot_listen(addr, &error, "--cluster-addr"),
             // The text of a refusal says what to do.
-            StartError::Refused(_) | StartError::RescuePlanned(_) => Broken::settings(error),
-            StartError::Open(_) | StartError::Lead(_) | StartError::Replay(_) => {
-                Broken::new(rt::Fatal::DataDirCorrupt, error)
+            NodeStartError::Refused(_) | NodeStartError::RescuePlanned(_) => StartError::settings(error),
+            NodeStartError::Open(_) | NodeStartError::Lead(_) | NodeStartError::Replay(_) => {
+                StartError::new(rt::Fatal::DataDirCorrupt, error)
             }
         }
     }
 }
 
-fn identity(error: &IdentityError) -> Broken {
+fn identity(error: &IdentityError) -> StartError {
     match error {
-        IdentityError::OtherNode { .. } => {
-            Broken::settings(error).hint("remove --node-id or the setting node.id, or use the directory of that node")
-        }
-        IdentityError::Missing => Broken::new(rt::Fatal::DataDirCorrupt, error)
+        IdentityError::OtherNode { .. } => StartError::settings(error)
+            .hint("remove --node-id or the setting node.id, or use the directory of that node"),
+        IdentityError::Missing => StartError::new(rt::Fatal::DataDirCorrupt, error)
             .hint("nothing was changed; put the file back, or restore a backup of the whole directory"),
-        IdentityError::Damaged(_) => Broken::new(rt::Fatal::DataDirCorrupt, error).hint(
+        IdentityError::Damaged(_) => StartError::new(rt::Fatal::DataDirCorrupt, error).hint(
             "nothing was changed; restore the file from a backup, or write its three lines again: `version = 1`, \
              `cluster.id = ...` as clients know it, `node.id = ...`",
         ),
-        IdentityError::Version(_) => Broken::new(rt::Fatal::DataDirVersion, error)
+        IdentityError::Version(_) => StartError::new(rt::Fatal::DataDirVersion, error)
             .hint("use the version of Ailurus that wrote it, or choose another directory with --data-dir"),
         IdentityError::Io(source) => refused(error, source),
     }
 }
 
-impl From<AdminError> for Broken {
+impl From<AdminError> for StartError {
     fn from(error: AdminError) -> Self {
         match &error {
             AdminError::Bind(addr, source) => cannot_listen(*addr, source, "--admin-addr"),
-            AdminError::Thread(_) => Broken::new(rt::Fatal::System, &error),
+            AdminError::Thread(_) => StartError::new(rt::Fatal::System, &error),
         }
     }
 }
 
-pub(crate) fn cannot_listen(addr: SocketAddr, error: &io::Error, flag: &str) -> Broken {
+pub(crate) fn cannot_listen(addr: SocketAddr, error: &io::Error, flag: &str) -> StartError {
     match error.kind() {
         io::ErrorKind::AddrInUse => {
-            Broken::new(rt::Fatal::PortTaken, format!("another process already listens on {addr}"))
+            StartError::new(rt::Fatal::PortTaken, format!("another process already listens on {addr}"))
                 .hint(format!("stop it, or choose another address with {flag}"))
         }
-        _ => Broken::new(rt::Fatal::System, format!("cannot listen on {addr}: {}", plain(error)))
+        _ => StartError::new(rt::Fatal::System, format!("cannot listen on {addr}: {}", plain(error)))
             .hint(format!("{flag} must be an address of this machine")),
     }
 }

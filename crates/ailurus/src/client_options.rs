@@ -15,7 +15,7 @@ use ailurus_security::tls::{self, Identity, Pem};
 use ailurus_settings::{Property, parse_properties, text};
 use clap::{Args, ValueHint::FilePath};
 
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::report::tell;
 
 /// Heading of the flags in the help.
@@ -123,7 +123,7 @@ pub(crate) struct ClientOptions {
 impl SecurityFlags {
     /// Joins the flags with the environment and the file. `variable` returns the value of an
     /// environment variable.
-    pub(crate) fn options(&self, variable: impl Fn(&str) -> Option<String>) -> Result<ClientOptions, Fault> {
+    pub(crate) fn options(&self, variable: impl Fn(&str) -> Option<String>) -> Result<ClientOptions, CommandError> {
         let flags = [
             (FILE, self.command_config.clone()),
             (USES_TLS, self.tls.then(|| "true".to_owned())),
@@ -140,8 +140,8 @@ impl SecurityFlags {
         let given: BTreeMap<String, String> = given.collect();
         let mut options = match given.get(FILE) {
             Some(file) => {
-                let properties = parse_properties(file, &read(file)?).map_err(Fault::usage)?;
-                ClientOptions::of(properties).map_err(|why| Fault::usage(format!("{file}: {why}")))?
+                let properties = parse_properties(file, &read(file)?).map_err(CommandError::usage)?;
+                ClientOptions::of(properties).map_err(|why| CommandError::usage(format!("{file}: {why}")))?
             }
             None => ClientOptions::default(),
         };
@@ -181,13 +181,15 @@ impl ClientOptions {
     }
 
     /// Returns the protection of the connections. Reads the files that the options name.
-    pub(crate) fn security(&self) -> Result<Security, Fault> {
+    pub(crate) fn security(&self) -> Result<Security, CommandError> {
         let protocol = self.get("security.protocol").and_then(Protocol::named).unwrap_or_default();
         let has = |prefix| self.values.keys().any(|name| name.starts_with(prefix) && name != USES_TLS);
         let is_asked = match self.get(USES_TLS) {
             Some("true" | "1") => true,
             Some("false" | "0") | None => false,
-            Some(other) => return Err(Fault::usage(format!("AILURUS_TLS must be true or false, not `{other}`"))),
+            Some(other) => {
+                return Err(CommandError::usage(format!("AILURUS_TLS must be true or false, not `{other}`")));
+            }
         };
         Ok(Security {
             tls: (protocol.has_tls() || is_asked || has("ssl.")).then(|| self.tls()).transpose()?,
@@ -195,24 +197,30 @@ impl ClientOptions {
         })
     }
 
-    fn tls(&self) -> Result<std::sync::Arc<tls::rustls::ClientConfig>, Fault> {
+    fn tls(&self) -> Result<std::sync::Arc<tls::rustls::ClientConfig>, CommandError> {
         for name in ["ssl.truststore.type", "ssl.keystore.type"] {
             if let Some(kind) = self.get(name).filter(|kind| !kind.eq_ignore_ascii_case("PEM")) {
-                return Err(Fault::usage(format!("{name} is {kind}, but only PEM is supported"))
+                return Err(CommandError::usage(format!("{name} is {kind}, but only PEM is supported"))
                     .hint("`openssl pkcs12 -nodes -in FILE` converts a store in the format PKCS12"));
             }
         }
         let trusted = match self.pem("ssl.truststore.location", "ssl.truststore.certificates")? {
-            Some(pem) => tls::certificates(&pem).map_err(Fault::usage)?,
+            Some(pem) => tls::certificates(&pem).map_err(CommandError::usage)?,
             None => rustls_native_certs::load_native_certs().certs,
         };
         if trusted.is_empty() {
-            return Err(Fault::usage("this machine trusts no certificate authority").hint("name one with --tls-ca"));
+            return Err(
+                CommandError::usage("this machine trusts no certificate authority").hint("name one with --tls-ca")
+            );
         }
         let chain = self.pem("ssl.keystore.location", "ssl.keystore.certificate.chain")?;
         let identity = match (chain, self.pem("ssl.keystore.key.location", "ssl.keystore.key")?) {
-            (Some(chain), key) => Some(Identity::parse(&chain, key.as_ref().unwrap_or(&chain)).map_err(Fault::usage)?),
-            (None, Some(_)) => return Err(Fault::usage("the key has no certificate").hint("name it with --tls-cert")),
+            (Some(chain), key) => {
+                Some(Identity::parse(&chain, key.as_ref().unwrap_or(&chain)).map_err(CommandError::usage)?)
+            }
+            (None, Some(_)) => {
+                return Err(CommandError::usage("the key has no certificate").hint("name it with --tls-cert"));
+            }
             (None, None) => None,
         };
         let list = |name| self.get(name).into_iter().flat_map(|text| text.split(',')).map(|it| it.trim().to_owned());
@@ -224,27 +232,27 @@ impl ClientOptions {
             protocols: list("ssl.enabled.protocols").collect(),
             cipher_suites: list("ssl.cipher.suites").collect(),
         };
-        tls::client_config(&options, rt::unix_ms).map_err(Fault::usage)
+        tls::client_config(&options, rt::unix_ms).map_err(CommandError::usage)
     }
 
     /// Returns the content of the file that the property `location` names, or else the value of the
     /// property `inline`.
-    fn pem(&self, location: &str, inline: &str) -> Result<Option<Pem>, Fault> {
+    fn pem(&self, location: &str, inline: &str) -> Result<Option<Pem>, CommandError> {
         match self.get(location) {
             Some(file) => Ok(Some(Pem::new(file, read(file)?))),
             None => Ok(self.get(inline).map(|text| Pem::new(inline, text.as_bytes().to_vec()))),
         }
     }
 
-    fn login(&self) -> Result<Login, Fault> {
+    fn login(&self) -> Result<Login, CommandError> {
         let token_url = self.get("sasl.oauthbearer.token.endpoint.url");
         let has_token = self.get(TOKEN).or(token_url).is_some() && self.get("sasl.username").is_none();
         let name = self.get("sasl.mechanism").unwrap_or(if has_token { "OAUTHBEARER" } else { "SCRAM-SHA-512" });
         let mechanism = Mechanism::from_name(&name.to_ascii_uppercase()).ok_or_else(|| {
-            Fault::usage(format!("the SASL mechanism {name} is not supported"))
+            CommandError::usage(format!("the SASL mechanism {name} is not supported"))
                 .hint("use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
         })?;
-        let missing = |what, hint| Fault::usage(format!("{name} needs a {what}")).hint(hint);
+        let missing = |what, hint| CommandError::usage(format!("{name} needs a {what}")).hint(hint);
         if mechanism == Mechanism::OAuthBearer {
             return match (self.get(TOKEN), token_url.and_then(|url| url.strip_prefix("file:"))) {
                 (Some(token), _) => Ok(Login::token(token.trim())),
@@ -279,21 +287,21 @@ fn check_understood(name: &str) -> Result<(), String> {
     }
 }
 
-fn read(file: &str) -> Result<Vec<u8>, Fault> {
+fn read(file: &str) -> Result<Vec<u8>, CommandError> {
     #[allow(clippy::disallowed_methods, reason = "read once by a command, and the file may be a pipe")]
     let bytes = std::fs::read(file);
-    bytes.map_err(|error| Fault::local(format!("cannot read {file}: {}", plain(&error))))
+    bytes.map_err(|error| CommandError::local(format!("cannot read {file}: {}", plain(&error))))
 }
 
 /// Reads a file that holds a password or a token. The end of the line and blank lines after it
 /// are no part of it.
-fn read_secret(file: &str) -> Result<String, Fault> {
-    let text = text::decode(&read(file)?).map_err(|error| Fault::usage(format!("{file}: {error}")))?;
+fn read_secret(file: &str) -> Result<String, CommandError> {
+    let text = text::decode(&read(file)?).map_err(|error| CommandError::usage(format!("{file}: {error}")))?;
     let end = text.trim_end().len();
     Ok(text[..text[end..].find('\n').map_or(text.len(), |spaces| end + spaces)].to_owned())
 }
 
-fn read_password(file: &str) -> Result<String, Fault> {
+fn read_password(file: &str) -> Result<String, CommandError> {
     read_secret(file).inspect(|password| warn_of_spaces(password))
 }
 

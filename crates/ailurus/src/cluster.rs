@@ -7,7 +7,7 @@ use ailurus_wire::describe_health::BrokerHealth;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::maintenance::{Decommission, OneBroker, Shards};
 use crate::report::Section;
 use crate::session::Session;
@@ -72,7 +72,7 @@ pub(crate) struct LogDirs {
 }
 
 impl Cluster {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let (json, sections) = match self {
             Cluster::Health => return health::run(session).await,
             Cluster::Moves => balance::report(&session.client.describe_balance(None, false).await?),
@@ -102,7 +102,7 @@ impl Cluster {
 }
 
 /// Describes the nodes that clients see and, for Ailurus, all brokers of the cluster.
-async fn info(session: &Session) -> Result<(Value, Vec<Section>), Fault> {
+async fn info(session: &Session) -> Result<(Value, Vec<Section>), CommandError> {
     let (mut json, mut sections) = info_report(&session.client.metadata(Some(&[]), false).await?);
     if let Some(health) = session.client.describe_health(None).await? {
         json["members"] = health.brokers.iter().map(member_value).collect();
@@ -186,7 +186,7 @@ fn metadata_report(metadata: &Metadata) -> (Value, Vec<Section>) {
 }
 
 impl LogDirs {
-    async fn report(self, session: &Session) -> Result<(Value, Vec<Section>), Fault> {
+    async fn report(self, session: &Session) -> Result<(Value, Vec<Section>), CommandError> {
         let ask = async |broker| session.client.describe_log_dirs(broker).await;
         let dirs = match self.broker {
             Some(id) => ask(id).await?,

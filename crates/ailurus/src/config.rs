@@ -6,7 +6,7 @@ use ailurus_settings::{NoEffect, Setting, registry};
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::flags::{hidden_connection, parse_pair};
 use crate::report::{Section, print, tell};
 use crate::session::Session;
@@ -108,7 +108,7 @@ pub(crate) struct Change {
 }
 
 impl Change {
-    fn changes(&self, lookup: Lookup) -> Result<Vec<ConfigChange>, Fault> {
+    fn changes(&self, lookup: Lookup) -> Result<Vec<ConfigChange>, CommandError> {
         let pairs = |pairs: &[(String, String)], make: fn(String, String) -> ConfigChange| {
             pairs.iter().map(|(name, value)| make(name.clone(), value.clone())).collect::<Vec<_>>()
         };
@@ -128,20 +128,20 @@ type Lookup = fn(&str) -> Option<&'static Setting>;
 ///
 /// # Errors
 /// The unit of a value is ambiguous, or a setting is given twice.
-pub(crate) fn in_units(lookup: Lookup, pairs: &[(String, String)]) -> Result<Vec<(String, String)>, Fault> {
+pub(crate) fn in_units(lookup: Lookup, pairs: &[(String, String)]) -> Result<Vec<(String, String)>, CommandError> {
     let mut converted: Vec<(String, String)> = Vec::new();
     for (name, value) in pairs {
         if converted.iter().any(|(known, _)| known == name) {
-            return Err(Fault::usage(format!("{name} is specified twice")));
+            return Err(CommandError::usage(format!("{name} is specified twice")));
         }
         let value = lookup(name).map_or_else(|| Ok(value.clone()), |setting| setting.without_unit(value));
-        converted.push((name.clone(), value.map_err(Fault::usage)?));
+        converted.push((name.clone(), value.map_err(CommandError::usage)?));
     }
     Ok(converted)
 }
 
 impl Config {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
             Config::Describe(describe) => describe.run(session).await,
             Config::Reference => {
@@ -157,7 +157,7 @@ impl Config {
     }
 }
 
-fn resource(kind: Kind, name: &str) -> Result<Resource, Fault> {
+fn resource(kind: Kind, name: &str) -> Result<Resource, CommandError> {
     Ok(match (kind, name) {
         (Kind::Topic, name) => Resource::Topic(name.to_owned()),
         (Kind::Group, name) => Resource::Group(name.to_owned()),
@@ -165,7 +165,7 @@ fn resource(kind: Kind, name: &str) -> Result<Resource, Fault> {
         (Kind::Broker, id) => {
             let bad = |_| {
                 let sentence = format!("`{id}` is not a broker id: write a number, or all");
-                Fault::usage(sentence).hint("`ailurus cluster info` shows the ids of the brokers")
+                CommandError::usage(sentence).hint("`ailurus cluster info` shows the ids of the brokers")
             };
             Resource::Broker(id.parse().map_err(bad)?)
         }
@@ -173,7 +173,7 @@ fn resource(kind: Kind, name: &str) -> Result<Resource, Fault> {
 }
 
 /// Changes the settings of each resource. If one change fails, the others are still made.
-pub(crate) async fn alter(session: &Session, of: Vec<Resource>, change: &Change) -> Result<(), Fault> {
+pub(crate) async fn alter(session: &Session, of: Vec<Resource>, change: &Change) -> Result<(), CommandError> {
     let verb = if change.dry_run { "could change" } else { "changed" };
     let (mut outcomes, mut warnings) = (Vec::new(), Vec::new());
     for resource in of {
@@ -190,7 +190,8 @@ pub(crate) async fn alter(session: &Session, of: Vec<Resource>, change: &Change)
         }
         let list: Vec<String> = changes.iter().map(show_change).collect();
         let line = format!("{verb} {resource}: {}", list.join(", "));
-        outcomes.push((json!({ "resource": resource.to_string() }), outcome.map(|()| line).map_err(Fault::from)));
+        outcomes
+            .push((json!({ "resource": resource.to_string() }), outcome.map(|()| line).map_err(CommandError::from)));
     }
     warn(warnings);
     session.show_outcomes(outcomes).await
@@ -226,7 +227,7 @@ fn show_change(change: &ConfigChange) -> String {
 }
 
 impl Describe {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let name = match (self.kind, self.name) {
             (_, Some(name)) => name,
             (Kind::Broker, None) => {
@@ -251,8 +252,8 @@ impl Describe {
     }
 }
 
-fn missing_name(kind: Kind) -> Fault {
-    Fault::usage(format!("missing name: `ailurus config describe {} NAME`", kind.word()))
+fn missing_name(kind: Kind) -> CommandError {
+    CommandError::usage(format!("missing name: `ailurus config describe {} NAME`", kind.word()))
 }
 
 fn report(resource: &Resource, entries: &[ConfigEntry], docs: bool) -> (Value, Vec<Section>) {

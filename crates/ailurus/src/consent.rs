@@ -6,7 +6,7 @@ use ailurus_base::text::escaped;
 use ailurus_rt as rt;
 use clap::Args;
 
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::report::{Section, tell_report};
 
 /// The flags of every command that deletes or moves something.
@@ -37,13 +37,13 @@ impl Consent {
     ///
     /// # Errors
     /// The user declined, or there is no terminal to ask on.
-    pub(crate) async fn ask(self, action: &str, preview: &[Section]) -> Result<(), Fault> {
+    pub(crate) async fn ask(self, action: &str, preview: &[Section]) -> Result<(), CommandError> {
         if self.yes {
             return Ok(());
         }
         if !self.asks() {
             let sentence = format!("not confirmed: add --yes to {action}");
-            return Err(Fault::usage(sentence).hint("--dry-run shows what would happen"));
+            return Err(CommandError::usage(sentence).hint("--dry-run shows what would happen"));
         }
         // The question replaces the text lines of the preview, so only its tables are shown.
         let tables: Vec<Section> =
@@ -54,7 +54,7 @@ impl Consent {
         let question = format!("{}{}? [y/N] ", action[..1].to_uppercase(), escaped(&action[1..]));
         match rt::run_blocking(move || answer(&question)).await {
             true => Ok(()),
-            false => Err(Fault::refused("nothing was changed")),
+            false => Err(CommandError::refused("nothing was changed")),
         }
     }
 }

@@ -17,7 +17,7 @@ use ailurus_wire::ErrorCode;
 use clap::{Args, ValueEnum};
 use indicatif::ProgressBar;
 
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::message::{Message, to_json};
 use crate::names;
 use crate::position::{Position, Range};
@@ -106,9 +106,9 @@ impl IsolationArg {
 }
 
 impl Consume {
-    pub(crate) async fn run(mut self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(mut self, session: &Session) -> Result<(), CommandError> {
         let now = rt::unix_ms();
-        let range = Range::parse(&self.offset, now).map_err(Fault::usage)?;
+        let range = Range::parse(&self.offset, now).map_err(CommandError::usage)?;
         self.tell_times(range, now);
         self.topics = names::expand(&session.client, &self.topics, false).await?;
         let printer = Printer::new(&self, session)?;
@@ -142,11 +142,10 @@ impl Consume {
         }
     }
 
-    async fn alone(&self, reading: &mut Reading<'_>, range: Range) -> Result<(), Fault> {
+    async fn alone(&self, reading: &mut Reading<'_>, range: Range) -> Result<(), CommandError> {
         if range.from == Position::Committed || range.until == Some(Position::Committed) {
-            return Err(
-                Fault::usage("only a consumer group has committed offsets").hint("specify the group with --group")
-            );
+            return Err(CommandError::usage("only a consumer group has committed offsets")
+                .hint("specify the group with --group"));
         }
         let client = &reading.session.client;
         let mut partitions = Vec::new();
@@ -178,11 +177,10 @@ impl Consume {
         Ok(())
     }
 
-    async fn in_group(&self, reading: &mut Reading<'_>, range: Range, group: &str) -> Result<(), Fault> {
+    async fn in_group(&self, reading: &mut Reading<'_>, range: Range, group: &str) -> Result<(), CommandError> {
         if range.until.is_some() {
-            return Err(
-                Fault::usage("a member of a group cannot stop at a position").hint("use --exit-at-end or --count")
-            );
+            return Err(CommandError::usage("a member of a group cannot stop at a position")
+                .hint("use --exit-at-end or --count"));
         }
         let config = MemberConfig {
             group: group.to_owned(),
@@ -199,7 +197,7 @@ impl Consume {
         // Commit the printed records and leave the group even after an error, so that the other
         // members need not wait for the session timeout.
         let committed = self.commit(reading, &member).await;
-        let left = member.leave().await.map_err(Fault::from);
+        let left = member.leave().await.map_err(CommandError::from);
         outcome.and(committed).and(left)
     }
 
@@ -210,7 +208,7 @@ impl Consume {
         otherwise: Position,
         member: &mut Member,
         mut stop: std::pin::Pin<&mut impl Future<Output = rt::Signal>>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), CommandError> {
         self.take_over(reading, otherwise, member).await?;
         let (mut beat, mut commit) = (rt::now(), rt::now());
         while !reading.is_done() {
@@ -250,7 +248,12 @@ impl Consume {
 
     /// Starts reading the assigned partitions at the committed offsets, or at `otherwise` where
     /// there are none.
-    async fn take_over(&self, reading: &mut Reading<'_>, otherwise: Position, member: &Member) -> Result<(), Fault> {
+    async fn take_over(
+        &self,
+        reading: &mut Reading<'_>,
+        otherwise: Position,
+        member: &Member,
+    ) -> Result<(), CommandError> {
         let assigned = member.assignment().iter();
         let partitions: Vec<TopicPartition> =
             assigned.flat_map(|(topic, numbers)| numbers.iter().map(|number| (topic.clone(), *number))).collect();
@@ -269,13 +272,18 @@ impl Consume {
         Ok(())
     }
 
-    async fn commit(&self, reading: &mut Reading<'_>, member: &Member) -> Result<(), Fault> {
+    async fn commit(&self, reading: &mut Reading<'_>, member: &Member) -> Result<(), CommandError> {
         Ok(self.try_commit(reading, member).await??)
     }
 
     /// Commits offsets while the command continues to read. If the group is rebalancing or has
     /// removed this member, that is not an error but a reason to join again.
-    async fn commit_between(&self, reading: &mut Reading<'_>, member: &Member, sign: Sign) -> Result<Sign, Fault> {
+    async fn commit_between(
+        &self,
+        reading: &mut Reading<'_>,
+        member: &Member,
+        sign: Sign,
+    ) -> Result<Sign, CommandError> {
         let Err(error) = self.try_commit(reading, member).await? else { return Ok(sign) };
         match error.code() {
             Some(ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration) => Ok(Sign::Lost),
@@ -286,7 +294,11 @@ impl Consume {
 
     /// Commits the offsets after the printed records. The outer error is local, the inner one is
     /// the group's answer.
-    async fn try_commit(&self, reading: &mut Reading<'_>, member: &Member) -> Result<Result<(), ClientError>, Fault> {
+    async fn try_commit(
+        &self,
+        reading: &mut Reading<'_>,
+        member: &Member,
+    ) -> Result<Result<(), ClientError>, CommandError> {
         reading.flush()?;
         let offsets: BTreeMap<TopicPartition, i64> = std::mem::take(&mut reading.done);
         if self.no_commit || offsets.is_empty() {
@@ -330,7 +342,7 @@ impl Reading<'_> {
     }
 
     /// Waits for one response of a broker and prints its records.
-    async fn step(&mut self) -> Result<(), Fault> {
+    async fn step(&mut self) -> Result<(), CommandError> {
         let mut is_idle = true;
         for fetched in self.fetcher.poll().await? {
             is_idle &= fetched.records.is_empty();
@@ -343,7 +355,7 @@ impl Reading<'_> {
         self.flush()
     }
 
-    fn flush(&mut self) -> Result<(), Fault> {
+    fn flush(&mut self) -> Result<(), CommandError> {
         self.printer.flush()?;
         match self.printer.unread {
             true => self.printed.clear(),
@@ -352,7 +364,7 @@ impl Reading<'_> {
         Ok(())
     }
 
-    fn take(&mut self, fetched: Fetched) -> Result<(), Fault> {
+    fn take(&mut self, fetched: Fetched) -> Result<(), CommandError> {
         let place = (fetched.topic, fetched.partition);
         let stop = self.stops.as_ref().and_then(|stops| stops.get(&place).copied());
         if self.stops.is_some() && stop.is_none() {
@@ -451,12 +463,12 @@ enum Shape {
 }
 
 impl Printer {
-    fn new(args: &Consume, session: &Session) -> Result<Printer, Fault> {
+    fn new(args: &Consume, session: &Session) -> Result<Printer, CommandError> {
         let shape = match args.print.as_deref() {
             Some("json") => Shape::Json,
             None if session.output.is_json() => Shape::Json,
             format => {
-                let bad = |why| Fault::usage(format!("the format is wrong: {why}"));
+                let bad = |why| CommandError::usage(format!("the format is wrong: {why}"));
                 let template = Template::parse(format.unwrap_or("%s\\n")).map_err(bad)?;
                 if io::stdout().is_terminal() { Shape::Escaped(template) } else { Shape::Template(template) }
             }
@@ -480,7 +492,7 @@ impl Printer {
         }
     }
 
-    fn print(&mut self, message: &Message) -> Result<(), Fault> {
+    fn print(&mut self, message: &Message) -> Result<(), CommandError> {
         self.line.clear();
         match &self.shape {
             Shape::Template(template) => template.render(message, &self.null, &mut self.line),
@@ -495,21 +507,23 @@ impl Printer {
         self.check(written)
     }
 
-    fn flush(&mut self) -> Result<(), Fault> {
+    fn flush(&mut self) -> Result<(), CommandError> {
         let flushed = self.out.flush();
         self.check(flushed)
     }
 
-    fn check(&mut self, written: io::Result<()>) -> Result<(), Fault> {
+    fn check(&mut self, written: io::Result<()>) -> Result<(), CommandError> {
         match written {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => self.unread = true,
-            Err(error) => return Err(Fault::local(format!("cannot write to standard output: {}", plain(&error)))),
+            Err(error) => {
+                return Err(CommandError::local(format!("cannot write to standard output: {}", plain(&error))));
+            }
             Ok(()) => {}
         }
         Ok(())
     }
 
-    fn finish(&mut self) -> Result<(), Fault> {
+    fn finish(&mut self) -> Result<(), CommandError> {
         self.bar.finish_and_clear();
         self.flush()
     }

@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use crate::consent::Consent;
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::report::Section;
 use crate::resolve::{TopicPartition, partitions_of};
 use crate::session::Session;
@@ -35,7 +35,7 @@ pub(crate) struct SkipDamage {
 type Found = Vec<(TopicPartition, Vec<Damage>)>;
 
 impl SkipDamage {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let chosen = self.partition.map(|partition| vec![partition]);
         let partitions = partitions_of(&session.client, &self.topic, chosen.as_deref(), false).await?;
         let found = self.ask(session, &partitions, true).await?;
@@ -61,7 +61,12 @@ impl SkipDamage {
         session.output.show(&values(&skipped), &[table(&skipped), Section::line(done)])
     }
 
-    async fn ask(&self, session: &Session, partitions: &[TopicPartition], only_look: bool) -> Result<Found, Fault> {
+    async fn ask(
+        &self,
+        session: &Session,
+        partitions: &[TopicPartition],
+        only_look: bool,
+    ) -> Result<Found, CommandError> {
         let mut found = Vec::new();
         for (topic, partition) in partitions {
             let damages = session.client.skip_damage(topic, *partition, self.offset, only_look).await.map_err(fault)?;
@@ -73,9 +78,9 @@ impl SkipDamage {
     }
 }
 
-fn fault(error: ClientError) -> Fault {
+fn fault(error: ClientError) -> CommandError {
     match error {
-        ClientError::Lost { peer, why } => Fault::refused(format!("the broker at {peer} did not answer: {why}"))
+        ClientError::Lost { peer, why } => CommandError::refused(format!("the broker at {peer} did not answer: {why}"))
             .hint("only Ailurus supports this request, and older versions do not"),
         error => error.into(),
     }

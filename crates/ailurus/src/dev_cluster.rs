@@ -14,8 +14,8 @@ use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_dea
 use serde_json::{Value, json};
 
 use crate::addresses::{PORT_WAIT, bind};
-use crate::boot::Plan;
-use crate::broken::{Broken, cannot_listen};
+use crate::boot::BrokerOptions;
+use crate::broken::{StartError, cannot_listen};
 use crate::listeners::check_ranges;
 use crate::peering::default_port;
 use crate::report::{Output, Section, print, render, tell};
@@ -46,24 +46,24 @@ struct Process {
 }
 
 /// Makes this process stop when the process `parent` ends, even if that one is killed.
-pub(crate) fn end_with(parent: i32) -> Result<(), Broken> {
+pub(crate) fn end_with(parent: i32) -> Result<(), StartError> {
     set_parent_process_death_signal(Some(Signal::TERM)).map_err(|error| system(error.into()))?;
     match Pid::as_raw(getppid()) == parent {
         true => Ok(()),
-        false => Err(Broken::new(rt::Fatal::System, "the process that started this broker has ended")),
+        false => Err(StartError::new(rt::Fatal::System, "the process that started this broker has ended")),
     }
 }
 
 /// Runs `count` brokers until a signal arrives or one of them fails.
-pub(crate) async fn run(plan: Plan, count: u16, output: Output) -> Result<(), Broken> {
-    let all = choose_ports(&plan, count).await?;
+pub(crate) async fn run(options: BrokerOptions, count: u16, output: Output) -> Result<(), StartError> {
+    let all = choose_ports(&options, count).await?;
     let seeds = all.iter().map(|ports| ports.cluster.to_string()).collect::<Vec<_>>().join(",");
     let mut processes = Vec::new();
     for (id, ports) in (1..).zip(all) {
-        let mut command = command(&plan, id, &ports, &seeds).map_err(system)?;
+        let mut command = command(&options, id, &ports, &seeds).map_err(system)?;
         processes.push(Process { id, ports, child: command.spawn().map_err(system)?, command, restart_at: None });
     }
-    let outcome = supervise(&mut processes, &plan.config.log_dirs.join(","), output).await;
+    let outcome = supervise(&mut processes, &options.config.log_dirs.join(","), output).await;
     for process in &mut processes {
         if process.child.try_wait().map_err(system)?.is_none() {
             kill_process(Pid::from_child(&process.child), Signal::TERM).map_err(|error| system(error.into()))?;
@@ -75,18 +75,18 @@ pub(crate) async fn run(plan: Plan, count: u16, output: Output) -> Result<(), Br
     outcome
 }
 
-fn system(error: io::Error) -> Broken {
-    Broken::new(rt::Fatal::System, format!("cannot control the processes of the brokers: {error}"))
+fn system(error: io::Error) -> StartError {
+    StartError::new(rt::Fatal::System, format!("cannot control the processes of the brokers: {error}"))
 }
 
 /// Returns free loopback addresses, with ports that count up from those in the settings.
-async fn choose_ports(plan: &Plan, count: u16) -> Result<Vec<Ports>, Broken> {
-    let config = &plan.config;
-    let described = config.client_listeners().map_err(Broken::settings)?;
+async fn choose_ports(options: &BrokerOptions, count: u16) -> Result<Vec<Ports>, StartError> {
+    let config = &options.config;
+    let described = config.client_listeners().map_err(StartError::settings)?;
     let kafka = described[0].endpoint.port;
     let port_of = |text: &str| {
         let port = text.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
-        port.ok_or_else(|| Broken::settings(format!("admin.listener: `{text}` has no port")))
+        port.ok_or_else(|| StartError::settings(format!("admin.listener: `{text}` has no port")))
     };
     let admin = config.admin_listener.as_deref().map(port_of).transpose()?;
     let stride = if config.shard_direct { config.shards.max(config.shards_max.unwrap_or(0)) as u16 } else { 1 };
@@ -94,12 +94,12 @@ async fn choose_ports(plan: &Plan, count: u16) -> Result<Vec<Ports>, Broken> {
     let (mut all, mut reserved) = (Vec::new(), Vec::new());
     let mut reserve = async |first: u16, step: u16, flag: &str| {
         let port = if first == 0 { Some(0) } else { first.checked_add(step) };
-        let port = port.ok_or_else(|| Broken::settings(format!("{flag}: too few ports follow {first}")))?;
+        let port = port.ok_or_else(|| StartError::settings(format!("{flag}: too few ports follow {first}")))?;
         let addr = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         let listener = bind(addr, PORT_WAIT).await.map_err(|error| cannot_listen(addr, &error, flag))?;
         let addr = listener.local_addr();
         reserved.push(listener);
-        Ok::<_, Broken>(addr)
+        Ok::<_, StartError>(addr)
     };
     for place in 0..count {
         let mut listeners = Vec::new();
@@ -119,20 +119,20 @@ async fn choose_ports(plan: &Plan, count: u16) -> Result<Vec<Ports>, Broken> {
     Ok(all)
 }
 
-fn command(plan: &Plan, id: u16, ports: &Ports, seeds: &str) -> io::Result<Command> {
+fn command(options: &BrokerOptions, id: u16, ports: &Ports, seeds: &str) -> io::Result<Command> {
     #[allow(clippy::disallowed_methods, reason = "the parent serves no clients, and is never simulated")]
     let mut command = Command::new(std::env::current_exe()?);
     command.args(std::env::args_os().skip(1)).args(["--parent", &std::process::id().to_string()]);
     let listeners: Vec<String> = ports.listeners.iter().map(|(name, addr)| format!("{name}://{addr}")).collect();
     let settings = [
         format!("node.id={id}"),
-        format!("log.dirs={}/broker-{id}", plan.config.log_dirs.join(",")),
+        format!("log.dirs={}/broker-{id}", options.config.log_dirs.join(",")),
         format!("listeners={}", listeners.join(",")),
         "advertised.listeners=".to_owned(),
         format!("admin.listener={}", ports.admin.map(|addr| addr.to_string()).unwrap_or_default()),
         format!("cluster.listener={}", ports.cluster),
         format!("cluster.seeds={seeds}"),
-        format!("memory.bytes={}", plan.memory.limit()),
+        format!("memory.bytes={}", options.memory.limit()),
         "shard.pin=false".to_owned(),
     ];
     command.args(settings.iter().flat_map(|setting| ["--set", setting]));
@@ -142,7 +142,7 @@ fn command(plan: &Plan, id: u16, ports: &Ports, seeds: &str) -> io::Result<Comma
     Ok(command)
 }
 
-async fn supervise(processes: &mut [Process], data_dir: &str, output: Output) -> Result<(), Broken> {
+async fn supervise(processes: &mut [Process], data_dir: &str, output: Output) -> Result<(), StartError> {
     let mut signal = std::pin::pin!(rt::shutdown_signal());
     let mut serving = 0;
     while rt::timeout(INTERVAL, signal.as_mut()).await.is_err() {
@@ -168,10 +168,10 @@ impl Process {
     ///
     /// # Errors
     /// The broker has ended with an error of its own.
-    fn keep_running(&mut self) -> Result<(), Broken> {
+    fn keep_running(&mut self) -> Result<(), StartError> {
         let (id, Some(status)) = (self.id, self.child.try_wait().map_err(system)?) else { return Ok(()) };
         if status.code().is_some_and(|code| code != 0 && code != rt::Fatal::Killed as i32) {
-            return Err(Broken::new(rt::Fatal::System, format!("broker {id} has failed ({status})")));
+            return Err(StartError::new(rt::Fatal::System, format!("broker {id} has failed ({status})")));
         }
         match self.restart_at {
             None => {

@@ -18,7 +18,7 @@ use serde_json::json;
 
 use crate::access;
 use crate::addresses::is_nowhere;
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::flags::{Global, hidden_connection};
 use crate::memory;
 use crate::report::{Output, Progress, Section};
@@ -99,7 +99,7 @@ pub(crate) fn run(global: &Global, doctor: Doctor) -> ExitCode {
     }))
 }
 
-fn show(output: Output, findings: &[Finding]) -> Result<(), Fault> {
+fn show(output: Output, findings: &[Finding]) -> Result<(), CommandError> {
     let value = |f: &Finding| json!({ "name": f.name, "verdict": f.verdict.word(), "seen": f.seen });
     let row = |f: &Finding| vec![f.name.to_owned(), f.verdict.word().to_owned(), f.seen.clone()];
     let json = findings.iter().map(value).collect();
@@ -108,8 +108,8 @@ fn show(output: Output, findings: &[Finding]) -> Result<(), Fault> {
     output.show(&json, &[table])?;
     match findings.iter().filter(|finding| finding.verdict == Verdict::Bad).count() {
         0 => Ok(()),
-        1 => Err(Fault::refused("this machine is not ready for a broker: one test failed")),
-        bad => Err(Fault::refused(format!("this machine is not ready for a broker: {bad} tests failed"))),
+        1 => Err(CommandError::refused("this machine is not ready for a broker: one test failed")),
+        bad => Err(CommandError::refused(format!("this machine is not ready for a broker: {bad} tests failed"))),
     }
 }
 

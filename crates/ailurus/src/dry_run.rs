@@ -9,13 +9,13 @@ use ailurus_security::acl::Operation;
 use ailurus_security::audit;
 use ailurus_wire::ErrorCode;
 
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::report::tell;
 use crate::resolve::TopicPartition;
 use crate::session::Session;
 
 /// Predicts a request that needs the controller and the right Alter on the cluster.
-pub(crate) async fn change_of_cluster(session: &Session) -> Result<(), Fault> {
+pub(crate) async fn change_of_cluster(session: &Session) -> Result<(), CommandError> {
     session.client.require_majority().await?;
     let rights = session.client.cluster_rights().await?;
     require(rights, Operation::Alter, "the cluster", ErrorCode::ClusterAuthorizationFailed)
@@ -26,7 +26,7 @@ pub(crate) async fn change_of_cluster(session: &Session) -> Result<(), Fault> {
 pub(crate) async fn deletion_of_topics(
     session: &Session,
     topics: &mut Vec<TopicMetadata>,
-) -> Result<Vec<(String, Fault)>, Fault> {
+) -> Result<Vec<(String, CommandError)>, CommandError> {
     if topics.is_empty() {
         return Ok(Vec::new());
     }
@@ -53,7 +53,7 @@ pub(crate) async fn deletion_of_topics(
                 let why = "it cannot be deleted while audit.enable is true";
                 return Err(ClientError::refused(what, ErrorCode::PolicyViolation, Some(why)).into());
             }
-            Ok::<(), Fault>(())
+            Ok::<(), CommandError>(())
         };
         match refusal.await {
             Ok(()) => topics.push(topic),
@@ -64,7 +64,7 @@ pub(crate) async fn deletion_of_topics(
 }
 
 /// Predicts the deletion of records of a topic.
-pub(crate) async fn trim(session: &Session, topic: &str) -> Result<(), Fault> {
+pub(crate) async fn trim(session: &Session, topic: &str) -> Result<(), CommandError> {
     require_on_topic(session, topic, Operation::Delete).await?;
     let refuse = |code, why| Err(ClientError::refused(format!("topic {topic}"), code, Some(why)).into());
     if session.client.topic(topic, false).await?.internal {
@@ -79,7 +79,7 @@ pub(crate) async fn trim(session: &Session, topic: &str) -> Result<(), Fault> {
 }
 
 /// Predicts the deletion of a group that exists and has no members.
-pub(crate) async fn deletion_of_group(session: &Session, group: &str) -> Result<(), Fault> {
+pub(crate) async fn deletion_of_group(session: &Session, group: &str) -> Result<(), CommandError> {
     require_on_group(session, group, Operation::Delete).await
 }
 
@@ -88,7 +88,7 @@ pub(crate) async fn commit<'a>(
     session: &Session,
     group: &str,
     partitions: impl Iterator<Item = &'a TopicPartition>,
-) -> Result<(), Fault> {
+) -> Result<(), CommandError> {
     session.client.require_majority().await?;
     require_on_group(session, group, Operation::Read).await?;
     for topic in topics_of(partitions) {
@@ -108,7 +108,7 @@ pub(crate) async fn deletion_of_offsets(
     session: &Session,
     group: &str,
     partitions: &mut Vec<TopicPartition>,
-) -> Result<Result<(), Fault>, Fault> {
+) -> Result<Result<(), CommandError>, CommandError> {
     require_on_group(session, group, Operation::Delete).await?;
     let unknown = || ClientError::refused(format!("deleting offsets of group {group}"), ErrorCode::NonEmptyGroup, None);
     let subscribed = session.client.subscribed_topics(group).await?.ok_or_else(unknown)?;
@@ -128,22 +128,22 @@ fn topics_of<'a>(partitions: impl Iterator<Item = &'a TopicPartition>) -> std::c
     partitions.map(|(topic, _)| &topic[..]).collect()
 }
 
-async fn require_on_topic(session: &Session, topic: &str, operation: Operation) -> Result<(), Fault> {
+async fn require_on_topic(session: &Session, topic: &str, operation: Operation) -> Result<(), CommandError> {
     let rights = session.client.topic_rights(topic).await?;
     require(rights, operation, &format!("topic {topic}"), ErrorCode::TopicAuthorizationFailed)
 }
 
-async fn require_on_group(session: &Session, group: &str, operation: Operation) -> Result<(), Fault> {
+async fn require_on_group(session: &Session, group: &str, operation: Operation) -> Result<(), CommandError> {
     let rights = session.client.group_rights(group).await?;
     require(rights, operation, &format!("group {}", group.escape_debug()), ErrorCode::GroupAuthorizationFailed)
 }
 
-fn require(rights: Rights, operation: Operation, resource: &str, denial: ErrorCode) -> Result<(), Fault> {
+fn require(rights: Rights, operation: Operation, resource: &str, denial: ErrorCode) -> Result<(), CommandError> {
     match rights.allow(operation) {
         Some(true) => Ok(()),
         Some(false) => {
             let error = ClientError::refused(resource, denial, Some(&format!("the right {operation} is missing")));
-            Err(Fault::from(error).hint("an administrator gives it with `ailurus acl add`"))
+            Err(CommandError::from(error).hint("an administrator gives it with `ailurus acl add`"))
         }
         None => {
             tell(&format!("warning: the broker does not tell whether you have the right {operation} on {resource}"));
@@ -153,7 +153,7 @@ fn require(rights: Rights, operation: Operation, resource: &str, denial: ErrorCo
 }
 
 /// Returns the value of a setting, unless the broker lacks it or does not tell it to this client.
-async fn setting(session: &Session, of: &Resource, name: &str) -> Result<Option<String>, Fault> {
+async fn setting(session: &Session, of: &Resource, name: &str) -> Result<Option<String>, CommandError> {
     let rights = match of {
         Resource::Topic(topic) => session.client.topic_rights(topic).await?,
         _ => session.client.cluster_rights().await?,

@@ -15,7 +15,7 @@ const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
 
 /// The reason why a command failed. Shown as one or two lines on standard error.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Fault {
+pub(crate) struct CommandError {
     class: Class,
     sentence: String,
     hint: Option<String>,
@@ -45,29 +45,29 @@ pub(crate) enum Class {
     Local,
 }
 
-impl Fault {
+impl CommandError {
     /// Creates a failure of this class. As in any Rust error, the sentence starts with a lower-case
     /// letter and has no full stop.
     pub(crate) fn new(class: Class, sentence: impl fmt::Display) -> Self {
-        Fault { class, sentence: sentence.to_string(), hint: None, missing: None, code: None }
+        CommandError { class, sentence: sentence.to_string(), hint: None, missing: None, code: None }
     }
 
     pub(crate) fn refused(sentence: impl fmt::Display) -> Self {
-        Fault::new(Class::Refused, sentence)
+        CommandError::new(Class::Refused, sentence)
     }
 
     pub(crate) fn usage(sentence: impl fmt::Display) -> Self {
-        Fault::new(Class::Usage, sentence)
+        CommandError::new(Class::Usage, sentence)
     }
 
     pub(crate) fn local(sentence: impl fmt::Display) -> Self {
-        Fault::new(Class::Local, sentence)
+        CommandError::new(Class::Local, sentence)
     }
 
     /// Creates a failure without a message, because the report on standard output has already
     /// explained it. Only the exit code remains.
     pub(crate) fn reported() -> Self {
-        Fault::refused("")
+        CommandError::refused("")
     }
 
     /// Returns whether there is no message to print.
@@ -98,12 +98,17 @@ impl Fault {
 
     /// Suggests a similar name for the missing one.
     pub(crate) fn did_you_mean(self, near: &str) -> Self {
-        Fault { sentence: format!("{}; did you mean `{near}`?", self.sentence), hint: None, missing: None, ..self }
+        CommandError {
+            sentence: format!("{}; did you mean `{near}`?", self.sentence),
+            hint: None,
+            missing: None,
+            ..self
+        }
     }
 
     /// Replaces the message by one that fits the command better.
     pub(crate) fn reworded(self, sentence: String) -> Self {
-        Fault { sentence, hint: None, missing: None, ..self }
+        CommandError { sentence, hint: None, missing: None, ..self }
     }
 
     /// Returns Kafka's name of the error for scripts, if a broker answered with one.
@@ -122,7 +127,7 @@ impl Fault {
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for CommandError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "error: {}", escaped(&self.sentence))?;
         match &self.hint {
@@ -132,10 +137,10 @@ impl fmt::Display for Fault {
     }
 }
 
-impl From<ClientError> for Fault {
+impl From<ClientError> for CommandError {
     fn from(error: ClientError) -> Self {
         let class = match &error {
-            ClientError::NoMajority(why) => return Fault::new(Class::Unreachable, NO_MAJORITY).hint(why),
+            ClientError::NoMajority(why) => return CommandError::new(Class::Unreachable, NO_MAJORITY).hint(why),
             ClientError::NoLeader { .. } => Class::Unreachable,
             ClientError::Unreachable { .. } | ClientError::Lost { .. } => Class::Unreachable,
             ClientError::Timeout { .. } => Class::Timeout,
@@ -148,7 +153,7 @@ impl From<ClientError> for Fault {
             Some(Missing::Group(name)) => format!("group `{name}` does not exist"),
             None => sentence(&error),
         };
-        Fault { class, sentence, hint: hint(&error).map(str::to_owned), missing, code }
+        CommandError { class, sentence, hint: hint(&error).map(str::to_owned), missing, code }
     }
 }
 
@@ -252,13 +257,13 @@ mod tests {
 
     #[test]
     fn refusals_come_with_a_hint() {
-        let fault = Fault::from(ClientError::refused("topic x", ErrorCode::UnknownTopicOrPartition, None));
+        let fault = CommandError::from(ClientError::refused("topic x", ErrorCode::UnknownTopicOrPartition, None));
         let expected = "error: topic `x` does not exist\n hint: `ailurus topic list` shows all topics";
         assert_eq!(fault.to_string(), expected);
         assert_eq!((fault.class, fault.code()), (Class::Refused, Some("UNKNOWN_TOPIC_OR_PARTITION")));
         assert_eq!(fault.did_you_mean("xy").to_string(), "error: topic `x` does not exist; did you mean `xy`?");
         let last = "connection refused".to_owned();
-        let fault = Fault::from(ClientError::Unreachable { addresses: "localhost:1".into(), last });
+        let fault = CommandError::from(ClientError::Unreachable { addresses: "localhost:1".into(), last });
         assert_eq!(fault.class, Class::Unreachable);
         assert!(fault.to_string().contains("ailurus start"), "{fault}");
         assert!(fault.to_string().contains("waits for its seeds") && !fault.to_string().contains("dev"), "{fault}");
@@ -266,7 +271,8 @@ mod tests {
 
     #[test]
     fn shows_a_sentence_and_a_hint() {
-        let fault = Fault::refused("topic \"a b\" has an illegal name").hint("use letters, digits, '.', '_' and '-'");
+        let fault =
+            CommandError::refused("topic \"a b\" has an illegal name").hint("use letters, digits, '.', '_' and '-'");
         assert_eq!(
             fault.to_string(),
             "error: topic \"a b\" has an illegal name\n hint: use letters, digits, '.', '_' and '-'"

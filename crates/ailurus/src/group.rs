@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use crate::consent::Consent;
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::position::Position;
 use crate::report::{Section, tell};
 use crate::resolve::{
@@ -133,7 +133,7 @@ pub(crate) struct DeleteOffsets {
 }
 
 impl Group {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         if let Group::Delete(Names { consent, .. })
         | Group::Reset(Reset { consent, .. })
         | Group::DeleteOffsets(DeleteOffsets { consent, .. }) = &self
@@ -152,7 +152,7 @@ impl Group {
 }
 
 impl List {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let mut groups = session.client.list_groups().await?;
         let wanted = |state: &str| self.state.contains(&state.to_ascii_lowercase());
         groups.retain(|group| self.state.is_empty() || wanted(&group.state));
@@ -182,7 +182,7 @@ fn list_report(groups: &[ListedGroup]) -> (Value, Vec<Section>) {
 }
 
 impl Describe {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let mut values = Vec::new();
         let mut sections = Vec::new();
         for name in &self.groups {
@@ -238,7 +238,7 @@ fn read_partitions(group: &DescribedGroup, committed: &BTreeMap<TopicPartition, 
 }
 
 /// Returns the first and last offsets of the partitions that still exist and have a leader.
-async fn known_bounds(session: &Session, partitions: &[TopicPartition]) -> Result<Bounds, Fault> {
+async fn known_bounds(session: &Session, partitions: &[TopicPartition]) -> Result<Bounds, CommandError> {
     let mut topics: Vec<String> = partitions.iter().map(|(topic, _)| topic.clone()).collect();
     topics.dedup();
     let metadata = session.client.metadata(Some(&topics), false).await?;
@@ -361,7 +361,7 @@ fn member_row(member: &GroupMember) -> Vec<String> {
 }
 
 impl Names {
-    async fn delete(mut self, session: &Session) -> Result<(), Fault> {
+    async fn delete(mut self, session: &Session) -> Result<(), CommandError> {
         let mut seen = std::collections::BTreeSet::new();
         self.groups.retain(|name| seen.insert(name.clone()));
         // A group that is missing or active fails by itself, and the other groups are deleted.
@@ -395,7 +395,7 @@ impl Names {
             self.consent.for_explicit_names().ask(&action, &preview).await?;
             outcomes.extend(session.client.delete_groups(&names).await?.into_iter().map(|(name, outcome)| {
                 let line = format!("deleted group {name}");
-                (json!({ "group": name }), outcome.map(|()| line).map_err(Fault::from))
+                (json!({ "group": name }), outcome.map(|()| line).map_err(CommandError::from))
             }));
         }
         outcomes.sort_by_cached_key(|(value, _)| self.groups.iter().position(|name| value["group"] == *name));
@@ -405,7 +405,7 @@ impl Names {
 
 /// Returns the row of a group in the preview of its deletion. The inner error is the reason why
 /// this group cannot be deleted; the outer one concerns all groups.
-async fn deletable(session: &Session, name: &str) -> Result<Result<Vec<String>, Fault>, Fault> {
+async fn deletable(session: &Session, name: &str) -> Result<Result<Vec<String>, CommandError>, CommandError> {
     match inspect(session, name).await {
         Ok((group, committed, _)) => {
             let row = vec![name.to_owned(), group.state, committed.len().to_string()];
@@ -418,19 +418,19 @@ async fn deletable(session: &Session, name: &str) -> Result<Result<Vec<String>, 
 
 /// Returns an error if the group has members, because they would continue from their own positions
 /// and overwrite the change.
-fn check_inactive(members: usize, what: &str) -> Result<(), Fault> {
+fn check_inactive(members: usize, what: &str) -> Result<(), CommandError> {
     match members {
         0 => Ok(()),
         members => {
             let members = counted(members as i64, "member");
             let sentence = format!("group is active ({members}); stop them before {what}");
-            Err(Fault::refused(sentence).hint("`ailurus group describe --members` shows them"))
+            Err(CommandError::refused(sentence).hint("`ailurus group describe --members` shows them"))
         }
     }
 }
 
 impl Reset {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let now = ailurus_rt::unix_ms();
         let position = if self.shift_by.is_none() { Some(self.position(now)?) } else { None };
         let committed = self.committed(session).await?;
@@ -459,7 +459,7 @@ impl Reset {
 
     /// Returns the committed offsets. Fails while the group has members, because they would
     /// overwrite the new offsets.
-    async fn committed(&self, session: &Session) -> Result<Offsets, Fault> {
+    async fn committed(&self, session: &Session) -> Result<Offsets, CommandError> {
         let members = match session.client.describe_group(&self.group).await {
             Ok(group) => group.members.len(),
             // A group that does not exist has no members.
@@ -471,12 +471,12 @@ impl Reset {
         Ok(committed.into_iter().map(|(place, committed)| (place, committed.offset)).collect())
     }
 
-    async fn partitions(&self, session: &Session, committed: &Offsets) -> Result<Vec<TopicPartition>, Fault> {
+    async fn partitions(&self, session: &Session, committed: &Offsets) -> Result<Vec<TopicPartition>, CommandError> {
         if self.topics.is_empty() {
             if committed.is_empty() {
                 // A mistyped name is more likely than a new group without topics.
                 let missing = ClientError::refused(format!("group {}", self.group), ErrorCode::GroupIdNotFound, None);
-                return Err(Fault::from(missing).hint("to create the group, specify its topics with --topic"));
+                return Err(CommandError::from(missing).hint("to create the group, specify its topics with --topic"));
             }
             return Ok(committed.keys().cloned().collect());
         }
@@ -488,7 +488,7 @@ impl Reset {
     }
 
     /// Returns the committed offsets moved by `--shift-by`, within the bounds of the log.
-    fn shifted(&self, bounds: &Bounds, committed: &Offsets) -> Result<Offsets, Fault> {
+    fn shifted(&self, bounds: &Bounds, committed: &Offsets) -> Result<Offsets, CommandError> {
         let by = self.shift_by.unwrap_or(0);
         let moved = |(place, start): (&TopicPartition, &i64)| {
             let now = committed.get(place)?;
@@ -496,18 +496,22 @@ impl Reset {
         };
         let goals: Offsets = bounds.start.iter().filter_map(moved).collect();
         match goals.is_empty() {
-            true => Err(Fault::refused(format!("group `{}` has no offsets there that could be shifted", self.group))),
+            true => {
+                Err(CommandError::refused(format!("group `{}` has no offsets there that could be shifted", self.group)))
+            }
             false => Ok(goals),
         }
     }
 
-    fn position(&self, now: i64) -> Result<Position, Fault> {
+    fn position(&self, now: i64) -> Result<Position, CommandError> {
         Ok(match self {
             Reset { to_earliest: true, .. } => Position::Earliest,
             Reset { to_latest: true, .. } => Position::Latest,
             Reset { to_offset: Some(offset), .. } => Position::Offset(*offset),
-            Reset { to_timestamp: Some(time), .. } => Position::Time(parse_time(time, now).map_err(Fault::usage)?),
-            Reset { to, .. } => Position::parse(to.as_deref().unwrap_or_default(), now).map_err(Fault::usage)?,
+            Reset { to_timestamp: Some(time), .. } => {
+                Position::Time(parse_time(time, now).map_err(CommandError::usage)?)
+            }
+            Reset { to, .. } => Position::parse(to.as_deref().unwrap_or_default(), now).map_err(CommandError::usage)?,
         })
     }
 }
@@ -530,7 +534,7 @@ fn reset_report(group: &str, before: &Offsets, after: &Offsets, dry_run: bool) -
 }
 
 impl DeleteOffsets {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let committed = session.client.committed(&self.group).await?;
         let chosen = |(topic, partition): &&TopicPartition| {
             let of = |(name, numbers): &(String, Option<Vec<i32>>)| {
@@ -540,7 +544,7 @@ impl DeleteOffsets {
         };
         let partitions: Vec<TopicPartition> = committed.keys().filter(chosen).cloned().collect();
         if partitions.is_empty() {
-            return Err(Fault::refused(format!("group `{}` has no committed offsets there", self.group)));
+            return Err(CommandError::refused(format!("group `{}` has no committed offsets there", self.group)));
         }
         if self.consent.dry_run {
             let mut partitions = partitions;
@@ -558,7 +562,7 @@ impl DeleteOffsets {
         let outcomes = session.client.delete_offsets(&self.group, &partitions).await?;
         let outcomes = outcomes.into_iter().map(|((topic, partition), outcome)| {
             let line = format!("deleted the offset of topic {topic}, partition {partition}");
-            (json!({ "topic": topic, "partition": partition }), outcome.map(|()| line).map_err(Fault::from))
+            (json!({ "topic": topic, "partition": partition }), outcome.map(|()| line).map_err(CommandError::from))
         });
         session.show_outcomes(outcomes.collect()).await
     }

@@ -6,7 +6,7 @@ use ailurus_wire::describe_health::{DescribeHealthResponse, Finding};
 use serde_json::{Value, json};
 
 use crate::boot::disk_reserve;
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::report::Section;
 use crate::session::Session;
 use crate::units::{counted, show_age, show_bytes};
@@ -16,7 +16,7 @@ const NAMED_MAX: usize = 5;
 
 /// Prints the report. If the cluster is unhealthy, fails without a message, so that only the exit
 /// code is added.
-pub(crate) async fn run(session: &Session) -> Result<(), Fault> {
+pub(crate) async fn run(session: &Session) -> Result<(), CommandError> {
     let client = &session.client;
     client.keep_to_first_broker();
     let mut health = client.describe_health(None).await?;
@@ -49,7 +49,7 @@ pub(crate) async fn run(session: &Session) -> Result<(), Fault> {
     let risks = findings.iter().filter(|finding| !finding.is_problem);
     sections.extend(risks.map(|risk| Section::Lines(format!("note: {}", explain(risk)))));
     session.output.show(&json, &sections)?;
-    if reasons.is_empty() { Ok(()) } else { Err(Fault::reported()) }
+    if reasons.is_empty() { Ok(()) } else { Err(CommandError::reported()) }
 }
 
 /// Returns whether `health` calls a broker unreachable. Brokers without a majority still list such

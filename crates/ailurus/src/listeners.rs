@@ -12,7 +12,7 @@ use crate::addresses::{
     PORT_WAIT, bind, everywhere, everywhere_without_ipv6, first_address, is_nowhere, outward_address, until_resolved,
 };
 use crate::banner::Mode;
-use crate::broken::{Broken, cannot_listen};
+use crate::broken::{StartError, cannot_listen};
 use crate::certificates::Certificates;
 use crate::keystore::tls_settings;
 
@@ -23,9 +23,9 @@ pub(crate) async fn open(
     mode: Mode,
     connections_max: usize,
     certificates: &Certificates,
-) -> Result<Vec<BoundListener>, Broken> {
+) -> Result<Vec<BoundListener>, StartError> {
     let config = settings.config();
-    let described = config.client_listeners().map_err(Broken::settings)?;
+    let described = config.client_listeners().map_err(StartError::settings)?;
     let count = if config.shard_direct { rt::shard_count() } else { 1 };
     check_ranges(&described, count, "shard.direct")?;
     let mut all = Vec::new();
@@ -35,7 +35,7 @@ pub(crate) async fn open(
         if listener.protocol.has_tls() {
             let tls =
                 certificates.open(&listener.name, &tls_settings(settings, &listener), &[&advertised[0].host]).await;
-            listener.tls = Some(tls.map_err(Broken::settings)?);
+            listener.tls = Some(tls.map_err(StartError::settings)?);
         }
         let sockets = sockets.into_iter().map(|socket| socket.at_most(connections_max)).collect();
         all.push(BoundListener { listener, sockets, advertised });
@@ -45,12 +45,12 @@ pub(crate) async fn open(
 
 /// Checks that the ports of the listeners do not overlap, if each listener has `count` of them
 /// because of `cause`.
-pub(crate) fn check_ranges(listeners: &[ListenerSetting], count: u16, cause: &str) -> Result<(), Broken> {
+pub(crate) fn check_ranges(listeners: &[ListenerSetting], count: u16, cause: &str) -> Result<(), StartError> {
     let endpoints = || listeners.iter().map(|listener| &listener.endpoint).filter(|endpoint| endpoint.port != 0);
     for one in endpoints() {
         let follows = |port: u16| port > one.port && port - one.port < count;
         if let Some(other) = endpoints().find(|other| other.host == one.host && follows(other.port)) {
-            return Err(Broken::settings(format!(
+            return Err(StartError::settings(format!(
                 "listeners: with {cause}, {} needs {count} ports from {} on, but {} has port {}",
                 one.listener, one.port, other.listener, other.port
             )));
@@ -64,7 +64,7 @@ async fn bind_sockets(
     config: &BrokerConfig,
     endpoint: &ailurus_settings::Endpoint,
     count: u16,
-) -> Result<Vec<rt::Listener>, Broken> {
+) -> Result<Vec<rt::Listener>, StartError> {
     let addr = match &endpoint.host[..] {
         "" => everywhere(endpoint.port),
         host if config.cluster_listener.is_some() => until_resolved("listeners", host, endpoint.port).await,
@@ -82,8 +82,7 @@ async fn bind_sockets(
     for shard in 1..count {
         let addr = SocketAddr::new(host, port_of("listeners", endpoint.port, shard)?);
         let bound = bind(addr, PORT_WAIT).await.map_err(|error| {
-            let broken = cannot_listen(addr, &error, "--kafka-addr");
-            broken.hint(format!(
+            cannot_listen(addr, &error, "--kafka-addr").hint(format!(
                 "with shard.direct, each shard has its own port, starting with that of --kafka-addr; this is the port \
                  of shard {shard}"
             ))
@@ -95,11 +94,11 @@ async fn bind_sockets(
 
 /// Returns the port of a shard in a range that begins at `first`. If `first` is 0, every shard uses
 /// port 0, which means any free port.
-fn port_of(setting: &str, first: u16, shard: u16) -> Result<u16, Broken> {
+fn port_of(setting: &str, first: u16, shard: u16) -> Result<u16, StartError> {
     let port = if first == 0 { Some(0) } else { first.checked_add(shard) };
     port.ok_or_else(|| {
         let port = u32::from(first) + u32::from(shard);
-        Broken::settings(format!(
+        StartError::settings(format!(
             "{setting}: with shard.direct shard {shard} would need port {port}; the highest port is 65535"
         ))
     })
@@ -108,12 +107,14 @@ fn port_of(setting: &str, first: u16, shard: u16) -> Result<u16, Broken> {
 /// Returns the advertised address of each socket. The default is the listening address. If that
 /// stands for all addresses, it is replaced by one that clients can connect to: localhost in dev
 /// mode, otherwise the address from which this machine reaches others.
-fn advertised(setting: &ListenerSetting, mode: Mode, sockets: &[rt::Listener]) -> Result<Vec<Endpoint>, Broken> {
+fn advertised(setting: &ListenerSetting, mode: Mode, sockets: &[rt::Listener]) -> Result<Vec<Endpoint>, StartError> {
     let (host, first) = match &setting.advertised {
         None => (host_of(&setting.endpoint.host, mode, sockets[0].local_addr()), 0),
-        Some(one) if one.host.is_empty() => return Err(Broken::settings("advertised.listeners: the host is missing")),
+        Some(one) if one.host.is_empty() => {
+            return Err(StartError::settings("advertised.listeners: the host is missing"));
+        }
         Some(one) if is_nowhere(&one.host) => {
-            return Err(Broken::settings(format!(
+            return Err(StartError::settings(format!(
                 "advertised.listeners: clients cannot connect to {}, which means all addresses",
                 one.host
             ))

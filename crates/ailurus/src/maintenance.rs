@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::balance::{self, broker_value, is_held_up, show_cpu};
 use crate::consent::Consent;
 use crate::dry_run;
-use crate::fault::{Class, Fault};
+use crate::fault::{Class, CommandError};
 use crate::report::{Section, tell};
 use crate::session::Session;
 use crate::units::counted;
@@ -65,7 +65,7 @@ enum ShardsChange {
 }
 
 impl OneBroker {
-    pub(crate) async fn drain(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn drain(self, session: &Session) -> Result<(), CommandError> {
         self.send(session, "drain", 0).await?;
         let drained = self.until(session, "still leads partitions", |it| it.leaders == it.sole_leaders).await?;
         let mut sections =
@@ -77,27 +77,27 @@ impl OneBroker {
         session.output.show(&broker_value(&drained), &sections)
     }
 
-    pub(crate) async fn resume(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn resume(self, session: &Session) -> Result<(), CommandError> {
         self.send(session, "resume", 0).await?;
         self.show(session, "is in normal service")
     }
 
-    fn show(&self, session: &Session, outcome: &str) -> Result<(), Fault> {
+    fn show(&self, session: &Session, outcome: &str) -> Result<(), CommandError> {
         session.output.show(
             &json!({ "broker": self.broker, "outcome": outcome }),
             &[Section::line(format!("broker {} {outcome}", self.broker))],
         )
     }
 
-    async fn send(&self, session: &Session, action: &str, shards: i32) -> Result<(), Fault> {
+    async fn send(&self, session: &Session, action: &str, shards: i32) -> Result<(), CommandError> {
         let request =
             AlterBalanceRequest { action: action.into(), broker_id: self.broker, shards, ..Default::default() };
         Ok(session.client.alter_balance(&request).await?)
     }
 
-    fn find(&self, balance: &DescribeBalanceResponse) -> Result<BrokerBalance, Fault> {
+    fn find(&self, balance: &DescribeBalanceResponse) -> Result<BrokerBalance, CommandError> {
         let found = balance.brokers.iter().find(|broker| broker.broker_id == self.broker);
-        found.cloned().ok_or_else(|| Fault::refused(format!("there is no broker {}", self.broker)))
+        found.cloned().ok_or_else(|| CommandError::refused(format!("there is no broker {}", self.broker)))
     }
 
     async fn until(
@@ -105,7 +105,7 @@ impl OneBroker {
         session: &Session,
         otherwise: &str,
         is_done: impl Fn(&BrokerBalance) -> bool,
-    ) -> Result<BrokerBalance, Fault> {
+    ) -> Result<BrokerBalance, CommandError> {
         let begun = rt::now();
         while begun.elapsed() < session.client.config().timeout {
             let broker = self.find(&poll(session, begun).await?)?;
@@ -113,18 +113,18 @@ impl OneBroker {
                 return Ok(broker);
             }
         }
-        Err(Fault::new(Class::Timeout, format!("the change is stored, but broker {} {otherwise}", self.broker)))
+        Err(CommandError::new(Class::Timeout, format!("the change is stored, but broker {} {otherwise}", self.broker)))
     }
 }
 
 /// Describes the balance after a pause that grows with the time since the command has `begun`.
-async fn poll(session: &Session, begun: rt::Instant) -> Result<DescribeBalanceResponse, Fault> {
+async fn poll(session: &Session, begun: rt::Instant) -> Result<DescribeBalanceResponse, CommandError> {
     rt::sleep((begun.elapsed() / 10).clamp(POLL_INTERVAL, 20 * POLL_INTERVAL)).await;
     Ok(session.client.describe_balance(None, false).await?)
 }
 
 impl Decommission {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let broker = self.which.find(&session.client.describe_balance(None, false).await?)?;
         let replicas = counted(broker.replicas.into(), "replica");
         if self.consent.dry_run {
@@ -140,7 +140,7 @@ impl Decommission {
     }
 
     /// Shows what the planner would do, and fails if the decommission would.
-    async fn foresee(&self, session: &Session, replicas: &str) -> Result<(), Fault> {
+    async fn foresee(&self, session: &Session, replicas: &str) -> Result<(), CommandError> {
         dry_run::change_of_cluster(session).await?;
         let (id, leaves) = (self.which.broker, format!("would give up {replicas} and leave the cluster"));
         let Some(mut balance) = session.client.foresee_decommission(id).await? else {
@@ -163,11 +163,11 @@ impl Decommission {
         session.output.show(&json!({ "broker": id, "outcome": outcome, "blocked": values }), &sections)?;
         match balance.partitions.is_empty() || self.no_wait {
             true => Ok(()),
-            false => Err(Fault::refused(format!("{blocked} cannot leave broker {id}"))),
+            false => Err(CommandError::refused(format!("{blocked} cannot leave broker {id}"))),
         }
     }
 
-    async fn until_gone(&self, session: &Session, mut left: i32) -> Result<(), Fault> {
+    async fn until_gone(&self, session: &Session, mut left: i32) -> Result<(), CommandError> {
         let (id, begun, mut unblocked_at) = (self.which.broker, rt::now(), rt::now());
         let mut leaving_at = begun;
         loop {
@@ -177,7 +177,7 @@ impl Decommission {
             if broker.mode.as_deref() == Some("decommissioning") {
                 leaving_at = rt::now();
             } else if leaving_at.elapsed() > BLOCKED_AFTER {
-                return Err(Fault::refused(format!("the decommission of broker {id} was stopped")));
+                return Err(CommandError::refused(format!("the decommission of broker {id} was stopped")));
             }
             if std::mem::replace(&mut left, broker.replicas) != left && !session.output.is_json() {
                 tell(&format!("{} left", counted(left.into(), "replica")));
@@ -188,20 +188,23 @@ impl Decommission {
             } else if unblocked_at.elapsed() > BLOCKED_AFTER {
                 let (json, sections) = balance::report(&balance);
                 session.output.show(&json, &sections)?;
-                return Err(Fault::refused(format!("{} cannot leave broker {id}", counted(left.into(), "replica")))
-                    .hint(format!(
-                        "the decommission continues when the cause is gone; `ailurus cluster resume {id}` stops it"
-                    )));
+                return Err(CommandError::refused(format!(
+                    "{} cannot leave broker {id}",
+                    counted(left.into(), "replica")
+                ))
+                .hint(format!(
+                    "the decommission continues when the cause is gone; `ailurus cluster resume {id}` stops it"
+                )));
             }
         }
     }
 }
 
 impl Shards {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let brokers = match (self.broker.map(|broker| OneBroker { broker }), self.change) {
             (None, None) => session.client.describe_balance(None, false).await?.brokers,
-            (None, Some(_)) => return Err(Fault::usage("name the broker with --broker")),
+            (None, Some(_)) => return Err(CommandError::usage("name the broker with --broker")),
             (Some(which), None) => vec![which.find(&session.client.describe_balance(None, false).await?)?],
             (Some(which), Some(ShardsChange::Reset)) => {
                 which.send(session, "shards", 0).await?;

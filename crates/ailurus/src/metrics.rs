@@ -82,7 +82,7 @@ struct TopicCounts {
 }
 
 /// The numbers of the Kafka API on one shard.
-struct Face {
+struct KafkaMetrics {
     requests: BTreeMap<ApiKey, rt::Histogram>,
     bytes_in: u64,
     bytes_fetched: u64,
@@ -105,7 +105,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, cer
     let handshakes = outside.clone();
     let quotas = outside.clone();
     let sessions = outside.clone();
-    let (shards, faces, groups, health) = (outside.clone(), outside.clone(), outside.clone(), outside);
+    let (shards, requests, groups, health) = (outside.clone(), outside.clone(), outside.clone(), outside);
     let process: Source =
         Box::new(|| Box::pin(async { Ok(process_families(&proc_file("stat"), &proc_file("status"))) }));
     Sources {
@@ -124,7 +124,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, cer
             ("quotas", Box::new(move || quota_metrics::gather_all(quotas.clone(), kafka))),
             ("sasl", Box::new(move || sasl_metrics::gather_all(sessions.clone(), kafka))),
             ("audit", audit_metrics::source(kafka)),
-            ("kafka", Box::new(move || gather(faces.clone(), kafka, async |part| ask_face(&part), face_families))),
+            ("kafka", Box::new(move || gather(requests.clone(), kafka, async |part| ask_kafka(&part), kafka_families))),
         ],
         health: probes::serving(cluster, kafka),
         liveness: probes::liveness(cluster),
@@ -188,9 +188,9 @@ async fn view(cluster: &Rc<Cluster>) -> View {
     view
 }
 
-fn ask_face(kafka: &Rc<KafkaShard>) -> Face {
+fn ask_kafka(kafka: &Rc<KafkaShard>) -> KafkaMetrics {
     let stats = kafka.stats();
-    Face {
+    KafkaMetrics {
         requests: stats.requests(),
         bytes_in: stats.bytes_in.get(),
         bytes_fetched: stats.bytes_fetched.get(),
@@ -206,14 +206,14 @@ fn ask_face(kafka: &Rc<KafkaShard>) -> Face {
     }
 }
 
-fn face_families(faces: Vec<Face>) -> Vec<Family> {
+fn kafka_families(shards: Vec<KafkaMetrics>) -> Vec<Family> {
     let mut requests: BTreeMap<ApiKey, rt::Histogram> = BTreeMap::new();
-    for face in &faces {
-        for (api, times) in &face.requests {
+    for metrics in &shards {
+        for (api, times) in &metrics.requests {
             requests.entry(*api).or_default().merge(times);
         }
     }
-    let sum = |of: fn(&Face) -> u64| faces.iter().map(of).sum::<u64>();
+    let sum = |of: fn(&KafkaMetrics) -> u64| shards.iter().map(of).sum::<u64>();
     let mut count = Family::counter("kafka_network_requestmetrics_requests_total", "Requests answered, by API.");
     let mut time = Family::histogram(
         "ailurus_request_seconds",
@@ -223,8 +223,8 @@ fn face_families(faces: Vec<Face>) -> Vec<Family> {
         count = count.count(&[("request", api)], times.count);
         time = time.spread(&[("request", api)], seconds(times));
     }
-    let bytes_in = sum(|face| face.bytes_in);
-    let bytes_out = sum(|face| face.bytes_fetched);
+    let bytes_in = sum(|metrics| metrics.bytes_in);
+    let bytes_out = sum(|metrics| metrics.bytes_fetched);
     let connections = Family::gauge("kafka_server_socket_server_metrics_connections", "Connections of Kafka clients.");
     let loaded = Family::gauge(
         "ailurus_group_loaded_bytes",
@@ -241,18 +241,18 @@ fn face_families(faces: Vec<Face>) -> Vec<Family> {
             "ailurus_connections_refused_total",
             "Connections closed because of an invalid or unsupported request.",
         )
-        .count(&[], sum(|face| face.refused)),
+        .count(&[], sum(|metrics| metrics.refused)),
         Family::counter("ailurus_connections_turned_away_total", "Connections closed because there were too many.")
-            .count(&[("limit", &"max.connections")], sum(|face| face.turned_away))
-            .count(&[("limit", &"max.connections.per.ip")], sum(|face| face.turned_away_per_ip))
-            .count(&[("limit", &"connection.creation.rate")], sum(|face| face.turned_away_by_rate)),
+            .count(&[("limit", &"max.connections")], sum(|metrics| metrics.turned_away))
+            .count(&[("limit", &"max.connections.per.ip")], sum(|metrics| metrics.turned_away_per_ip))
+            .count(&[("limit", &"connection.creation.rate")], sum(|metrics| metrics.turned_away_by_rate)),
         Family::counter("ailurus_connections_moved_total", "Client connections that have moved to another shard.")
-            .count(&[], sum(|face| face.moved)),
-        connections.level(&[], sum(|face| face.connections) as f64),
-        connection_count(sum(|face| face.connections)),
-        loaded.level(&[], sum(|face| face.group_loaded_bytes) as f64),
-        memory_free(&faces),
-        transactional_ids(&faces),
+            .count(&[], sum(|metrics| metrics.moved)),
+        connections.level(&[], sum(|metrics| metrics.connections) as f64),
+        connection_count(sum(|metrics| metrics.connections)),
+        loaded.level(&[], sum(|metrics| metrics.group_loaded_bytes) as f64),
+        memory_free(&shards),
+        transactional_ids(&shards),
     ]
 }
 
@@ -264,22 +264,23 @@ fn connection_count(count: u64) -> Family {
     Family { kind: ailurus_admin::Kind::Untyped, ..gauge }
 }
 
-fn memory_free(faces: &[Face]) -> Family {
+fn memory_free(shards: &[KafkaMetrics]) -> Family {
     let mut family = Family::gauge(
         "ailurus_memory_free_bytes",
         "Unused memory for requests, by the kind of request for which it is reserved.",
     );
-    for (shard, face) in faces.iter().enumerate() {
-        for (part, bytes) in face.memory_free {
+    for (shard, metrics) in shards.iter().enumerate() {
+        for (part, bytes) in metrics.memory_free {
             family = family.level(&[("shard", &shard), ("part", &part)], bytes as f64);
         }
     }
     family
 }
 
-fn transactional_ids(faces: &[Face]) -> Family {
-    let sum =
-        |count: fn(TransactionCounts) -> usize| faces.iter().map(|face| count(face.transactions)).sum::<usize>() as f64;
+fn transactional_ids(shards: &[KafkaMetrics]) -> Family {
+    let sum = |count: fn(TransactionCounts) -> usize| {
+        shards.iter().map(|metrics| count(metrics.transactions)).sum::<usize>() as f64
+    };
     Family::gauge(
         "ailurus_transactional_ids",
         "Transactional ids that this broker coordinates: without a transaction, with an open one, or with one whose markers are being written.",
@@ -655,7 +656,7 @@ pub(crate) mod tests {
     /// Returns every family, with a sample for each kind of label.
     pub(crate) fn all_families() -> Vec<Family> {
         let api = (ApiKey::Produce, rt::Histogram::default());
-        let face = Face {
+        let metrics = KafkaMetrics {
             requests: [api].into(),
             bytes_in: 0,
             bytes_fetched: 0,
@@ -671,7 +672,7 @@ pub(crate) mod tests {
         };
         let stat = "1 (x) S 1 2 3 4 5 6 7 8 9 10 1 1";
         let mut families = process_families(stat, "VmRSS: 1 kB");
-        families.extend(face_families(vec![face]));
+        families.extend(kafka_families(vec![metrics]));
         families.extend(acl_metrics::families(Vec::new()));
         let audited = audit_metrics::Shard { outputs: vec![("topic", Default::default())], refused: 0 };
         families.extend(audit_metrics::families(vec![Some(audited)]));

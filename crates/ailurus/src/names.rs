@@ -11,7 +11,7 @@ use std::time::Duration;
 use ailurus_client::{Client, TopicMetadata};
 use ailurus_rt as rt;
 
-use crate::fault::{Fault, Missing};
+use crate::fault::{CommandError, Missing};
 
 /// Time limit for the search for a similar name. It is short because the command has already
 /// failed.
@@ -23,7 +23,11 @@ const SEARCH_TIME: Duration = Duration::from_secs(2);
 /// # Errors
 /// A pattern matches no topic and `may_match_none` is false, or a word is neither a name nor a
 /// pattern.
-pub(crate) async fn expand(client: &Client, words: &[String], may_match_none: bool) -> Result<Vec<String>, Fault> {
+pub(crate) async fn expand(
+    client: &Client,
+    words: &[String],
+    may_match_none: bool,
+) -> Result<Vec<String>, CommandError> {
     words.iter().try_for_each(|word| check(word))?;
     let topics = match words.iter().any(|word| is_pattern(word)) {
         true => client.metadata(None, false).await?.topics,
@@ -37,7 +41,7 @@ pub(crate) async fn expand(client: &Client, words: &[String], may_match_none: bo
         };
         if found.is_empty() && !may_match_none {
             let sentence = format!("no topic matches `{word}`");
-            return Err(Fault::refused(sentence).hint("`*` matches any characters and `?` matches one"));
+            return Err(CommandError::refused(sentence).hint("`*` matches any characters and `?` matches one"));
         }
         names.extend(found);
     }
@@ -52,9 +56,9 @@ pub(crate) fn is_pattern(word: &str) -> bool {
 }
 
 /// Refuses words that look like regular expressions, because they would match nothing.
-fn check(word: &str) -> Result<(), Fault> {
+fn check(word: &str) -> Result<(), CommandError> {
     match word.contains(['^', '$', '(', ')', '[', ']', '{', '}', '|', '+', '\\']) {
-        true => Err(Fault::usage(format!("`{word}` is neither a topic name nor a pattern"))
+        true => Err(CommandError::usage(format!("`{word}` is neither a topic name nor a pattern"))
             .hint("in a pattern, `*` matches any characters and `?` matches one: 'orders-*'")),
         false => Ok(()),
     }
@@ -94,7 +98,7 @@ fn matches(pattern: &str, name: &str) -> bool {
 }
 
 /// Adds a similar existing name to a fault about a name that does not exist.
-pub(crate) async fn suggest(client: &Client, fault: Fault) -> Fault {
+pub(crate) async fn suggest(client: &Client, fault: CommandError) -> CommandError {
     let Some(missing) = fault.missing().cloned() else { return fault };
     let search = async {
         Some(match &missing {
@@ -111,7 +115,7 @@ pub(crate) async fn suggest(client: &Client, fault: Fault) -> Fault {
     match rt::timeout(SEARCH_TIME, search).await {
         // The coordinator answers like this for a group of another type.
         Ok(Some(Some(near))) if matches!(&missing, Missing::Group(name) if *name == near) => {
-            Fault::refused(format!("group `{near}` is not a consumer group"))
+            CommandError::refused(format!("group `{near}` is not a consumer group"))
                 .hint("the offsets of a share group are changed with Apache Kafka's `kafka-share-groups.sh`")
         }
         Ok(Some(Some(near))) => fault.did_you_mean(&near),

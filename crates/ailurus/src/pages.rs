@@ -7,7 +7,7 @@ use ailurus_client::error::plain;
 use clap::Args;
 use clap_complete::Shell;
 
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::flags::hidden_connection;
 use crate::report::print;
 
@@ -26,7 +26,7 @@ pub(crate) struct Completions {
 
 impl Completions {
     /// Prints the script for `program`, the parser of the whole command line.
-    pub(crate) fn run(&self, mut program: clap::Command) -> Result<(), Fault> {
+    pub(crate) fn run(&self, mut program: clap::Command) -> Result<(), CommandError> {
         let shell = match &self.shell[..] {
             "bash" => Shell::Bash,
             "zsh" => Shell::Zsh,
@@ -50,13 +50,14 @@ pub(crate) struct Man {
 
 impl Man {
     /// Writes the pages of `program`, the parser of the whole command line.
-    pub(crate) fn run(&self, program: clap::Command) -> Result<(), Fault> {
+    pub(crate) fn run(&self, program: clap::Command) -> Result<(), CommandError> {
         let mut program = program.disable_help_subcommand(true);
         program.build();
         #[allow(clippy::disallowed_methods, reason = "a directory of the user's, written without a reactor")]
         let created = std::fs::create_dir_all(&self.dir);
         let written = created.and_then(|()| write_pages(&self.dir, &program));
-        written.map_err(|error| Fault::local(format!("cannot write to {}: {}", self.dir.display(), plain(&error))))
+        written
+            .map_err(|error| CommandError::local(format!("cannot write to {}: {}", self.dir.display(), plain(&error))))
     }
 }
 

@@ -13,7 +13,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use crate::consent::Consent;
-use crate::fault::{Class, Fault};
+use crate::fault::{Class, CommandError};
 use crate::report::{Section, tell};
 use crate::resolve::parse_topic_partitions;
 use crate::session::Session;
@@ -113,7 +113,7 @@ pub(crate) struct Release {
 }
 
 impl Partition {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
             Partition::List(list) => list.run(session).await,
             Partition::Describe(describe) => describe.run(session).await,
@@ -145,20 +145,26 @@ async fn chosen(client: &Client, choice: Option<&Choice>, internal: bool) -> Res
 }
 
 /// Waits until the leader of a partition satisfies `is_wanted`.
-async fn until_leader(client: &Client, (topic, p): &Named, is_wanted: impl Fn(i32) -> bool) -> Result<(), Fault> {
+async fn until_leader(
+    client: &Client,
+    (topic, p): &Named,
+    is_wanted: impl Fn(i32) -> bool,
+) -> Result<(), CommandError> {
     let (choice, deadline) = ((topic.clone(), Some(vec![p.partition])), rt::now() + client.config().timeout);
     while !chosen(client, Some(&choice), true).await?.iter().all(|(_, now)| is_wanted(now.leader)) {
         if rt::now() >= deadline {
             let sentence =
                 format!("the change is stored, but {topic}:{} does not have its new leader yet", p.partition);
-            return Err(Fault::new(Class::Timeout, sentence).hint("`ailurus cluster health` shows what is missing"));
+            return Err(
+                CommandError::new(Class::Timeout, sentence).hint("`ailurus cluster health` shows what is missing")
+            );
         }
         rt::sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }
 
-fn show_list(session: &Session, partitions: &[Named]) -> Result<(), Fault> {
+fn show_list(session: &Session, partitions: &[Named]) -> Result<(), CommandError> {
     let value = |(topic, p): &Named| {
         json!({
             "topic": topic, "partition": p.partition, "leader": p.leader, "epoch": p.leader_epoch,
@@ -185,7 +191,7 @@ fn show_list(session: &Session, partitions: &[Named]) -> Result<(), Fault> {
 }
 
 impl List {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let internal = self.internal || self.unhealthy || self.choice.is_some();
         let mut partitions = chosen(&session.client, self.choice.as_ref(), internal).await?;
         partitions.retain(|(_, p)| !self.unhealthy || p.leader < 0 || p.isr.len() < p.replicas.len());
@@ -194,12 +200,13 @@ impl List {
 }
 
 impl Describe {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         // Reports a topic or a partition that does not exist.
         chosen(&session.client, Some(&self.choice), true).await?;
         let (topic, numbers) = self.choice;
         let unsupported = || {
-            Fault::refused("only Ailurus describes its replicas").hint("`ailurus partition list` works with any broker")
+            CommandError::refused("only Ailurus describes its replicas")
+                .hint("`ailurus partition list` works with any broker")
         };
         let mut replicas = session.client.describe_health(Some(&topic)).await?.ok_or_else(unsupported)?.replicas;
         replicas.retain(|replica| numbers.as_ref().is_none_or(|numbers| numbers.contains(&replica.partition_index)));
@@ -232,17 +239,22 @@ fn replica_row(replica: &ReplicaHealth) -> Vec<String> {
 }
 
 impl Transfer {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let (client, to) = (&session.client, self.to);
         let partitions = chosen(client, Some(&self.choice), true).await?;
         if let Some((topic, p)) = partitions.iter().find(|(_, p)| !p.isr.contains(&to)) {
-            return Err(Fault::refused(format!("broker {to} has no in-sync replica of {topic}:{}", p.partition))
-                .hint(format!("`ailurus partition list {topic}` shows the replicas")));
+            return Err(CommandError::refused(format!(
+                "broker {to} has no in-sync replica of {topic}:{}",
+                p.partition
+            ))
+            .hint(format!("`ailurus partition list {topic}` shows the replicas")));
         }
         // During a move, the list has the old and the new replicas, and all of them would stay.
         let moving = client.moving_partitions(&self.choice.0).await?;
         if let Some((topic, p)) = partitions.iter().find(|(_, p)| moving.contains(&p.partition)) {
-            return Err(Fault::refused(format!("{topic}:{} is moving", p.partition)).hint("try again after its move"));
+            return Err(
+                CommandError::refused(format!("{topic}:{} is moving", p.partition)).hint("try again after its move")
+            );
         }
         for (topic, p) in &partitions {
             let mut replicas = p.replicas.clone();
@@ -257,7 +269,7 @@ impl Transfer {
 }
 
 impl Move {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         for (topic, p) in chosen(&session.client, Some(&self.choice), true).await? {
             match session.client.reassign(&topic, p.partition, self.to.as_deref()).await {
                 Err(error) if error.code() == Some(ErrorCode::NoReassignmentInProgress) && self.choice.1.is_none() => {}
@@ -272,7 +284,7 @@ impl Move {
 }
 
 impl Release {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let partitions = chosen(&session.client, Some(&self.choice), true).await?;
         let (topic, partition_indexes) = (self.choice.0.into(), partitions.iter().map(|(_, p)| p.partition).collect());
         let request = AlterBalanceRequest { action: "release".into(), topic, partition_indexes, ..Default::default() };
@@ -283,7 +295,7 @@ impl Release {
 }
 
 impl Recover {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let (plans, outcome) = self.plan(&session.client).await?;
         let (json, table) = plan_report(&plans);
         if self.consent.dry_run {
@@ -303,7 +315,7 @@ impl Recover {
     }
 
     /// Returns at least one plan, and a failure if other partitions were refused.
-    async fn plan(&self, client: &Client) -> Result<(Vec<Planned>, Result<(), Fault>), Fault> {
+    async fn plan(&self, client: &Client) -> Result<(Vec<Planned>, Result<(), CommandError>), CommandError> {
         client.require_majority().await?;
         let is_named = matches!(self.choice, Some((_, Some(_))));
         let (mut plans, mut outcome) = (Vec::new(), Ok(()));
@@ -312,15 +324,15 @@ impl Recover {
             match client.recover_partition(&topic, p.partition, None).await {
                 Ok(plan) => plans.push(((topic, p), plan)),
                 Err(error @ ClientError::Refused { .. }) => {
-                    tell(&Fault::from(error));
-                    outcome = Err(Fault::reported());
+                    tell(&CommandError::from(error));
+                    outcome = Err(CommandError::reported());
                 }
                 Err(error) => return Err(error.into()),
             }
         }
         if plans.is_empty() {
             outcome?;
-            return Err(Fault::refused("the partitions have leaders, so they need no recovery"));
+            return Err(CommandError::refused("the partitions have leaders, so they need no recovery"));
         }
         Ok((plans, outcome))
     }

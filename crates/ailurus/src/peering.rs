@@ -9,7 +9,7 @@ use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
 
 use crate::addresses::{PORT_WAIT, bind, is_nowhere, outward_address, until_resolved};
-use crate::broken::{Broken, cannot_listen};
+use crate::broken::{StartError, cannot_listen};
 use crate::certificates::Certificates;
 
 /// The default cluster port is this much lower than the Kafka port. So each broker of a machine has
@@ -25,7 +25,7 @@ pub(crate) async fn prepare(
     kafka: SocketAddr,
     certificates: &Certificates,
     rescue: Rescue,
-) -> Result<Peering, Broken> {
+) -> Result<Peering, StartError> {
     let protection = protection(config, certificates).await?;
     let seeds = config.cluster_seeds.iter().map(|seed| reachable("cluster.seeds", seed));
     let seeds = seeds.collect::<Result<Vec<_>, _>>()?;
@@ -35,7 +35,7 @@ pub(crate) async fn prepare(
         Some(text) => chosen_listener(parse("cluster.listener", text)?).await?,
         None => {
             seeds.iter().chain(&advertised).try_for_each(check_local)?;
-            let first = config.client_listeners().map_err(Broken::settings)?.remove(0);
+            let first = config.client_listeners().map_err(StartError::settings)?.remove(0);
             let listen = default_listener(kafka.ip(), first.endpoint.port).await;
             (listen, listen.ip().to_string())
         }
@@ -64,11 +64,11 @@ pub(crate) async fn prepare(
     })
 }
 
-async fn protection(config: &BrokerConfig, certificates: &Certificates) -> Result<Protection, Broken> {
+async fn protection(config: &BrokerConfig, certificates: &Certificates) -> Result<Protection, StartError> {
     let mode = match &config.cluster_ssl_mode[..] {
         "off" => Protection::Off,
         name => {
-            let tls = certificates.open_for_brokers(config).await.map_err(Broken::settings)?;
+            let tls = certificates.open_for_brokers(config).await.map_err(StartError::settings)?;
             match name {
                 "accept" => Protection::Accept(tls),
                 "connect" => Protection::Connect(tls),
@@ -78,7 +78,7 @@ async fn protection(config: &BrokerConfig, certificates: &Certificates) -> Resul
     };
     // Without `cluster.listener`, the broker is alone or meets others only on loopback.
     match config.protection_between_brokers().filter(|_| config.cluster_listener.is_some() && !mode.is_required()) {
-        Some(setting) => Err(Broken::settings(format!("{setting} asks for protected connections between brokers"))
+        Some(setting) => Err(StartError::settings(format!("{setting} asks for protected connections between brokers"))
             .hint("set cluster.ssl.mode=require; while a running cluster moves there, leave the other setting out")),
         None => Ok(mode),
     }
@@ -92,31 +92,33 @@ fn restricts_clients(config: &BrokerConfig, ip: IpAddr) -> bool {
     !config.authorizer_class_name.is_empty() || protected == listeners.len() || (protected > 0 && !ip.is_loopback())
 }
 
-fn parse(setting: &str, text: &str) -> Result<Address, Broken> {
-    text.parse().map_err(|why| Broken::settings(format!("{setting}: {why}")))
+fn parse(setting: &str, text: &str) -> Result<Address, StartError> {
+    text.parse().map_err(|why| StartError::settings(format!("{setting}: {why}")))
 }
 
 /// Parses an address to which brokers connect.
-fn reachable(setting: &str, text: &str) -> Result<Address, Broken> {
+fn reachable(setting: &str, text: &str) -> Result<Address, StartError> {
     let address = parse(setting, text)?;
     if is_nowhere(&address.host) || address.port == 0 {
-        return Err(Broken::settings(format!("{setting}: brokers cannot connect to {address}"))
+        return Err(StartError::settings(format!("{setting}: brokers cannot connect to {address}"))
             .hint("write the host and the port at which other machines reach the broker"));
     }
     Ok(address)
 }
 
 /// Refuses the address of another machine, whose broker could not reach a loopback address.
-fn check_local(address: &Address) -> Result<(), Broken> {
+fn check_local(address: &Address) -> Result<(), StartError> {
     if address.is_loopback() {
         return Ok(());
     }
-    Err(Broken::settings(format!("the settings name {address}, but this broker listens for brokers only on loopback"))
-        .hint("set --cluster-addr to an address of this machine that the other brokers can reach"))
+    Err(StartError::settings(format!(
+        "the settings name {address}, but this broker listens for brokers only on loopback"
+    ))
+    .hint("set --cluster-addr to an address of this machine that the other brokers can reach"))
 }
 
 /// Returns the listening address for a configured one, and the host to advertise for it.
-async fn chosen_listener(Address { host, port }: Address) -> Result<(SocketAddr, String), Broken> {
+async fn chosen_listener(Address { host, port }: Address) -> Result<(SocketAddr, String), StartError> {
     let listen = until_resolved("cluster.listener", &host, port).await;
     bind(listen, PORT_WAIT).await.map_err(|error| cannot_listen(listen, &error, "--cluster-addr"))?;
     Ok((listen, if listen.ip().is_unspecified() { outward_address().to_string() } else { host }))

@@ -21,7 +21,7 @@ use clap::Args;
 use indicatif::ProgressBar;
 use serde_json::json;
 
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::message::{Draft, Header, from_json};
 use crate::report::{Output, Progress, Section, print, tell};
 use crate::session::Session;
@@ -197,7 +197,7 @@ struct Source {
 /// The result of reading a part of the input.
 struct Haul {
     drafts: Vec<Draft>,
-    end: Result<bool, Fault>,
+    end: Result<bool, CommandError>,
 }
 
 impl Source {
@@ -244,17 +244,17 @@ impl Source {
         }
     }
 
-    fn fault(&self, error: ReadError, read: usize) -> Fault {
+    fn fault(&self, error: ReadError, read: usize) -> CommandError {
         let number = self.records + read as u64 + 1;
         match error {
             ReadError::Input(error) => match error.get_ref().and_then(|cause| cause.downcast_ref()) {
-                Some(foreign @ ForeignEncoding(name)) => Fault::usage(foreign).hint(format!(
+                Some(foreign @ ForeignEncoding(name)) => CommandError::usage(foreign).hint(format!(
                     "save it as UTF-8, or convert it with `iconv -f {name} -t UTF-8`; --binary sends it as it is"
                 )),
-                None => Fault::local(format!("cannot read record {number}: {}", plain(&error))),
+                None => CommandError::local(format!("cannot read record {number}: {}", plain(&error))),
             },
             ReadError::Malformed(why) => {
-                let fault = Fault::usage(format!("record {number} of the input is malformed: {why}"));
+                let fault = CommandError::usage(format!("record {number} of the input is malformed: {why}"));
                 if number > 1 { fault.hint("the records before it were sent") } else { fault }
             }
         }
@@ -262,7 +262,7 @@ impl Source {
 }
 
 impl Produce {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let (cutter, input) = (self.cutter()?, self.open()?);
         let size = file_size(&input);
         if size.is_some() && cutter.has_partitions() && self.partition.is_none() && !self.ignore_partitions {
@@ -309,38 +309,40 @@ impl Produce {
         self.file.is_none() && io::stdin().is_terminal()
     }
 
-    fn cutter(&self) -> Result<Cutter, Fault> {
+    fn cutter(&self) -> Result<Cutter, CommandError> {
         if self.topic.is_none() && self.input != "json" && !self.input.contains("%t") {
             return Err(missing_topic());
         }
         Ok(match (&self.key_delimiter, &self.input[..]) {
             _ if self.whole => Cutter::Whole,
-            (Some(delimiter), _) if delimiter.is_empty() => return Err(Fault::usage("the key delimiter is empty")),
+            (Some(delimiter), _) if delimiter.is_empty() => {
+                return Err(CommandError::usage("the key delimiter is empty"));
+            }
             (Some(delimiter), _) => Cutter::Lines(unescape(delimiter).unwrap_or_else(|why| {
                 tell(&format!("warning: the key delimiter is used as it is typed, because {why}"));
                 delimiter.clone().into_bytes()
             })),
             (None, "json") => Cutter::Json,
             (None, format) => {
-                let bad = |why| Fault::usage(format!("the input format is wrong: {why}"));
+                let bad = |why| CommandError::usage(format!("the input format is wrong: {why}"));
                 Cutter::Template(InputTemplate::parse(format).map_err(bad)?)
             }
         })
     }
 
-    fn open(&self) -> Result<File, Fault> {
+    fn open(&self) -> Result<File, CommandError> {
         #[allow(clippy::disallowed_methods, reason = "a file of the user's, not of the broker's")]
         let (opened, name) = match &self.file {
             Some(path) => (File::open(path), path.display().to_string()),
             None => (io::stdin().as_fd().try_clone_to_owned().map(File::from), "standard input".to_owned()),
         };
-        opened.map_err(|error| Fault::local(format!("cannot open {name}: {}", plain(&error))))
+        opened.map_err(|error| CommandError::local(format!("cannot open {name}: {}", plain(&error))))
     }
 
     /// Fails if a regular file names a partition that its topic does not have, so that a copy does
     /// not end halfway. Afterwards the file is at its former position.
-    async fn check_partitions(&self, session: &Session, mut input: &File, cutter: Cutter) -> Result<(), Fault> {
-        let unreadable = |error: io::Error| Fault::local(format!("cannot read the input: {}", plain(&error)));
+    async fn check_partitions(&self, session: &Session, mut input: &File, cutter: Cutter) -> Result<(), CommandError> {
+        let unreadable = |error: io::Error| CommandError::local(format!("cannot read the input: {}", plain(&error)));
         let start = input.stream_position().map_err(unreadable)?;
         let source = Source::new(input.try_clone().map_err(unreadable)?, cutter, self.binary);
         let topic = self.topic.clone();
@@ -349,7 +351,7 @@ impl Produce {
         for (topic, partition) in highest {
             let count = session.client.topic(&topic, !self.no_create).await?.partitions.len() as i32;
             if partition >= count {
-                let fault = Fault::from(no_partition(&topic, partition, count));
+                let fault = CommandError::from(no_partition(&topic, partition, count));
                 let add = format!("ailurus topic add-partitions {topic} --partitions {}", i64::from(partition) + 1);
                 return Err(fault.hint(format!("nothing was written; run `{add}`, or add --ignore-partitions")));
             }
@@ -359,16 +361,16 @@ impl Produce {
 
     /// Reads the input in a blocking thread and sends the records. Records read before the end of
     /// the input or a fault are always sent.
-    async fn pump(&self, source: Source, mut producer: Producer) -> Result<(), Fault> {
+    async fn pump(&self, source: Source, mut producer: Producer) -> Result<(), CommandError> {
         let taken = self.take_all(source, &mut producer).await;
         let flushed = producer.flush().await;
         // The first fault is the cause. Faults of the last batches follow from it or happen after
         // it.
-        taken.and(flushed.map_err(Fault::from))
+        taken.and(flushed.map_err(CommandError::from))
     }
 
     /// Passes the records to the producer until the end of the input or a fault.
-    async fn take_all(&self, mut source: Source, producer: &mut Producer) -> Result<(), Fault> {
+    async fn take_all(&self, mut source: Source, producer: &mut Producer) -> Result<(), CommandError> {
         let mut has_warned = false;
         loop {
             let (back, haul) = rt::run_blocking(move || {
@@ -393,10 +395,10 @@ impl Produce {
     }
 
     /// Adds advice to the error for a partition that the input names and the topic does not have.
-    fn refusal(&self, error: ClientError) -> Fault {
+    fn refusal(&self, error: ClientError) -> CommandError {
         let is_partition = error.code() == Some(ErrorCode::UnknownTopicOrPartition) && error.missing_topic().is_none();
         match is_partition && self.partition.is_none() {
-            true => Fault::from(error).hint(
+            true => CommandError::from(error).hint(
                 "the records before it were sent; `ailurus topic add-partitions` adds partitions, and \
                  --ignore-partitions chooses them anew",
             ),
@@ -404,7 +406,7 @@ impl Produce {
         }
     }
 
-    fn record(&self, draft: Draft) -> Result<(String, ProducerRecord), Fault> {
+    fn record(&self, draft: Draft) -> Result<(String, ProducerRecord), CommandError> {
         // The topic and partition on the command line take precedence, so that records can be
         // copied from topic to topic.
         let topic = self.topic.clone().or(draft.topic).ok_or_else(missing_topic)?;
@@ -416,8 +418,8 @@ impl Produce {
     }
 }
 
-fn missing_topic() -> Fault {
-    Fault::usage("missing topic: `ailurus produce TOPIC`")
+fn missing_topic() -> CommandError {
+    CommandError::usage("missing topic: `ailurus produce TOPIC`")
 }
 
 /// Returns the size of a regular file, or `None` for a pipe or a terminal.

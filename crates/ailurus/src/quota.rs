@@ -10,7 +10,7 @@ use ailurus_wire::describe_throttling::ThrottledClient;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::names::remarks;
 use crate::report::{Section, tell};
 use crate::session::Session;
@@ -116,7 +116,7 @@ impl Entity {
 }
 
 impl Quota {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
             Quota::Set(Set { entity, quotas }) => {
                 let values: Vec<_> = quotas.iter().map(|(key, value)| (key.name(), Some(*value))).collect();
@@ -137,13 +137,13 @@ impl Quota {
 }
 
 impl Delete {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let entity = self.entity.components();
         let existing = session.client.describe_quotas().await?.remove(&entity).unwrap_or_default();
         let is_wanted = |name: &&str| self.keys.is_empty() || self.keys.iter().any(|key| key.name() == *name);
         let names: Vec<&str> = existing.keys().map(String::as_str).filter(is_wanted).collect();
         if names.is_empty() {
-            let fault = Fault::refused(format!("{} has no such quota", show_entity(&entity)));
+            let fault = CommandError::refused(format!("{} has no such quota", show_entity(&entity)));
             return Err(fault.hint("`ailurus quota list` shows the quotas"));
         }
         session.client.alter_quotas(&entity, &names.iter().map(|name| (*name, None)).collect::<Vec<_>>()).await?;
@@ -152,7 +152,7 @@ impl Delete {
     }
 }
 
-fn show_quotas(session: &Session, quotas: &BTreeMap<QuotaEntity, QuotaValues>) -> Result<(), Fault> {
+fn show_quotas(session: &Session, quotas: &BTreeMap<QuotaEntity, QuotaValues>) -> Result<(), CommandError> {
     let value = quotas.iter().map(|(entity, values)| json!({ "entity": entity, "quotas": values })).collect();
     let rows = quotas.iter().flat_map(|(entity, values)| {
         values.iter().map(|(key, value)| vec![show_entity(entity), key.clone(), show_limit(key, *value)])
@@ -179,7 +179,7 @@ fn show_limit(quota: &str, value: f64) -> String {
 }
 
 /// Shows the throttled clients of all brokers that answer. Fails afterwards if one did not.
-async fn explain(session: &Session) -> Result<(), Fault> {
+async fn explain(session: &Session) -> Result<(), CommandError> {
     // With `shard.direct`, several nodes answer for the same broker.
     let (mut by_broker, mut is_complete) = (BTreeMap::new(), true);
     for node in session.client.present_brokers().await? {
@@ -197,7 +197,7 @@ async fn explain(session: &Session) -> Result<(), Fault> {
     throttled.sort_by_key(|(broker, client)| (*broker, client.since_ms));
     let value = throttled.iter().map(throttled_json).collect();
     session.output.show(&value, &[throttled_section(&throttled, rt::unix_ms())])?;
-    if is_complete { Ok(()) } else { Err(Fault::reported()) }
+    if is_complete { Ok(()) } else { Err(CommandError::reported()) }
 }
 
 fn throttled_json((broker, throttled): &(i32, ThrottledClient)) -> Value {

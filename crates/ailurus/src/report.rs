@@ -18,7 +18,7 @@ use comfy_table::{CellAlignment, Table as Drawn, presets};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::Value;
 
-use crate::fault::Fault;
+use crate::fault::CommandError;
 
 /// The output format, chosen with `--format`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -67,7 +67,7 @@ impl Output {
     }
 
     /// Writes the JSON value or the sections, depending on the format.
-    pub(crate) fn show(self, json: &Value, sections: &[Section]) -> Result<(), Fault> {
+    pub(crate) fn show(self, json: &Value, sections: &[Section]) -> Result<(), CommandError> {
         let text = match self.format {
             Format::Json => escaped_json(&format!("{json:#}\n")).into_owned(),
             Format::Table => render(sections),
@@ -108,11 +108,11 @@ pub(crate) enum Progress {
 
 /// Writes to standard output. A closed pipe (`| head`) is not an error: the command still completes
 /// its work and reports its own failures.
-pub(crate) fn print(bytes: &[u8]) -> Result<(), Fault> {
+pub(crate) fn print(bytes: &[u8]) -> Result<(), CommandError> {
     let mut out = io::stdout().lock();
     match out.write_all(bytes).and_then(|()| out.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        Err(error) => Err(Fault::local(format!("cannot write to standard output: {}", plain(&error)))),
+        Err(error) => Err(CommandError::local(format!("cannot write to standard output: {}", plain(&error)))),
         Ok(()) => Ok(()),
     }
 }
@@ -127,7 +127,7 @@ impl Notice for String {}
 
 impl Notice for &str {}
 
-impl Notice for Fault {
+impl Notice for CommandError {
     const HAS_LINES: bool = true;
 }
 

@@ -8,17 +8,17 @@ mod stand_in;
 use std::path::{Path, PathBuf};
 
 use ailurus_cluster::Rescue;
-use ailurus_cluster::node::{self, RescuePlan, StartError};
+use ailurus_cluster::node::{self, NodeStartError, RescuePlan};
 use ailurus_cluster::state::is_internal;
 use ailurus_model::{Offset, PartitionId};
 use ailurus_rt as rt;
 use serde_json::{Value, json};
 
 pub(crate) use self::stand_in::StandIn;
-use crate::boot::{self, Plan};
-use crate::broken::Broken;
+use crate::boot::{self, BrokerOptions};
+use crate::broken::StartError;
 use crate::consent::Consent;
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::report::{Output, Section};
 use crate::units::{counted, show_ids};
 
@@ -27,26 +27,26 @@ type Loss = (String, PartitionId, Option<Offset>);
 
 /// Returns the consequences of a rescue, without performing it. With the directory of a
 /// [`StandIn`], the data directory is only read.
-pub(crate) async fn plan(broker: &Plan, stand_in: Option<PathBuf>) -> Result<RescuePlan, Broken> {
+pub(crate) async fn plan(broker: &BrokerOptions, stand_in: Option<PathBuf>) -> Result<RescuePlan, StartError> {
     for dir in &broker.config.log_dirs {
         // Errors of the file system are reported when the directory is opened.
         if let Ok(false) = rt::fs::exists(&Path::new(dir).join("node.properties")).await {
-            return Err(Broken::settings(format!("--rescue: {dir} is not the data directory of a broker")));
+            return Err(StartError::settings(format!("--rescue: {dir} is not the data directory of a broker")));
         }
     }
     let mut prepared = boot::prepare(broker, Rescue::Plan).await?;
     if let Some(copy) = stand_in {
-        stand_in::fill(std::mem::replace(&mut prepared.options.storage.dir, copy.clone()), copy).await?;
+        stand_in::fill(std::mem::replace(&mut prepared.cluster_options.storage.dir, copy.clone()), copy).await?;
     }
-    match node::start(prepared.options).await {
-        Err(StartError::RescuePlanned(plan)) => Ok(plan),
+    match node::start(prepared.cluster_options).await {
+        Err(NodeStartError::RescuePlanned(plan)) => Ok(plan),
         Err(error) => Err(error.into()),
         Ok(_) => unreachable!("a start that plans a rescue ends with the plan"),
     }
 }
 
 /// Shows the plan, and returns whether it is to be performed.
-pub(crate) async fn confirm(plan: &RescuePlan, consent: Consent, output: Output) -> Result<bool, Fault> {
+pub(crate) async fn confirm(plan: &RescuePlan, consent: Consent, output: Output) -> Result<bool, CommandError> {
     let (json, sections) = report(plan);
     output.show(&json, &sections)?;
     if consent.dry_run {
@@ -56,8 +56,8 @@ pub(crate) async fn confirm(plan: &RescuePlan, consent: Consent, output: Output)
 }
 
 /// Makes this broker the only member of all its logs.
-pub(crate) async fn perform(broker: &Plan) -> Result<(), Broken> {
-    node::stop(node::start(boot::prepare(broker, Rescue::Perform).await?.options).await?).await;
+pub(crate) async fn perform(broker: &BrokerOptions) -> Result<(), StartError> {
+    node::stop(node::start(boot::prepare(broker, Rescue::Perform).await?.cluster_options).await?).await;
     Ok(())
 }
 

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::acl::parse_principal;
 use crate::consent::Consent;
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::names::remarks;
 use crate::report::Section;
 use crate::session::Session;
@@ -46,7 +46,7 @@ pub(crate) struct Members {
 }
 
 impl Role {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
             Role::Add(Members { role, members }) => {
                 remarks::warn(members.iter().filter_map(|member| remarks::on_principal(member)));
@@ -60,7 +60,7 @@ impl Role {
     }
 }
 
-async fn list(session: &Session, role: Option<&str>) -> Result<(), Fault> {
+async fn list(session: &Session, role: Option<&str>) -> Result<(), CommandError> {
     let (mut values, mut rows) = (Vec::new(), Vec::new());
     for role in session.client.describe_roles(role).await? {
         let members: Vec<&str> = role.members.iter().map(|member| &**member).collect();
@@ -75,24 +75,26 @@ async fn list(session: &Session, role: Option<&str>) -> Result<(), Fault> {
     session.output.show(&values.into(), &[section])
 }
 
-async fn members_of(session: &Session, role: &str) -> Result<Vec<String>, Fault> {
+async fn members_of(session: &Session, role: &str) -> Result<Vec<String>, CommandError> {
     let missing =
-        || Fault::refused(format!("role `{role}` does not exist")).hint("`ailurus role list` shows all roles");
+        || CommandError::refused(format!("role `{role}` does not exist")).hint("`ailurus role list` shows all roles");
     let described = session.client.describe_roles(Some(role)).await?.pop().ok_or_else(missing)?;
     Ok(described.members.iter().map(ToString::to_string).collect())
 }
 
-async fn remove(session: &Session, role: &str, members: &[String]) -> Result<(), Fault> {
+async fn remove(session: &Session, role: &str, members: &[String]) -> Result<(), CommandError> {
     // Without this check, a misspelled name would leave the member its rights unnoticed.
     let present = members_of(session, role).await?;
     if let Some(stranger) = members.iter().find(|member| !present.contains(member)) {
-        return Err(Fault::refused(format!("{stranger} is not a member of role `{role}`, so nothing was changed")));
+        return Err(CommandError::refused(format!(
+            "{stranger} is not a member of role `{role}`, so nothing was changed"
+        )));
     }
     session.client.alter_role(role, members, false).await?;
     list(session, Some(role)).await
 }
 
-async fn delete(session: &Session, role: &str, consent: Consent) -> Result<(), Fault> {
+async fn delete(session: &Session, role: &str, consent: Consent) -> Result<(), CommandError> {
     let members = members_of(session, role).await?;
     let rows = members.iter().map(|member| vec![member.clone()]).collect();
     let mut sections = vec![Section::Table { headings: vec!["MEMBER"], rows }];

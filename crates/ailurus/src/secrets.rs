@@ -14,7 +14,7 @@ use ailurus_settings::BrokerSettings;
 use rustix::fs::Mode;
 use rustix::process::{self, DumpableBehavior, Resource, Rlimit};
 
-use crate::broken::Broken;
+use crate::broken::StartError;
 
 /// The folders of the data directory that contain the controller's log, and thus the credentials.
 const FOLDERS_WITH_CREDENTIALS: [&str; 2] = ["journal", "topics"];
@@ -23,15 +23,18 @@ const FOLDERS_WITH_CREDENTIALS: [&str; 2] = ["journal", "topics"];
 ///
 /// # Errors
 /// The settings contain secrets, and core dumps cannot be switched off.
-pub(crate) fn protect_at_start(settings: &BrokerSettings) -> Result<(), Broken> {
+pub(crate) fn protect_at_start(settings: &BrokerSettings) -> Result<(), StartError> {
     // Credentials may be added to any journal later, so no new file is open to other users.
     process::umask(process::umask(Mode::RWXO) | Mode::RWXO);
     if !settings.has_secrets() || settings.config().security_core_dumps_enable {
         return Ok(());
     }
     forbid_core_dumps().map_err(|error| {
-        Broken::new(rt::Fatal::System, format!("cannot switch off core dumps, which would contain secrets: {error}"))
-            .hint("set security.core.dumps.enable=true to accept that")
+        StartError::new(
+            rt::Fatal::System,
+            format!("cannot switch off core dumps, which would contain secrets: {error}"),
+        )
+        .hint("set security.core.dumps.enable=true to accept that")
     })
 }
 

@@ -15,7 +15,7 @@ use ailurus_security::tls::{Identity, Pem};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::flags::hidden_connection;
 use crate::report::{Output, Section};
 use authority::Authority;
@@ -88,7 +88,7 @@ pub(crate) struct Renewal {
 }
 
 impl Security {
-    pub(crate) fn run(self, output: Output) -> Result<(), Fault> {
+    pub(crate) fn run(self, output: Output) -> Result<(), CommandError> {
         match self {
             Security::Init { brokers, options } => init(brokers, &options, output),
             Security::IssueBroker { brokers: holders, renewal }
@@ -97,7 +97,7 @@ impl Security {
     }
 }
 
-fn init(mut holders: Vec<Holder>, options: &Options, output: Output) -> Result<(), Fault> {
+fn init(mut holders: Vec<Holder>, options: &Options, output: Output) -> Result<(), CommandError> {
     let authority = Authority::create(rt::unix_ms() / 1000)?;
     let layout = options.layout(holders.iter().map(|broker| broker.name().to_owned()).collect())?;
     holders.push(Holder::admin());
@@ -108,7 +108,7 @@ fn init(mut holders: Vec<Holder>, options: &Options, output: Output) -> Result<(
     report(&holders, &layout, Some(key), output)
 }
 
-fn issue(mut holders: Vec<Holder>, Renewal { renew, options }: &Renewal, output: Output) -> Result<(), Fault> {
+fn issue(mut holders: Vec<Holder>, Renewal { renew, options }: &Renewal, output: Output) -> Result<(), CommandError> {
     let read = |name: &str| {
         store::read(&options.dir.join(name)).map_err(|fault| fault.hint("`ailurus security init` creates a CA"))
     };
@@ -135,11 +135,11 @@ fn keep_hosts(holder: &mut Holder, layout: &Layout) {
     }
 }
 
-fn files_of(holders: &[Holder], authority: &Authority, layout: &Layout, days: u16) -> Result<Vec<File>, Fault> {
+fn files_of(holders: &[Holder], authority: &Authority, layout: &Layout, days: u16) -> Result<Vec<File>, CommandError> {
     let mut files = Vec::new();
     for (at, holder) in holders.iter().enumerate() {
         if holders[..at].iter().any(|earlier| layout.dir_of(earlier) == layout.dir_of(holder)) {
-            return Err(Fault::usage(format!("{} is named twice", holder.name())));
+            return Err(CommandError::usage(format!("{} is named twice", holder.name())));
         }
         files.extend(layout.of_holder(holder, &authority.issue(holder, days, rt::unix_ms() / 1000)?, authority));
     }
@@ -147,14 +147,14 @@ fn files_of(holders: &[Holder], authority: &Authority, layout: &Layout, days: u1
 }
 
 impl Options {
-    fn layout(&self, seeds: Vec<String>) -> Result<Layout, Fault> {
-        let absolute = |path: &Path| std::path::absolute(path).map_err(Fault::local);
+    fn layout(&self, seeds: Vec<String>) -> Result<Layout, CommandError> {
+        let absolute = |path: &Path| std::path::absolute(path).map_err(CommandError::local);
         let installed_at = self.installed_at.as_deref().map(absolute).transpose()?;
         Ok(Layout { dir: absolute(&self.dir)?, installed_at, seeds })
     }
 }
 
-fn report(holders: &[Holder], layout: &Layout, note: Option<String>, output: Output) -> Result<(), Fault> {
+fn report(holders: &[Holder], layout: &Layout, note: Option<String>, output: Output) -> Result<(), CommandError> {
     let row = |holder: &Holder| vec![holder.kind().to_owned(), holder.name().to_owned(), layout.settings_of(holder)];
     let rows: Vec<Vec<String>> = holders.iter().map(row).collect();
     let json = rows.iter().map(|row| json!({ "kind": row[0], "name": row[1], "settings": row[2] })).collect();

@@ -6,7 +6,7 @@ use ailurus_client::{Client, ClientConfig, ConnectionChange};
 use ailurus_rt as rt;
 use serde_json::{Value, json};
 
-use crate::fault::{Fault, NO_MAJORITY};
+use crate::fault::{CommandError, NO_MAJORITY};
 use crate::flags::Global;
 use crate::names;
 use crate::report::{Output, Section, tell};
@@ -21,7 +21,7 @@ pub(crate) struct Session {
 }
 
 /// Returns the configuration of a command's client, from its flags, environment and file.
-pub(crate) fn client_config(global: &Global) -> Result<ClientConfig, Fault> {
+pub(crate) fn client_config(global: &Global) -> Result<ClientConfig, CommandError> {
     let variable = |name: &str| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned());
     let options = global.security.options(variable)?;
     let bootstrap = variable("AILURUS_BOOTSTRAP").filter(|addresses| !addresses.is_empty());
@@ -39,7 +39,7 @@ pub(crate) fn client_config(global: &Global) -> Result<ClientConfig, Fault> {
 /// Runs a command on one shard and returns its exit code.
 pub(crate) fn run<F>(global: Global, verb: F) -> ExitCode
 where
-    F: AsyncFnOnce(Session) -> Result<(), Fault> + Send + 'static,
+    F: AsyncFnOnce(Session) -> Result<(), CommandError> + Send + 'static,
 {
     finish(on_one_shard(async move || {
         let session = Session { client: Client::new(client_config(&global)?), output: Output::new(global.format) };
@@ -59,12 +59,12 @@ where
 }
 
 /// Tells what the output of a command lacks because brokers are missing.
-fn tell_gaps(client: &Client, outcome: &Result<(), Fault>) {
+fn tell_gaps(client: &Client, outcome: &Result<(), CommandError>) {
     for (broker, why) in client.take_left_out() {
         tell(&format!("warning: broker {broker} is left out, because {why}; see `ailurus cluster health`"));
     }
     // `cluster health` keeps to its broker, and reports the lost majority itself.
-    let is_told = client.keeps_to_first_broker() || outcome.as_ref().is_err_and(Fault::names_lost_majority);
+    let is_told = client.keeps_to_first_broker() || outcome.as_ref().is_err_and(CommandError::names_lost_majority);
     if let Some(why) = client.lost_majority().filter(|_| !is_told) {
         warn_of_minority(why, "this broker's own state may be out of date");
     }
@@ -76,20 +76,20 @@ fn warn_of_minority(why: String, consequence: &str) {
 }
 
 /// Runs `main` on a single shard that is not pinned to a CPU.
-pub(crate) fn on_one_shard<F>(main: F) -> Result<(), Fault>
+pub(crate) fn on_one_shard<F>(main: F) -> Result<(), CommandError>
 where
-    F: AsyncFnOnce() -> Result<(), Fault> + Send + 'static,
+    F: AsyncFnOnce() -> Result<(), CommandError> + Send + 'static,
 {
     let config = rt::Config { shards: 1, memory: MEMORY_BYTES, ..rt::Config::small() };
     match rt::run(config, move || async move { main().await }) {
         Ok(outcome) => outcome,
-        Err(error) => Err(Fault::local(format!("cannot start: {error}"))
+        Err(error) => Err(CommandError::local(format!("cannot start: {error}"))
             .hint("`ailurus doctor` shows what is missing on this machine")),
     }
 }
 
 /// Prints the failure, if there is one, and returns the exit code.
-pub(crate) fn finish(outcome: Result<(), Fault>) -> ExitCode {
+pub(crate) fn finish(outcome: Result<(), CommandError>) -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(fault) => {
@@ -107,8 +107,8 @@ impl Session {
         &self,
         values: Vec<Value>,
         sections: &[Section],
-        others: Vec<(Value, Result<String, Fault>)>,
-    ) -> Result<(), Fault> {
+        others: Vec<(Value, Result<String, CommandError>)>,
+    ) -> Result<(), CommandError> {
         let mut outcomes = Vec::new();
         match self.output.is_json() {
             true => outcomes.extend(values.into_iter().map(|value| (value, Ok(String::new())))),
@@ -119,7 +119,10 @@ impl Session {
     }
 
     /// Reports the outcome for several objects: one line for each success, then the faults.
-    pub(crate) async fn show_outcomes(&self, outcomes: Vec<(Value, Result<String, Fault>)>) -> Result<(), Fault> {
+    pub(crate) async fn show_outcomes(
+        &self,
+        outcomes: Vec<(Value, Result<String, CommandError>)>,
+    ) -> Result<(), CommandError> {
         let mut lines = Vec::new();
         let mut values = Vec::new();
         let mut faults = Vec::new();

@@ -17,8 +17,8 @@ use ailurus_settings::{BrokerConfig, BrokerSettings, Endpoint, IoBackend, Layer,
 use clap::{Args, ValueEnum};
 
 use crate::banner::{Banner, Mode};
-use crate::boot::{self, Plan};
-use crate::broken::Broken;
+use crate::boot::{self, BrokerOptions};
+use crate::broken::StartError;
 use crate::consent::Consent;
 use crate::flags::{Global, hidden_connection};
 use crate::memory::shortfall::divide_or_raise;
@@ -161,31 +161,31 @@ pub(crate) fn run(global: &Global, start: &Start) -> ExitCode {
     {
         tracing::warn!(%error, "signals cannot be handled, so the broker will not stop in an orderly way");
     }
-    let outcome = start.plan().and_then(|plan| start.perform(plan, output));
+    let outcome = start.options().and_then(|options| start.perform(options, output));
     match outcome {
         Ok(code) => code,
-        Err(broken) => {
-            tell(&broken);
-            broken.exit_code()
+        Err(error) => {
+            tell(&error);
+            error.exit_code()
         }
     }
 }
 
 impl Start {
-    fn perform(&self, plan: Plan, output: Output) -> Result<ExitCode, Broken> {
+    fn perform(&self, options: BrokerOptions, output: Output) -> Result<ExitCode, StartError> {
         raise_file_limit();
-        secrets::protect_at_start(&plan.settings)?;
+        secrets::protect_at_start(&options.settings)?;
         self.parent.map_or(Ok(()), dev_cluster::end_with)?;
         match self.children() {
-            Some(_) if self.mode != ModeArg::Dev => Err(Broken::settings("--brokers needs --mode dev")
+            Some(_) if self.mode != ModeArg::Dev => Err(StartError::settings("--brokers needs --mode dev")
                 .hint("in production, start one broker on each machine with --cluster-addr and --seeds")),
             Some(count) => {
                 let reactor = rt::Config { shards: 1, ..rt::Config::small() };
-                on_reactor(reactor, async move || dev_cluster::run(plan, count, output).await)?;
+                on_reactor(reactor, async move || dev_cluster::run(options, count, output).await)?;
                 Ok(ExitCode::SUCCESS)
             }
-            None if self.rescue => run_rescue(plan, self.consent, output),
-            None => on_reactor(reactor(&plan.config, &plan.memory), async move || serve(plan, output).await),
+            None if self.rescue => run_rescue(options, self.consent, output),
+            None => on_reactor(reactor(&options.config, &options.memory), async move || serve(options, output).await),
         }
     }
 
@@ -194,7 +194,7 @@ impl Start {
         self.brokers.filter(|_| self.parent.is_none())
     }
 
-    fn plan(&self) -> Result<Plan, Broken> {
+    fn options(&self) -> Result<BrokerOptions, StartError> {
         let mut settings = self.settings(std::env::vars_os())?;
         if self.brokers.is_none() {
             file::check_membership(&settings, has_identity)?;
@@ -206,15 +206,15 @@ impl Start {
         let available = memory::available().map(|bytes| bytes / u64::from(self.children().unwrap_or(1)));
         let memory = divide_or_raise(&mut settings, available, cpus_usable(), cpus_present());
         let memory = memory.map_err(|error| {
-            Broken::settings(error).hint("increase --memory, reduce --shards, or reduce the configured parts")
+            StartError::settings(error).hint("increase --memory, reduce --shards, or reduce the configured parts")
         })?;
         warn_of_memory(&memory, available);
         let config = settings.config();
         let mode = if self.mode == ModeArg::Dev { Mode::Dev } else { Mode::Production };
-        Ok(Plan { settings: Arc::new(settings), config, memory, mode })
+        Ok(BrokerOptions { settings: Arc::new(settings), config, memory, mode })
     }
 
-    fn settings(&self, environment: impl Iterator<Item = (OsString, OsString)>) -> Result<BrokerSettings, Broken> {
+    fn settings(&self, environment: impl Iterator<Item = (OsString, OsString)>) -> Result<BrokerSettings, StartError> {
         let mut settings = BrokerSettings::new(self.mode.profile());
         if let Some(path) = &self.config {
             file::load(&mut settings, path, &read(path)?)?;
@@ -224,30 +224,30 @@ impl Start {
         if let Some(warning) = kafka_variables_warning(&variables).filter(|_| self.parent.is_none()) {
             tracing::warn!("{warning}");
         }
-        for stranger in settings.load_environment(variables, &others).map_err(Broken::settings)? {
+        for stranger in settings.load_environment(variables, &others).map_err(StartError::settings)? {
             tracing::warn!("{stranger} (ignored)");
         }
         self.check_addresses()?;
         for (flag, name, value) in self.flags() {
             let set = settings.set(Layer::Flags, name, &value);
-            set.map_err(|error| Broken::settings(format!("{flag}: {error}")))?;
+            set.map_err(|error| StartError::settings(format!("{flag}: {error}")))?;
         }
         for pair in &self.sets {
             // The value may be a secret, even if the name is misspelled.
             let name = pair.split('=').next().unwrap_or_default();
-            settings.set_pair(pair).map_err(|error| Broken::settings(format!("--set {name}: {error}")))?;
+            settings.set_pair(pair).map_err(|error| StartError::settings(format!("--set {name}: {error}")))?;
         }
         settings.respell_overrides();
-        settings.check().map_err(Broken::settings)?;
+        settings.check().map_err(StartError::settings)?;
         Ok(settings)
     }
 
     /// Checks the addresses as they were given as flags, so that errors quote that form.
-    fn check_addresses(&self) -> Result<(), Broken> {
+    fn check_addresses(&self) -> Result<(), StartError> {
         let flags = [("--kafka-addr", &self.kafka_addr), ("--advertise-kafka-addr", &self.advertise_kafka_addr)];
         for (flag, address) in flags {
             let checked = Endpoint::parse_all(address.as_deref().unwrap_or_default());
-            checked.map_err(|why| Broken::settings(format!("{flag}: {why}")))?;
+            checked.map_err(|why| StartError::settings(format!("{flag}: {why}")))?;
         }
         Ok(())
     }
@@ -278,13 +278,13 @@ impl Start {
 
 /// Returns the environment variables that are valid UTF-8. Others are ignored, unless their name
 /// begins with `AILURUS_`, which is an error.
-fn readable(variables: impl Iterator<Item = (OsString, OsString)>) -> Result<Vec<(String, String)>, Broken> {
+fn readable(variables: impl Iterator<Item = (OsString, OsString)>) -> Result<Vec<(String, String)>, StartError> {
     let text = |(name, value): (OsString, OsString)| {
         let name = name.into_string().ok()?;
         match value.into_string() {
             Ok(value) => Some(Ok((name, value))),
             Err(_) if name.starts_with("AILURUS_") => {
-                Some(Err(Broken::settings(format!("{name}: the value is not UTF-8"))))
+                Some(Err(StartError::settings(format!("{name}: the value is not UTF-8"))))
             }
             Err(_) => None,
         }
@@ -292,10 +292,10 @@ fn readable(variables: impl Iterator<Item = (OsString, OsString)>) -> Result<Vec
     variables.filter_map(text).collect()
 }
 
-fn read(file: &Path) -> Result<Vec<u8>, Broken> {
+fn read(file: &Path) -> Result<Vec<u8>, StartError> {
     #[allow(clippy::disallowed_methods, reason = "read before there is a reactor to read it with")]
     let bytes = std::fs::read(file);
-    bytes.map_err(|error| Broken::settings(format!("cannot read {}: {}", file.display(), plain(&error))))
+    bytes.map_err(|error| StartError::settings(format!("cannot read {}: {}", file.display(), plain(&error))))
 }
 
 /// Returns whether a data directory belongs to a cluster. One that cannot be read counts as such,
@@ -333,35 +333,36 @@ fn reactor(config: &BrokerConfig, memory: &MemoryPlan) -> rt::Config {
 /// Runs `main` on shard 0 of a new reactor.
 fn on_reactor<T: Send + 'static>(
     config: rt::Config,
-    main: impl AsyncFnOnce() -> Result<T, Broken> + Send + 'static,
-) -> Result<T, Broken> {
+    main: impl AsyncFnOnce() -> Result<T, StartError> + Send + 'static,
+) -> Result<T, StartError> {
     match rt::run(config, move || async move { main().await }) {
         Ok(outcome) => outcome,
-        Err(rt::Error::Config(why)) => Err(Broken::settings(why)),
+        Err(rt::Error::Config(why)) => Err(StartError::settings(why)),
         Err(error) => {
-            Err(Broken::new(rt::Fatal::System, error).hint("`ailurus doctor` shows what is missing on this machine"))
+            Err(StartError::new(rt::Fatal::System, error)
+                .hint("`ailurus doctor` shows what is missing on this machine"))
         }
     }
 }
 
 /// Plans a rescue, and performs it if the user agrees. Each step opens the data directory anew.
-fn run_rescue(mut plan: Plan, consent: Consent, output: Output) -> Result<ExitCode, Broken> {
-    plan.config.admin_listener = None;
+fn run_rescue(mut options: BrokerOptions, consent: Consent, output: Output) -> Result<ExitCode, StartError> {
+    options.config.admin_listener = None;
     let stand_in = consent.dry_run.then(rescue::StandIn::new).transpose()?;
-    let (broker, copy) = (plan.clone(), stand_in.as_ref().map(rescue::StandIn::dir));
+    let (broker, copy) = (options.clone(), stand_in.as_ref().map(rescue::StandIn::dir));
     let ask = async move || Ok(rescue::confirm(&rescue::plan(&broker, copy).await?, consent, output).await);
-    let confirmed = on_reactor(reactor(&plan.config, &plan.memory), ask)?;
+    let confirmed = on_reactor(reactor(&options.config, &options.memory), ask)?;
     if confirmed == Ok(true) {
-        on_reactor(reactor(&plan.config, &plan.memory), async move || rescue::perform(&plan).await)?;
+        on_reactor(reactor(&options.config, &options.memory), async move || rescue::perform(&options).await)?;
         tell(&"rescued: start this broker without --rescue, and then the others with empty data directories");
     }
     Ok(session::finish(confirmed.map(drop)))
 }
 
 /// Runs the broker until a signal stops it.
-async fn serve(plan: Plan, output: Output) -> Result<ExitCode, Broken> {
+async fn serve(options: BrokerOptions, output: Output) -> Result<ExitCode, StartError> {
     let began = rt::now();
-    let Some(broker) = race(boot::up(&plan), rt::shutdown_signal()).await else {
+    let Some(broker) = race(boot::start(&options), rt::shutdown_signal()).await else {
         tracing::info!("stopped before the broker served clients");
         // Nothing has been acknowledged since this process started, and a start can be repeated
         // from any point. So the process can exit as after a crash, but with exit code 0, because
@@ -369,7 +370,7 @@ async fn serve(plan: Plan, output: Output) -> Result<ExitCode, Broken> {
         std::process::exit(0);
     };
     let broker = broker?;
-    let banner = Banner { started_in: rt::now() - began, ..broker.banner(&plan) };
+    let banner = Banner { started_in: rt::now() - began, ..broker.banner(&options) };
     if let Some(warning) = banner.exposure().filter(|_| output.is_json()) {
         tracing::warn!("{warning}");
     }
@@ -379,7 +380,7 @@ async fn serve(plan: Plan, output: Output) -> Result<ExitCode, Broken> {
     let signal = rt::shutdown_signal().await;
     notify(rt::Service::Stopping);
     tracing::info!(?signal, "stopping; a second signal ends the process at once");
-    match race(broker.down(), second_signal(signal)).await {
+    match race(broker.stop(), second_signal(signal)).await {
         Some(()) => {
             tracing::info!("stopped");
             Ok(ExitCode::SUCCESS)
@@ -477,7 +478,7 @@ mod tests {
     fn settings(words: &[&str], environment: &[(&str, &str)]) -> Result<BrokerConfig, String> {
         let line = Line::try_parse_from(["start"].iter().chain(words)).map_err(|error| error.to_string())?;
         let environment = environment.iter().map(|(name, value)| (name.into(), value.into()));
-        line.start.settings(environment).map(|settings| settings.config()).map_err(|broken| broken.to_string())
+        line.start.settings(environment).map(|settings| settings.config()).map_err(|error| error.to_string())
     }
 
     #[test]

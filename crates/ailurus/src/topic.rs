@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::config::{Change, alter, in_units, source};
 use crate::consent::Consent;
 use crate::damage::SkipDamage;
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::flags::parse_pair;
 use crate::names;
 use crate::position::Position;
@@ -161,7 +161,7 @@ pub(crate) struct Trim {
 }
 
 impl Topic {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
             Topic::Create(create) => create.run(session).await,
             Topic::List(list) => list.run(session).await,
@@ -190,7 +190,7 @@ impl Create {
         }
     }
 
-    async fn run(mut self, session: &Session) -> Result<(), Fault> {
+    async fn run(mut self, session: &Session) -> Result<(), CommandError> {
         self.drop_overridden();
         let configs = in_units(ailurus_settings::registry::topic, &self.configs)?;
         let new = |name: &String| NewTopic {
@@ -229,9 +229,9 @@ impl Create {
 
 /// Returns the fault for a topic that already exists. It names the topic only if the command has
 /// several.
-fn already_exists(name: &str, is_one: bool, error: ClientError) -> Fault {
+fn already_exists(name: &str, is_one: bool, error: ClientError) -> CommandError {
     let subject = if is_one { "topic".to_owned() } else { format!("topic `{name}`") };
-    Fault::from(error).reworded(format!("{subject} already exists; add --if-not-exists to ignore this"))
+    CommandError::from(error).reworded(format!("{subject} already exists; add --if-not-exists to ignore this"))
 }
 
 fn size(partitions: i32, replicas: i16) -> String {
@@ -246,7 +246,7 @@ fn size(partitions: i32, replicas: i16) -> String {
 }
 
 impl List {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let metadata = session.client.metadata(None, false).await?;
         let wanted = |topic: &&TopicMetadata| match self.patterns.is_empty() {
             true => self.internal || !topic.internal,
@@ -275,7 +275,7 @@ fn list_report(topics: &[TopicMetadata]) -> (Value, Vec<Section>) {
 }
 
 impl Describe {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let names = names::expand(&session.client, &self.topics, false).await?;
         let metadata = session.client.metadata(Some(&names), false).await?;
         let mut values = Vec::new();
@@ -283,7 +283,7 @@ impl Describe {
         let mut fault = None;
         for topic in &metadata.topics {
             if let Err(error) = existing(topic) {
-                fault = Some(Fault::from(error));
+                fault = Some(CommandError::from(error));
                 continue;
             }
             let bounds = bounds(&session.client, &led_partitions(topic), Isolation::ReadUncommitted).await?;
@@ -375,7 +375,7 @@ fn list(ids: &[i32]) -> String {
 }
 
 impl Delete {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let wanted = names::expand(&session.client, &self.topics, self.if_exists).await?;
         let described = match wanted.is_empty() {
             true => Vec::new(),
@@ -401,7 +401,7 @@ impl Delete {
         session.show_outcomes(results.into_iter().map(|result| self.outcome(result)).collect()).await
     }
 
-    async fn confirm(&self, session: &Session, topics: &[TopicMetadata]) -> Result<(), Fault> {
+    async fn confirm(&self, session: &Session, topics: &[TopicMetadata]) -> Result<(), CommandError> {
         let action = match topics {
             [one] => format!("delete topic `{}` with all its records", one.name),
             several => format!("delete {} topics with all their records", several.len()),
@@ -415,7 +415,7 @@ impl Delete {
         consent.ask(&action, &preview).await
     }
 
-    fn outcome(&self, (name, result): (String, Result<(), ClientError>)) -> (Value, Result<String, Fault>) {
+    fn outcome(&self, (name, result): (String, Result<(), ClientError>)) -> (Value, Result<String, CommandError>) {
         let is_absent = |error: &ClientError| {
             error.missing_topic().is_some() || error.code() == Some(ErrorCode::InvalidTopicException)
         };
@@ -428,7 +428,11 @@ impl Delete {
     }
 
     /// Returns the report on what would be deleted: the topics with their number of records.
-    async fn preview(&self, session: &Session, topics: &[TopicMetadata]) -> Result<(Vec<Value>, Vec<Section>), Fault> {
+    async fn preview(
+        &self,
+        session: &Session,
+        topics: &[TopicMetadata],
+    ) -> Result<(Vec<Value>, Vec<Section>), CommandError> {
         let mut counts = Vec::new();
         for topic in topics {
             let bounds = bounds(&session.client, &led_partitions(topic), Isolation::ReadUncommitted).await?;
@@ -451,12 +455,12 @@ impl Delete {
 }
 
 impl AddPartitions {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let now = session.client.topic(&self.topic, false).await?.partitions.len() as i32;
         let total = self.partitions.unwrap_or_else(|| now.saturating_add(self.add.unwrap_or(0)));
         if total <= now {
             let sentence = format!("topic `{}` already has {}", self.topic, counted(now.into(), "partition"));
-            let fault = Fault::refused(sentence).hint("the number of partitions can only grow");
+            let fault = CommandError::refused(sentence).hint("the number of partitions can only grow");
             let value = json!({ "topic": self.topic, "before": now, "partitions": total });
             return session.show_outcomes(vec![(value, Err(fault))]).await;
         }
@@ -464,18 +468,21 @@ impl AddPartitions {
         let verb = if self.dry_run { "could have" } else { "now has" };
         let outcomes = outcomes.into_iter().map(|(name, outcome)| {
             let line = format!("topic {name} {verb} {total} partitions instead of {now}");
-            (json!({ "topic": name, "before": now, "partitions": total }), outcome.map(|()| line).map_err(Fault::from))
+            (
+                json!({ "topic": name, "before": now, "partitions": total }),
+                outcome.map(|()| line).map_err(CommandError::from),
+            )
         });
         session.show_outcomes(outcomes.collect()).await
     }
 }
 
 impl Trim {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let now = ailurus_rt::unix_ms();
-        let position = Position::parse(&self.offset, now).map_err(Fault::usage)?;
+        let position = Position::parse(&self.offset, now).map_err(CommandError::usage)?;
         if position == Position::Committed {
-            return Err(Fault::usage("only a consumer group has committed offsets, a topic has none"));
+            return Err(CommandError::usage("only a consumer group has committed offsets, a topic has none"));
         }
         let chosen = Some(&self.partitions[..]).filter(|chosen| !chosen.is_empty());
         let partitions = partitions_of(&session.client, &self.topic, chosen, false).await?;
@@ -513,7 +520,7 @@ impl Trim {
             let verb = if self.consent.dry_run { "would begin" } else { "now begins" };
             let line = |start: &i64| format!("partition {partition} of topic {topic} {verb} at offset {start}");
             let value = json!({ "topic": topic, "partition": partition, "start": outcome.as_ref().ok() });
-            (value, outcome.as_ref().map(line).map_err(|error| Fault::from(error.clone())))
+            (value, outcome.as_ref().map(line).map_err(|error| CommandError::from(error.clone())))
         });
         session.show_outcomes(outcomes.collect()).await
     }

@@ -7,7 +7,7 @@ use ailurus_rt as rt;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::report::Section;
 use crate::session::Session;
 use crate::units::{parse_duration, show_ids, show_time_beside};
@@ -65,7 +65,7 @@ fn parse_state(text: &str) -> Result<String, String> {
 }
 
 impl Transaction {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
             Transaction::List(list) => list.run(session).await,
             Transaction::Describe(describe) => describe.run(session).await,
@@ -74,7 +74,7 @@ impl Transaction {
 }
 
 impl List {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let mut listed = session.client.list_transactions(self.older_than).await?;
         listed.retain(|found| self.state.is_empty() || self.state.contains(&found.state.to_ascii_lowercase()));
         session.output.show(&listed.iter().map(listed_json).collect(), &[list_section(&listed)])
@@ -100,7 +100,7 @@ fn list_section(listed: &[ListedTransaction]) -> Section {
 }
 
 impl Describe {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let (mut values, mut sections) = (Vec::new(), Vec::new());
         for id in &self.ids {
             let described = session.client.describe_transaction(id).await?;

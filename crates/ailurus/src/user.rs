@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::client_options::warn_of_spaces;
 use crate::consent::Consent;
-use crate::fault::Fault;
+use crate::fault::CommandError;
 use crate::report::{Section, tell};
 use crate::session::Session;
 
@@ -85,7 +85,7 @@ fn parse_hash(name: &str) -> Result<ScramHash, &'static str> {
 }
 
 impl User {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Fault> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
             User::Create(create) => create.run(session).await,
             User::List => list(session).await,
@@ -99,10 +99,10 @@ impl User {
 }
 
 impl Create {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let name = &self.name;
         if !session.client.users(Some(name)).await?.is_empty() {
-            return Err(Fault::refused(format!("user {name} exists already"))
+            return Err(CommandError::refused(format!("user {name} exists already"))
                 .hint(format!("`ailurus user password {name}` changes the password")));
         }
         let credentials: Vec<_> = self.mechanism.iter().map(|hash| (*hash, self.iterations)).collect();
@@ -127,7 +127,7 @@ fn doubt(name: &str) -> Option<String> {
 }
 
 impl Delete {
-    async fn run(self, session: &Session) -> Result<(), Fault> {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let Stored { name, credentials } = existing(session, &self.name).await?;
         if self.consent.dry_run {
             crate::dry_run::change_of_cluster(session).await?;
@@ -141,7 +141,7 @@ impl Delete {
     }
 }
 
-async fn list(session: &Session) -> Result<(), Fault> {
+async fn list(session: &Session) -> Result<(), CommandError> {
     let users = session.client.users(None).await?;
     let json = |user: &Stored| {
         let credential =
@@ -159,12 +159,18 @@ async fn list(session: &Session) -> Result<(), Fault> {
     session.output.show(&users.iter().map(json).collect(), &[section])
 }
 
-async fn existing(session: &Session, name: &str) -> Result<Stored, Fault> {
-    let missing = || Fault::refused(format!("user {name} does not exist")).hint("`ailurus user list` shows the users");
+async fn existing(session: &Session, name: &str) -> Result<Stored, CommandError> {
+    let missing =
+        || CommandError::refused(format!("user {name} does not exist")).hint("`ailurus user list` shows the users");
     session.client.users(Some(name)).await?.pop().ok_or_else(missing)
 }
 
-async fn set_password(session: &Session, name: &str, all: &[Parameters], source: PasswordSource) -> Result<(), Fault> {
+async fn set_password(
+    session: &Session,
+    name: &str,
+    all: &[Parameters],
+    source: PasswordSource,
+) -> Result<(), CommandError> {
     let password = rt::run_blocking(move || source.read()).await?;
     for parameters in all {
         session.client.set_password(name, *parameters, &password).await?;
@@ -172,45 +178,46 @@ async fn set_password(session: &Session, name: &str, all: &[Parameters], source:
     Ok(())
 }
 
-fn done(session: &Session, name: &str, action: &str) -> Result<(), Fault> {
+fn done(session: &Session, name: &str, action: &str) -> Result<(), CommandError> {
     session.output.show(&json!({ "user": name }), &[Section::line(format!("{action} user {name}"))])
 }
 
 impl PasswordSource {
-    fn read(self) -> Result<String, Fault> {
+    fn read(self) -> Result<String, CommandError> {
         let password = if self.password_stdin {
             first_line(io::stdin().lock()).inspect(|password| warn_of_spaces(password))?
         } else if let Some(value) = std::env::var_os(PASSWORD_VARIABLE) {
-            value.into_string().map_err(|_| Fault::usage(format!("{PASSWORD_VARIABLE} is not UTF-8")))?
+            value.into_string().map_err(|_| CommandError::usage(format!("{PASSWORD_VARIABLE} is not UTF-8")))?
         } else {
             ask_twice()?
         };
-        if password.is_empty() { Err(Fault::usage("the password is empty")) } else { Ok(password) }
+        if password.is_empty() { Err(CommandError::usage("the password is empty")) } else { Ok(password) }
     }
 }
 
 /// Reads the first line of a text. The input need not end after it, unless it is UTF-16.
-fn first_line(mut input: impl BufRead) -> Result<String, Fault> {
+fn first_line(mut input: impl BufRead) -> Result<String, CommandError> {
     let mut bytes = Vec::new();
     input.read_until(b'\n', &mut bytes).map_err(unreadable)?;
     if text::is_wide(&bytes) {
         input.read_to_end(&mut bytes).map_err(unreadable)?;
     }
-    let text = text::decode(&bytes).map_err(|error| Fault::usage(format!("cannot read the password: {error}")))?;
+    let text =
+        text::decode(&bytes).map_err(|error| CommandError::usage(format!("cannot read the password: {error}")))?;
     Ok(text.lines().next().unwrap_or_default().to_owned())
 }
 
-fn ask_twice() -> Result<String, Fault> {
+fn ask_twice() -> Result<String, CommandError> {
     if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
-        return Err(Fault::usage("there is no terminal to ask for the password")
+        return Err(CommandError::usage("there is no terminal to ask for the password")
             .hint(format!("use --password-stdin, or set {PASSWORD_VARIABLE}")));
     }
     let terminal = console::Term::stderr();
     let ask = |prompt| terminal.write_str(prompt).and_then(|()| terminal.read_secure_line()).map_err(unreadable);
     let password = ask("New password: ")?;
-    if ask("Repeat it: ")? == password { Ok(password) } else { Err(Fault::usage("the passwords differ")) }
+    if ask("Repeat it: ")? == password { Ok(password) } else { Err(CommandError::usage("the passwords differ")) }
 }
 
-fn unreadable(error: io::Error) -> Fault {
-    Fault::local(format!("cannot read the password: {}", plain(&error)))
+fn unreadable(error: io::Error) -> CommandError {
+    CommandError::local(format!("cannot read the password: {}", plain(&error)))
 }

@@ -25,7 +25,7 @@ fn machine(seed: u64, shards: u16) -> Sim {
     Sim::new(seed, SimConfig { shards, ..SimConfig::default() })
 }
 
-async fn started(settings: &[(&str, &str)]) -> Result<Sharded<Cluster>, node::StartError> {
+async fn started(settings: &[(&str, &str)]) -> Result<Sharded<Cluster>, node::NodeStartError> {
     let mut layers = BrokerSettings::default();
     for (name, value) in settings {
         layers.set(Layer::Flags, name, value).unwrap();

@@ -85,8 +85,8 @@ impl KafkaServer {
 
     /// Begins to write the audit events that wait to be merged. Call this early in a stop: if all
     /// brokers stop together, the audit topic soon has no majority.
-    pub async fn hasten(&self) {
-        self.shards.local().audit_log().hasten().await;
+    pub async fn flush_now(&self) {
+        self.shards.local().audit_log().flush_now().await;
     }
 
     /// Stops accepting connections, closes all open ones and waits until they have ended, for at

@@ -15,7 +15,7 @@ use ailurus_cluster::change::CONTROLLER;
 use ailurus_rt as rt;
 use ailurus_storage::StorageError;
 
-use crate::broken::Broken;
+use crate::broken::StartError;
 use crate::report::tell;
 
 /// The copy. It is removed when this value is dropped.
@@ -25,7 +25,7 @@ pub(crate) struct StandIn {
 
 impl StandIn {
     /// Creates an empty directory for the copy.
-    pub(crate) fn new() -> Result<StandIn, Broken> {
+    pub(crate) fn new() -> Result<StandIn, StartError> {
         let name = format!("ailurus-rescue-{}-{}", std::process::id(), jiff::Timestamp::now().as_nanosecond());
         let dir = std::env::temp_dir().join(name);
         // The journals contain records, which other users of the machine must not read.
@@ -39,7 +39,7 @@ impl StandIn {
 }
 
 /// Copies the data directory `original` to the directory of a [`StandIn`].
-pub(super) async fn fill(original: PathBuf, copy: PathBuf) -> Result<(), Broken> {
+pub(super) async fn fill(original: PathBuf, copy: PathBuf) -> Result<(), StartError> {
     let _lock = match rt::fs::lock(&original.join("ailurus.lock")).await {
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Err(StorageError::InUse(original).into()),
         lock => lock.map_err(|error| cannot_copy(&copy, &error))?,
@@ -47,8 +47,8 @@ pub(super) async fn fill(original: PathBuf, copy: PathBuf) -> Result<(), Broken>
     rt::run_blocking(move || copy_dir(&original, &copy, &original).map_err(|error| cannot_copy(&copy, &error))).await
 }
 
-fn cannot_copy(to: &Path, error: &io::Error) -> Broken {
-    Broken::new(rt::Fatal::System, format!("cannot copy the data directory to {}: {}", to.display(), plain(error)))
+fn cannot_copy(to: &Path, error: &io::Error) -> StartError {
+    StartError::new(rt::Fatal::System, format!("cannot copy the data directory to {}: {}", to.display(), plain(error)))
         .hint("a dry run needs room for the journals; TMPDIR says where")
 }
 

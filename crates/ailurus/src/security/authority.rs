@@ -8,7 +8,7 @@ use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::{BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 
 use super::holder::{BROKER_UNIT, Holder};
-use crate::fault::Fault;
+use crate::fault::CommandError;
 
 const NAME_PREFIX: &str = "Ailurus CA ";
 const AUTHORITY_DAYS: u16 = 3653;
@@ -31,7 +31,7 @@ pub(super) struct Authority {
 
 impl Authority {
     /// Creates a CA. `now` is in seconds since 1970.
-    pub(super) fn create(now: i64) -> Result<Authority, Fault> {
+    pub(super) fn create(now: i64) -> Result<Authority, CommandError> {
         let key = KeyPair::generate().map_err(failed)?;
         // A truststore has two CAs while one replaces the other, so each has a name of its own.
         let tag: String = key.public_key_raw()[1..5].iter().map(|byte| format!("{byte:02x}")).collect();
@@ -41,13 +41,15 @@ impl Authority {
     }
 
     /// Opens a CA that [`Authority::create`] has made.
-    pub(super) fn open(certificate: String, key: &str, now: i64) -> Result<Authority, Fault> {
+    pub(super) fn open(certificate: String, key: &str, now: i64) -> Result<Authority, CommandError> {
         let pem = |origin: &str, text: &str| Pem::new(origin, text.into());
-        let identity = Identity::parse(&pem("ca.pem", &certificate), &pem("ca.key", key)).map_err(Fault::local)?;
-        identity.check_dates(now).map_err(Fault::local)?;
+        let identity =
+            Identity::parse(&pem("ca.pem", &certificate), &pem("ca.key", key)).map_err(CommandError::local)?;
+        identity.check_dates(now).map_err(CommandError::local)?;
         let subject = &identity.certificate().subject;
         let name = subject.strip_prefix("CN=").filter(|name| name.starts_with(NAME_PREFIX) && !name.contains(','));
-        let name = name.ok_or_else(|| Fault::usage(format!("`{subject}` is not a CA of `ailurus security init`")))?;
+        let name =
+            name.ok_or_else(|| CommandError::usage(format!("`{subject}` is not a CA of `ailurus security init`")))?;
         let issuer = Issuer::new(of_authority(name, now), KeyPair::from_pem(key).map_err(failed)?);
         Ok(Authority { issuer, certificate })
     }
@@ -58,7 +60,7 @@ impl Authority {
     }
 
     /// Creates a key and a certificate that is valid for `days`.
-    pub(super) fn issue(&self, holder: &Holder, days: u16, now: i64) -> Result<Issued, Fault> {
+    pub(super) fn issue(&self, holder: &Holder, days: u16, now: i64) -> Result<Issued, CommandError> {
         let mut params = valid_for(days, now);
         params.extended_key_usages = vec![ClientAuth];
         if let Holder::Broker(hosts) = holder {
@@ -95,6 +97,6 @@ fn valid_for(days: u16, now: i64) -> CertificateParams {
     params
 }
 
-fn failed(error: rcgen::Error) -> Fault {
-    Fault::local(format!("cannot create a certificate: {error}"))
+fn failed(error: rcgen::Error) -> CommandError {
+    CommandError::local(format!("cannot create a certificate: {error}"))
 }

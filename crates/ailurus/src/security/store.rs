@@ -9,26 +9,27 @@ use std::path::Path;
 use ailurus_client::error::plain;
 
 use super::layout::{File, Kind};
-use crate::fault::Fault;
+use crate::fault::CommandError;
 
-pub(super) fn read(path: &Path) -> Result<String, Fault> {
-    fs::read_to_string(path).map_err(|error| Fault::local(format!("cannot read {}: {}", path.display(), plain(&error))))
+pub(super) fn read(path: &Path) -> Result<String, CommandError> {
+    fs::read_to_string(path)
+        .map_err(|error| CommandError::local(format!("cannot read {}: {}", path.display(), plain(&error))))
 }
 
 /// Writes all `files`, or none if one of them exists.
-pub(super) fn create(files: &[File]) -> Result<(), Fault> {
+pub(super) fn create(files: &[File]) -> Result<(), CommandError> {
     if let Some(file) = files.iter().find(|file| file.path.symlink_metadata().is_ok()) {
-        return Err(Fault::local(format!("{} exists already, so nothing was written", file.path.display()))
+        return Err(CommandError::local(format!("{} exists already, so nothing was written", file.path.display()))
             .hint("issue-broker and issue-client use an existing CA, and with --renew replace a certificate"));
     }
     files.iter().try_for_each(|file| write_new(&file.path, file).map_err(|error| cannot_write(file, &error)))
 }
 
 /// Replaces the keys and certificates among `files`, all of which must exist.
-pub(super) fn renew(files: &[File]) -> Result<(), Fault> {
+pub(super) fn renew(files: &[File]) -> Result<(), CommandError> {
     let mut renewed = files.iter().filter(|file| file.kind != Kind::Settings);
     if let Some(file) = renewed.clone().find(|file| !file.path.exists()) {
-        return Err(Fault::local(format!("{} does not exist, so nothing was renewed", file.path.display()))
+        return Err(CommandError::local(format!("{} does not exist, so nothing was renewed", file.path.display()))
             .hint("leave out --renew to issue the first certificate"));
     }
     renewed.try_for_each(|file| replace(file).map_err(|error| cannot_write(file, &error)))
@@ -50,6 +51,6 @@ fn write_new(path: &Path, file: &File) -> io::Result<()> {
     opened.sync_all()
 }
 
-fn cannot_write(file: &File, error: &io::Error) -> Fault {
-    Fault::local(format!("cannot write {}: {}", file.path.display(), plain(error)))
+fn cannot_write(file: &File, error: &io::Error) -> CommandError {
+    CommandError::local(format!("cannot write {}: {}", file.path.display(), plain(error)))
 }

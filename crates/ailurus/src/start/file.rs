@@ -4,21 +4,24 @@ use std::path::Path;
 
 use ailurus_settings::BrokerSettings;
 
-use crate::broken::Broken;
+use crate::broken::StartError;
 
 /// Applies a configuration file. Its name tells its format.
-pub(super) fn load(settings: &mut BrokerSettings, file: &Path, bytes: &[u8]) -> Result<(), Broken> {
+pub(super) fn load(settings: &mut BrokerSettings, file: &Path, bytes: &[u8]) -> Result<(), StartError> {
     let name = file.display().to_string();
     let loaded = match name.to_ascii_lowercase().ends_with(".properties") {
         true => settings.load_properties(&name, bytes),
         false => settings.load_file(&name, bytes),
     };
-    loaded.map_err(Broken::settings)
+    loaded.map_err(StartError::settings)
 }
 
 /// Refuses to found a cluster of one with the settings of a member of a Kafka cluster. A broker
 /// whose data directory belongs to a cluster already founds nothing, and only gets a warning.
-pub(super) fn check_membership(settings: &BrokerSettings, has_identity: impl Fn(&Path) -> bool) -> Result<(), Broken> {
+pub(super) fn check_membership(
+    settings: &BrokerSettings,
+    has_identity: impl Fn(&Path) -> bool,
+) -> Result<(), StartError> {
     let Some(sign) = settings.kafka_membership() else { return Ok(()) };
     if settings.config().log_dirs.first().is_some_and(|dir| has_identity(Path::new(dir))) {
         tracing::warn!(
@@ -27,9 +30,11 @@ pub(super) fn check_membership(settings: &BrokerSettings, has_identity: impl Fn(
         );
         return Ok(());
     }
-    Err(Broken::settings(format!("{sign}; Ailurus does not join it, and this broker would found a cluster of its own"))
-        .hint(
-            "for a cluster, set cluster.listener and cluster.seeds on each broker (see docs/operations/cluster.md); \
+    Err(StartError::settings(format!(
+        "{sign}; Ailurus does not join it, and this broker would found a cluster of its own"
+    ))
+    .hint(
+        "for a cluster, set cluster.listener and cluster.seeds on each broker (see docs/operations/cluster.md); \
              for a single broker, remove the setting",
-        ))
+    ))
 }

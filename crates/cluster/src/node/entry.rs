@@ -11,7 +11,7 @@ use ailurus_rt::{self as rt, Sharded};
 use ailurus_settings::{BrokerSettings, TopicOverrides};
 use ailurus_storage::{DataDir, Log, LogConfig, LogId, StorageError};
 
-use super::error::{RescuePlan, StartError};
+use super::error::{NodeStartError, RescuePlan};
 use super::stores::Stores;
 use crate::brokers::{Address, BrokerRegistration, Candidate};
 use crate::change::{CONTROLLER, CONTROLLER_REPLICA};
@@ -46,7 +46,7 @@ pub(super) struct Entry<'a> {
 
 impl Entry<'_> {
     /// Opens the data directory and enters the cluster.
-    pub(super) async fn enter(&self) -> Result<Entered, StartError> {
+    pub(super) async fn enter(&self) -> Result<Entered, NodeStartError> {
         let (stores, dir) = (self.open_stores().await?, &self.options.storage.dir);
         let stored = match PartialIdentity::load(dir, self.wanted()).await? {
             None => self.found_or_join(&stores).await?.map(Into::into),
@@ -98,7 +98,7 @@ impl Entry<'_> {
 
     /// Opens the storage. If a journal is damaged and the cluster works without this broker, the
     /// broker sets its data aside and returns with an empty directory.
-    async fn open_stores(&self) -> Result<Stores, StartError> {
+    async fn open_stores(&self) -> Result<Stores, NodeStartError> {
         let config = &self.options.storage;
         match Stores::open(config).await {
             Err(error @ StorageError::Corrupt { .. }) if self.rescue() == Rescue::No => {
@@ -137,7 +137,7 @@ impl Entry<'_> {
 
     /// Makes an empty data directory part of a cluster, and stores its identity. Returns `None` if
     /// there are no seeds.
-    async fn found_or_join(&self, stores: &Stores) -> Result<Option<Identity>, StartError> {
+    async fn found_or_join(&self, stores: &Stores) -> Result<Option<Identity>, NodeStartError> {
         let seeds = self.invitation().await.unwrap_or_else(|| self.seeds().to_vec());
         if seeds.is_empty() {
             return Ok(None);
@@ -190,7 +190,7 @@ impl Entry<'_> {
         own: &Identity,
         log: &Rc<Log>,
         latest: &ClusterState,
-    ) -> Result<(), StartError> {
+    ) -> Result<(), NodeStartError> {
         if self.rescue() == Rescue::No {
             return Ok(());
         }
@@ -201,7 +201,7 @@ impl Entry<'_> {
             );
         }
         if self.rescue() == Rescue::Plan {
-            return Err(StartError::RescuePlanned(self.rescue_plan(stores, own.node, latest).await?));
+            return Err(NodeStartError::RescuePlanned(self.rescue_plan(stores, own.node, latest).await?));
         }
         Ok(ailurus_replica::refound(log, own.node, ailurus_replica::refoundings(log) + 1).await?)
     }
@@ -231,7 +231,7 @@ impl Entry<'_> {
         &self,
         identity: &Identity,
         log: Rc<Log>,
-    ) -> Result<(Sharded<ReplicaHost>, Rc<Controller>), StartError> {
+    ) -> Result<(Sharded<ReplicaHost>, Rc<Controller>), NodeStartError> {
         let hosts = self.transport.start_hosts(identity).await;
         // Use Kafka's defaults regardless of the broker's settings. The latter are meant for users'
         // topics and may not suit this log, whose records have no keys, for example.
@@ -251,7 +251,12 @@ impl Entry<'_> {
 
     /// Registers this broker, and makes the gateway answer as a member. A broker that `is_new`
     /// founds a cluster of one, and stores its identity before any other broker learns of it.
-    async fn register(&self, identity: &Identity, controller: &Rc<Controller>, is_new: bool) -> Result<(), StartError> {
+    async fn register(
+        &self,
+        identity: &Identity,
+        controller: &Rc<Controller>,
+        is_new: bool,
+    ) -> Result<(), NodeStartError> {
         let (gateway, dir) = (&self.transport.gateway, &self.options.storage.dir);
         let registration = Command::RegisterBroker(BrokerRegistration {
             broker: identity.node,
@@ -261,8 +266,8 @@ impl Entry<'_> {
             address: self.transport.open_address(),
         });
         let decide_here = async |command| match controller.submit(command, &self.options.settings, &[]).await {
-            Ok(Reply::Refused(reason)) => Err(StartError::Refused(Refused(reason))),
-            reply => reply.map(drop).map_err(|_| StartError::Unavailable),
+            Ok(Reply::Refused(reason)) => Err(NodeStartError::Refused(Refused(reason))),
+            reply => reply.map(drop).map_err(|_| NodeStartError::Unavailable),
         };
         if self.rescue() == Rescue::Perform {
             decide_here(Command::KeepOnly(identity.node)).await?;
@@ -287,7 +292,7 @@ impl Entry<'_> {
 
 /// Returns this broker's replica of the controller's log. It may be missing only if the broker
 /// `is_new`.
-async fn controller_log(stores: &Stores, replica: ReplicaId, is_new: bool) -> Result<Rc<Log>, StartError> {
+async fn controller_log(stores: &Stores, replica: ReplicaId, is_new: bool) -> Result<Rc<Log>, NodeStartError> {
     // The cluster's history is never deleted by age or size, only by a snapshot that covers it. A
     // segment file is deleted when the snapshot covers all of it.
     let config = LogConfig {
@@ -302,7 +307,7 @@ async fn controller_log(stores: &Stores, replica: ReplicaId, is_new: bool) -> Re
         Ok(Some(log)) => Ok(log),
         Ok(None) if is_new => Ok(storage.create_log(id, config).await?),
         // The directory of the log exists, but the journal that refers to it does not.
-        Ok(None) | Err(StorageError::NotHere(_)) => Err(StartError::HistoryMissing),
+        Ok(None) | Err(StorageError::NotHere(_)) => Err(NodeStartError::HistoryMissing),
         Err(error) => Err(error.into()),
     }
 }

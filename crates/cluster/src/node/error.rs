@@ -12,7 +12,7 @@ use crate::peers::joining::Refused;
 
 /// The reason why a broker did not start.
 #[derive(Debug, thiserror::Error)]
-pub enum StartError {
+pub enum NodeStartError {
     /// The storage could not be opened, or reported an error later.
     #[error(transparent)]
     Storage(#[from] StorageError),

@@ -28,7 +28,7 @@ use ailurus_model::{NodeId, ShardId, TopicIdPartition};
 use ailurus_rpc::Content;
 use ailurus_rt::{self as rt, Lane, Sharded};
 
-pub use error::{RescuePlan, StartError};
+pub use error::{NodeStartError, RescuePlan};
 
 use crate::balancing::{balancer, cores, measuring};
 use crate::change::{Change, Delta};
@@ -64,11 +64,11 @@ const HAND_OVER_INTERVAL: Duration = Duration::from_millis(20);
 /// that takes. The process may end at any time meanwhile.
 ///
 /// # Errors
-/// [`StartError`].
-pub async fn start(options: ClusterOptions) -> Result<Sharded<Cluster>, StartError> {
+/// [`NodeStartError`].
+pub async fn start(options: ClusterOptions) -> Result<Sharded<Cluster>, NodeStartError> {
     assert_eq!(rt::this_shard(), ShardId(0), "the controller runs on shard 0");
     let peering = options.peering.as_ref();
-    let cannot_listen = |error| StartError::Listen(peering.expect("only listening can fail").listen, error);
+    let cannot_listen = |error| NodeStartError::Listen(peering.expect("only listening can fail").listen, error);
     let transport = Transport::start(peering).await.map_err(cannot_listen)?;
     match Box::pin(Entry { options: &options, transport: &transport }.enter()).await {
         Ok(entered) => Ok(Box::pin(run(options, transport, entered)).await),
@@ -218,7 +218,7 @@ pub async fn hand_over(cluster: Sharded<Cluster>) {
 
 /// Asks all shards to flush all appended entries as soon as possible, ahead of the first steps of
 /// [`stop`]. Does not wait for the flushes, because on a full disk they may never complete.
-pub fn hasten(cluster: Sharded<Cluster>) {
+pub fn flush_now(cluster: Sharded<Cluster>) {
     let flush = |local: Rc<Cluster>| {
         // Hold only the storage, because the service may be dropped before the flush completes.
         let storage = local.storage().clone();

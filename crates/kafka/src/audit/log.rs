@@ -65,15 +65,15 @@ impl AuditLog {
     }
 
     /// Begins to write the events that wait to be merged, and merges no further ones.
-    pub(crate) async fn hasten(self) {
+    pub(crate) async fn flush_now(self) {
         let Some(parts) = self.parts else { return };
-        parts.map(Lane::Kafka, |part| part.recorder.outputs().for_each(Output::hasten)).await;
+        parts.map(Lane::Kafka, |part| part.recorder.outputs().for_each(Output::flush_now)).await;
     }
 
     /// Writes all events, unless an output is stalled for `patience`. The note `stopped` follows
     /// only if nothing is lost. Must be called on shard 0, when no more events can come.
     pub(crate) async fn stop(self, patience: Duration) {
-        self.hasten().await;
+        self.flush_now().await;
         if let Some(parts) = self.parts {
             let flushed = parts.map_async(Lane::Kafka, move |part| async move { part.flush(patience).await }).await;
             if !flushed.contains(&false) {

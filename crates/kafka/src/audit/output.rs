@@ -91,7 +91,7 @@ impl Output {
     }
 
     /// Stops merging events, because the broker is about to stop.
-    pub(super) fn hasten(&self) {
+    pub(super) fn flush_now(&self) {
         self.set_window(Duration::ZERO);
         self.is_closing.set(true);
     }

@@ -139,7 +139,7 @@ fn a_flush_request_covers_the_cached_entries_of_all_shards() {
         for topic in ["t", "u"] {
             assert!(!is_durable(broker, topic).await, "{topic} is not due for an hour");
         }
-        node::hasten(broker.cluster);
+        node::flush_now(broker.cluster);
         rt::sleep(LATENCY * 10).await;
         for topic in ["t", "u"] {
             assert!(is_durable(broker, topic).await, "{topic}");

@@ -2,46 +2,27 @@
 
 use std::fmt::Write;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_rt::PinState;
+use ailurus_broker::memory::MemoryPlan;
+use ailurus_broker::{Broker, BrokerOptions, Files, Mode};
+use ailurus_kafka::ClientListener;
+use ailurus_rt::{self as rt, PinState};
 use ailurus_security::Protocol;
 use serde_json::json;
 
-use crate::memory::MemoryPlan;
 use crate::units::show_bytes;
 
 /// Number of memory parts shown on one line.
 const PARTS_PER_LINE: usize = 4;
 
-/// The mode that the broker runs in.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mode {
-    Production,
-    Dev,
-}
-
-/// How segment files are read and written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Files {
-    /// With direct I/O, without the page cache.
-    Direct,
-    /// Through the page cache, because `io.direct` is off.
-    BufferedByChoice,
-    /// Through the page cache, because the file system does not support direct I/O.
-    BufferedByNeed,
-    /// Unknown, because the file system could not be checked.
-    Unknown,
-}
-
-impl Files {
-    fn words(self) -> &'static str {
-        match self {
-            Files::Direct => "direct",
-            Files::BufferedByChoice => "buffered, because io.direct is false",
-            Files::BufferedByNeed => "buffered: the file system refuses O_DIRECT",
-            Files::Unknown => "unknown",
-        }
+fn describe_files(files: Files) -> &'static str {
+    match files {
+        Files::Direct => "direct",
+        Files::BufferedByChoice => "buffered, because io.direct is false",
+        Files::BufferedByNeed => "buffered: the file system refuses O_DIRECT",
+        Files::Unknown => "unknown",
     }
 }
 
@@ -101,6 +82,41 @@ pub(crate) struct Banner {
 }
 
 impl Banner {
+    /// Returns the banner of a broker that has started with `options`.
+    pub(crate) fn new(broker: &Broker, options: &BrokerOptions, started_in: Duration) -> Banner {
+        let cluster = broker.cluster().local();
+        let program = std::env::args_os().next().unwrap_or_else(|| "ailurus".into()).to_string_lossy().into_owned();
+        let nodes = broker.kafka().nodes();
+        let told: Vec<(i32, String)> = nodes.all(0).map(|(id, endpoint)| (id, endpoint.to_string())).collect();
+        let line = |listener: &Arc<ClientListener>| ListenerLine {
+            name: listener.name.clone(),
+            protocol: listener.protocol,
+            address: broker.kafka().local_addrs()[listener.index].to_string(),
+            advertised: nodes.all(listener.index).take(1).map(|(_, endpoint)| endpoint.to_string()).collect(),
+        };
+        let address = cluster.state().broker(cluster.node()).and_then(|own| own.address.clone());
+        Banner {
+            cluster_addr: address.map(|address| address.to_string()),
+            cluster_on_loopback: broker.cluster_ip().is_loopback(),
+            cluster_requires_tls: options.config.cluster_ssl_mode == "require",
+            mode: options.mode,
+            program,
+            listeners: broker.kafka().shards().local().listeners().iter().map(line).collect(),
+            nodes: if nodes.is_direct() { told } else { Vec::new() },
+            admin: broker.admin_addr().map(|addr| addr.to_string()),
+            admin_has_tls: options.config.admin_tls_enable,
+            cluster: cluster.cluster_id().to_owned(),
+            node: cluster.node().0,
+            shards: rt::active_shards(),
+            pin_state: rt::pin_state(),
+            backend: rt::backend().to_string(),
+            files: broker.files(),
+            memory: options.memory.clone(),
+            data_dir: broker.data_dir().display().to_string(),
+            started_in,
+        }
+    }
+
     /// Formats the banner as text for people, or as one line of JSON for scripts.
     pub(crate) fn text(&self, json: bool) -> String {
         if json { format!("{}\n", self.json()) } else { self.page() }
@@ -116,7 +132,7 @@ impl Banner {
             "version": env!("CARGO_PKG_VERSION"), "mode": if self.mode == Mode::Dev { "dev" } else { "production" },
             "kafka": self.listeners[0].address, "advertised": self.listeners[0].advertised, "listeners": listeners,
             "nodes": nodes, "admin": self.admin, "cluster": self.cluster,
-            "node": self.node, "shards": self.shards, "io": self.backend, "files": self.files.words(), "memory": self.memory.limit(),
+            "node": self.node, "shards": self.shards, "io": self.backend, "files": describe_files(self.files), "memory": self.memory.limit(),
             "memory_parts": parts, "cluster_addr": self.cluster_addr, "pinned": self.pin_state.is_pinned(),
             "data": self.data_dir, "started_in_ms": self.started_in.as_millis() as u64,
         })
@@ -153,7 +169,7 @@ impl Banner {
         }
         line("shards", &format!("{}, {}", self.shards, self.pin_state));
         line("I/O", &self.backend);
-        line("files", self.files.words());
+        line("files", describe_files(self.files));
         line("memory", &format!("at most {}:", show_bytes(self.memory.limit())));
         let parts: Vec<String> =
             self.memory.parts().map(|(part, bytes)| format!("{} {}", part.name(), show_bytes(bytes))).collect();
@@ -206,7 +222,7 @@ impl Banner {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::memory::Part;
+    use ailurus_broker::memory::Part;
 
     fn banner(mode: Mode, advertised: &str) -> Banner {
         Banner {

@@ -13,12 +13,12 @@ use ailurus_settings::Endpoint;
 use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_death_signal};
 use serde_json::{Value, json};
 
-use crate::addresses::{PORT_WAIT, bind};
-use crate::boot::BrokerOptions;
-use crate::broken::{StartError, cannot_listen};
-use crate::listeners::check_ranges;
-use crate::peering::default_port;
 use crate::report::{Output, Section, print, render, tell};
+use ailurus_broker::BrokerOptions;
+use ailurus_broker::listen::check_ranges;
+use ailurus_broker::listen::default_port;
+use ailurus_broker::listen::{PORT_WAIT, bind};
+use ailurus_broker::{StartError, cannot_listen};
 
 /// The interval at which the parent looks at its children.
 const INTERVAL: Duration = Duration::from_millis(100);

@@ -16,15 +16,15 @@ use ailurus_settings::BrokerSettings;
 use clap::Args;
 use serde_json::json;
 
-use crate::access;
-use crate::addresses::is_nowhere;
 use crate::fault::CommandError;
 use crate::flags::{Global, hidden_connection};
-use crate::memory;
 use crate::report::{Output, Progress, Section};
 use crate::session::{client_config, finish, on_one_shard};
 use crate::start::cpus_usable;
 use crate::units::{show_bytes, show_time};
+use ailurus_broker::listen::is_nowhere;
+use ailurus_broker::memory;
+use ailurus_broker::no_write_access;
 
 /// Bytes written to measure the speed of the disk.
 const TEST_BYTES: u64 = 64 << 20;
@@ -135,7 +135,7 @@ impl Doctor {
                 "data directory",
                 Verdict::Bad,
                 match error.kind() {
-                    std::io::ErrorKind::PermissionDenied => access::no_write_access(dir),
+                    std::io::ErrorKind::PermissionDenied => no_write_access(dir),
                     _ => format!("{} cannot be created: {}", dir.display(), plain(&error)),
                 },
             )];

@@ -5,11 +5,11 @@ use ailurus_client::{Client, Metadata, PartitionMetadata, TopicMetadata};
 use ailurus_wire::describe_health::{DescribeHealthResponse, Finding};
 use serde_json::{Value, json};
 
-use crate::boot::disk_reserve;
 use crate::fault::CommandError;
 use crate::report::Section;
 use crate::session::Session;
 use crate::units::{counted, show_age, show_bytes};
+use ailurus_broker::disk_reserve;
 
 /// Maximum number of partitions that one reason names. Further partitions are only counted.
 const NAMED_MAX: usize = 5;

@@ -1,5 +1,6 @@
-//! Tests that the commands, flags, settings, variables and metrics that the program declares are
-//! those of `docs/reference/interface.txt`. `tests/commands/interface.rs` checks the other entries.
+//! Tests that the commands, flags, settings and variables that the program declares are those of
+//! `docs/reference/interface.txt`. The crate `broker` checks the metrics, and
+//! `tests/commands/interface.rs` the other entries.
 
 #[path = "../tests/support/interface.rs"]
 #[allow(dead_code, reason = "JSON is checked with a running broker")]
@@ -11,7 +12,7 @@ use ailurus_settings::{Setting, registry};
 use clap::{Arg, Command, CommandFactory};
 
 use crate::cli::Cli;
-use crate::{client_options, metrics, start};
+use crate::{client_options, start};
 
 /// Returns what a command line can contain for one argument.
 fn argument_entries(path: &str, argument: &Arg) -> Vec<String> {
@@ -79,20 +80,6 @@ fn settings_and_variables_are_listed() {
     let variables = client_options::VARIABLES.iter().map(|(name, _)| name).chain(start::NOT_SETTINGS);
     entries.extend(variables.map(|name| format!("variable {name}")));
     list::check(&["setting ", "variable "], &entries);
-}
-
-#[test]
-fn metrics_are_listed_with_their_labels() {
-    let mut entries = BTreeSet::new();
-    for family in metrics::tests::all_families() {
-        let start = format!("metric {} {}", family.name, format!("{:?}", family.kind).to_lowercase());
-        for sample in &family.samples {
-            let labels: BTreeSet<&str> = sample.labels.iter().map(|(name, _)| &**name).collect();
-            entries.insert(format!("{start} {{{}}}", Vec::from_iter(labels).join(",")));
-        }
-        entries.extend(family.samples.is_empty().then_some(start));
-    }
-    list::check(&["metric "], &entries);
 }
 
 #[test]

@@ -24,22 +24,12 @@
 //! - TLS: [`keystore`], [`certificates`], and the command [`security`].
 //! - Other kinds of start: [`dev_cluster`], [`rescue`].
 
-mod access;
 mod acl;
-mod acl_metrics;
-mod addresses;
-mod admin_guard;
-mod audit_metrics;
 mod balance;
 mod banner;
-mod boot;
-mod broken;
-mod certificates;
 mod cli;
-mod client_metrics;
 mod client_options;
 mod cluster;
-mod cluster_metrics;
 mod config;
 mod consent;
 mod consume;
@@ -49,33 +39,22 @@ mod doctor;
 mod dry_run;
 mod fault;
 mod flags;
-mod gather;
 mod group;
 mod health;
 #[cfg(test)]
 mod interface;
-mod keystore;
-mod lag;
-mod listener_metrics;
-mod listeners;
 mod maintenance;
-mod memory;
 mod message;
-mod metrics;
 mod names;
 mod pages;
 mod partition;
-mod peering;
 mod position;
-mod probes;
 mod produce;
 mod quota;
-mod quota_metrics;
 mod report;
 mod rescue;
 mod resolve;
 mod role;
-mod sasl_metrics;
 mod secrets;
 mod security;
 mod session;

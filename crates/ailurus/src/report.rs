@@ -123,6 +123,10 @@ pub(crate) trait Notice: Display {
     const HAS_LINES: bool = false;
 }
 
+impl Notice for ailurus_broker::StartError {
+    const HAS_LINES: bool = true;
+}
+
 impl Notice for String {}
 
 impl Notice for &str {}

@@ -15,12 +15,12 @@ use ailurus_rt as rt;
 use serde_json::{Value, json};
 
 pub(crate) use self::stand_in::StandIn;
-use crate::boot::{self, BrokerOptions};
-use crate::broken::StartError;
 use crate::consent::Consent;
 use crate::fault::CommandError;
 use crate::report::{Output, Section};
 use crate::units::{counted, show_ids};
+use ailurus_broker::StartError;
+use ailurus_broker::{BrokerOptions, prepare};
 
 /// A partition with the name of its topic, and the end of this broker's replica if it has one.
 type Loss = (String, PartitionId, Option<Offset>);
@@ -34,7 +34,7 @@ pub(crate) async fn plan(broker: &BrokerOptions, stand_in: Option<PathBuf>) -> R
             return Err(StartError::settings(format!("--rescue: {dir} is not the data directory of a broker")));
         }
     }
-    let mut prepared = boot::prepare(broker, Rescue::Plan).await?;
+    let mut prepared = prepare(broker, Rescue::Plan).await?;
     if let Some(copy) = stand_in {
         stand_in::fill(std::mem::replace(&mut prepared.cluster_options.storage.dir, copy.clone()), copy).await?;
     }
@@ -57,7 +57,7 @@ pub(crate) async fn confirm(plan: &RescuePlan, consent: Consent, output: Output)
 
 /// Makes this broker the only member of all its logs.
 pub(crate) async fn perform(broker: &BrokerOptions) -> Result<(), StartError> {
-    node::stop(node::start(boot::prepare(broker, Rescue::Perform).await?.cluster_options).await?).await;
+    node::stop(node::start(prepare(broker, Rescue::Perform).await?.cluster_options).await?).await;
     Ok(())
 }
 

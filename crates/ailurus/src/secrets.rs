@@ -14,7 +14,7 @@ use ailurus_settings::BrokerSettings;
 use rustix::fs::Mode;
 use rustix::process::{self, DumpableBehavior, Resource, Rlimit};
 
-use crate::broken::StartError;
+use ailurus_broker::StartError;
 
 /// The folders of the data directory that contain the controller's log, and thus the credentials.
 const FOLDERS_WITH_CREDENTIALS: [&str; 2] = ["journal", "topics"];

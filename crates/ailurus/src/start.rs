@@ -16,16 +16,16 @@ use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, Endpoint, IoBackend, Layer, Profile, kafka_variables_warning};
 use clap::{Args, ValueEnum};
 
-use crate::banner::{Banner, Mode};
-use crate::boot::{self, BrokerOptions};
-use crate::broken::StartError;
+use crate::banner::Banner;
 use crate::consent::Consent;
 use crate::flags::{Global, hidden_connection};
-use crate::memory::shortfall::divide_or_raise;
-use crate::memory::{self, MemoryPlan, Part};
 use crate::report::{Output, print, tell};
 use crate::units::show_bytes;
 use crate::{client_options, dev_cluster, rescue, secrets, session, user};
+use ailurus_broker::StartError;
+use ailurus_broker::memory::shortfall::divide_or_raise;
+use ailurus_broker::memory::{self, MemoryPlan, Part};
+use ailurus_broker::{BrokerOptions, Mode};
 
 /// Environment variables with the prefix `AILURUS_` that are not settings.
 pub(crate) const NOT_SETTINGS: &[&str] =
@@ -166,7 +166,7 @@ pub(crate) fn run(global: &Global, start: &Start) -> ExitCode {
         Ok(code) => code,
         Err(error) => {
             tell(&error);
-            error.exit_code()
+            ExitCode::from(error.reason() as u8)
         }
     }
 }
@@ -211,7 +211,13 @@ impl Start {
         warn_of_memory(&memory, available);
         let config = settings.config();
         let mode = if self.mode == ModeArg::Dev { Mode::Dev } else { Mode::Production };
-        Ok(BrokerOptions { settings: Arc::new(settings), config, memory, mode })
+        Ok(BrokerOptions {
+            settings: Arc::new(settings),
+            config,
+            memory,
+            mode,
+            companion: Some(|cluster| Box::pin(secrets::protect_when_needed(cluster))),
+        })
     }
 
     fn settings(&self, environment: impl Iterator<Item = (OsString, OsString)>) -> Result<BrokerSettings, StartError> {
@@ -362,7 +368,7 @@ fn run_rescue(mut options: BrokerOptions, consent: Consent, output: Output) -> R
 /// Runs the broker until a signal stops it.
 async fn serve(options: BrokerOptions, output: Output) -> Result<ExitCode, StartError> {
     let began = rt::now();
-    let Some(broker) = race(boot::start(&options), rt::shutdown_signal()).await else {
+    let Some(broker) = race(ailurus_broker::start(&options), rt::shutdown_signal()).await else {
         tracing::info!("stopped before the broker served clients");
         // Nothing has been acknowledged since this process started, and a start can be repeated
         // from any point. So the process can exit as after a crash, but with exit code 0, because
@@ -370,7 +376,7 @@ async fn serve(options: BrokerOptions, output: Output) -> Result<ExitCode, Start
         std::process::exit(0);
     };
     let broker = broker?;
-    let banner = Banner { started_in: rt::now() - began, ..broker.banner(&options) };
+    let banner = Banner::new(&broker, &options, rt::now() - began);
     if let Some(warning) = banner.exposure().filter(|_| output.is_json()) {
         tracing::warn!("{warning}");
     }

@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+pub(crate) use ailurus_base::text::show_bytes;
+
 /// Parses `250ms`, `90s`, `15m`, `2h` or `7d`. The unit is required, because Kafka's tools read a
 /// plain number as milliseconds and most others as seconds.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
@@ -112,16 +114,6 @@ pub(crate) fn counted(count: i64, thing: &str) -> String {
     format!("{count} {thing}{}", if count == 1 { "" } else { "s" })
 }
 
-/// Formats a size: `0 B`, `1.5 KiB`, `12.0 GiB`.
-pub(crate) fn show_bytes(bytes: u64) -> String {
-    const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
-    if bytes < 1024 {
-        return format!("{bytes} B");
-    }
-    let step = (63 - bytes.leading_zeros()) as usize / 10;
-    format!("{:.1} {}", bytes as f64 / (1u64 << (10 * step)) as f64, UNITS[step - 1])
-}
-
 /// Formats a time in milliseconds in a unit that suits it, rounded down.
 pub(crate) fn show_age(ms: i64) -> String {
     match ms / 1000 {
@@ -139,14 +131,6 @@ pub(crate) fn show_ids(ids: &[impl ToString]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn bytes() {
-        let shown = [(0, "0 B"), (1023, "1023 B"), (1536, "1.5 KiB"), (12 << 30, "12.0 GiB"), (u64::MAX, "16.0 EiB")];
-        for (bytes, text) in shown {
-            assert_eq!(show_bytes(bytes), text);
-        }
-    }
 
     #[test]
     fn durations() {

@@ -9,7 +9,7 @@
 //!   cause hash collisions in production.
 //! - [`sync`]: waiting for a change on the same shard: [`sync::Notify`], [`sync::Watch`],
 //!   [`sync::oneshot`], [`sync::Semaphore`].
-//! - [`text`]: escapes for the texts of clients in terminals and logs.
+//! - [`text`]: escapes for the texts of clients in terminals and logs, and sizes for people.
 
 pub mod crc;
 pub mod hash;

@@ -42,9 +42,27 @@ fn replaced(text: &str, is_replaced: impl Fn(char) -> bool, write: impl Fn(char,
     Cow::Owned(out)
 }
 
+/// Formats a size: `0 B`, `1.5 KiB`, `12.0 GiB`.
+pub fn show_bytes(bytes: u64) -> String {
+    const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
+    if bytes < 1024 {
+        return format!("{bytes} B");
+    }
+    let step = (63 - bytes.leading_zeros()) as usize / 10;
+    format!("{:.1} {}", bytes as f64 / (1u64 << (10 * step)) as f64, UNITS[step - 1])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn bytes() {
+        let shown = [(0, "0 B"), (1023, "1023 B"), (1536, "1.5 KiB"), (12 << 30, "12.0 GiB"), (u64::MAX, "16.0 EiB")];
+        for (bytes, text) in shown {
+            assert_eq!(show_bytes(bytes), text);
+        }
+    }
 
     #[test]
     fn only_characters_with_an_effect_are_escaped() {

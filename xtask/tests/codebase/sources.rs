@@ -88,7 +88,7 @@ fn only_rt_is_built_differently_for_the_simulation() {
 /// The places where an effect (time, randomness, disk, network) may be used without `rt`, which
 /// `clippy.toml` forbids elsewhere. Tests, examples and development tasks may also do so. Each
 /// place states its reason.
-const EFFECTS_ALLOWED: [&str; 17] = [
+const EFFECTS_ALLOWED: [&str; 16] = [
     "crates/rt/src/",
     "crates/base/src/hash.rs",
     // A thread beside the shards.
@@ -96,14 +96,13 @@ const EFFECTS_ALLOWED: [&str; 17] = [
     // A lock around the current certificates, which the shards share with that thread.
     "crates/security/src/tls/shared.rs",
     // Code that runs before the reactor, or uses system information that `rt` does not provide.
-    "crates/ailurus/src/addresses.rs",
-    "crates/ailurus/src/boot.rs",
+    "crates/broker/src/listen/addresses.rs",
     "crates/ailurus/src/dev_cluster.rs",
-    "crates/ailurus/src/metrics.rs",
+    "crates/broker/src/metrics/mod.rs",
     "crates/ailurus/src/rescue/stand_in.rs",
     "crates/ailurus/src/start.rs",
     // Commands that run on a terminal, and a lookup of the users of the machine.
-    "crates/ailurus/src/access.rs",
+    "crates/broker/src/access.rs",
     "crates/ailurus/src/client_options.rs",
     "crates/ailurus/src/pages.rs",
     "crates/ailurus/src/security/store.rs",

@@ -15,8 +15,8 @@ use ailurus_cluster::change::CONTROLLER;
 use ailurus_rt as rt;
 use ailurus_storage::StorageError;
 
-use crate::broken::StartError;
 use crate::report::tell;
+use ailurus_broker::StartError;
 
 /// The copy. It is removed when this value is dropped.
 pub(crate) struct StandIn {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use ailurus_settings::BrokerSettings;
 
-use crate::broken::StartError;
+use ailurus_broker::StartError;
 
 /// Applies a configuration file. Its name tells its format.
 pub(super) fn load(settings: &mut BrokerSettings, file: &Path, bytes: &[u8]) -> Result<(), StartError> {

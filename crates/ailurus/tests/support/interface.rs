@@ -37,7 +37,7 @@ pub(crate) fn check(starts: &[&str], observed: &BTreeSet<String>) {
         file.set_len(text.len() as u64).unwrap();
     }
     assert!(gone.is_empty(), "programs rely on these entries, which have disappeared or changed: {gone:#?}");
-    assert!(new.is_empty(), "`AILURUS_WRITE_PAGES=1 cargo test -p ailurus` adds these entries to the list: {new:#?}");
+    assert!(new.is_empty(), "`AILURUS_WRITE_PAGES=1 cargo test` adds these entries to the list: {new:#?}");
 }
 
 /// Returns the `entries` that are not `among` the others.

@@ -4,7 +4,7 @@ use ailurus_settings::{BrokerSettings, Layer};
 
 use super::plan::{MemoryPlan, TooLittle};
 use super::{default_limit, divide};
-use crate::units::show_bytes;
+use ailurus_base::text::show_bytes;
 
 /// A limit is raised by this factor at most. A larger shortfall is a mistake in the settings.
 const RAISE_MAX: u64 = 2;
@@ -24,7 +24,7 @@ const PARTS: [&str; 8] = [
 
 /// Like [`divide`], but raises a configured limit to the least that works, with a warning, if the
 /// machine or container has that much memory.
-pub(crate) fn divide_or_raise(
+pub fn divide_or_raise(
     settings: &mut BrokerSettings,
     available: Option<u64>,
     cpus: u64,

@@ -4,13 +4,13 @@
 //! container, [`default_limit`] subtracts the kernel's share, and [`plan`] divides the remainder
 //! among all uses whose size depends on clients.
 
-pub(crate) mod plan;
-pub(crate) mod shortfall;
+pub mod plan;
+pub mod shortfall;
 
 use ailurus_settings::{BrokerSettings, Layer};
 
 use plan::{Chosen, JOURNAL_COMMITS, TooLittle, partition_bytes, requests_part};
-pub(crate) use plan::{MemoryPlan, Part};
+pub use plan::{MemoryPlan, Part};
 
 /// The kernel's share is the available memory divided by this number. The kernel also charges
 /// socket buffers, page tables, inodes and pages under write-back to a container.
@@ -39,17 +39,17 @@ const UNKNOWN_LIMIT: u64 = 1 << 30;
 /// Returns the memory in bytes that the kernel allows for this process and its kernel buffers. This
 /// is the memory of the machine, or the smallest limit of the cgroups that contain the process.
 /// Returns `None` if it cannot be determined.
-pub(crate) fn available() -> Option<u64> {
+pub fn available() -> Option<u64> {
     ailurus_rt::cgroup::memory_bytes()
 }
 
 /// Returns the default of `memory.bytes`.
-pub(crate) fn default_limit(available: Option<u64>) -> u64 {
+pub fn default_limit(available: Option<u64>) -> u64 {
     available.map_or(UNKNOWN_LIMIT, |available| available.saturating_sub(kernel_part(available)))
 }
 
 /// Returns the memory that the kernel needs beside a broker that uses all other memory.
-pub(crate) fn kernel_part(available: u64) -> u64 {
+pub fn kernel_part(available: u64) -> u64 {
     (available / KERNEL_PART).clamp(KERNEL_MIN, KERNEL_MAX)
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn kernel_part(available: u64) -> u64 {
 ///
 /// # Errors
 /// [`TooLittle`] if the minimum sizes and the configured sizes together exceed the limit.
-pub(crate) fn divide(
+pub fn divide(
     settings: &mut BrokerSettings,
     available: Option<u64>,
     cpus: u64,

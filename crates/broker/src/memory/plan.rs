@@ -11,7 +11,7 @@
 
 use std::fmt;
 
-use crate::units::show_bytes;
+use ailurus_base::text::show_bytes;
 
 const MIB: u64 = 1 << 20;
 
@@ -58,7 +58,7 @@ const SHARES_OF_REST: [(Part, u64); 4] =
 
 /// One use of memory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Part {
+pub enum Part {
     /// The program itself, the basic needs of each shard, and the overhead of the allocator.
     Program,
     /// Requests and responses in progress, with the buffers kept for later ones:
@@ -99,7 +99,7 @@ pub(crate) enum Part {
 
 impl Part {
     /// All parts, in display order.
-    pub(crate) const ALL: [Part; 17] = [
+    pub const ALL: [Part; 17] = [
         Part::Program,
         Part::Partitions,
         Part::Connections,
@@ -120,7 +120,7 @@ impl Part {
     ];
 
     /// Returns the name of the part in reports and in JSON output.
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Part::Program => "program",
             Part::Connections => "connections",
@@ -178,7 +178,7 @@ const _: () = assert!(PART_MAX.checked_mul(Part::ALL.len() as u64 * 2).is_some()
 
 /// The configured sizes of parts, in bytes for the whole process. None is larger than [`PART_MAX`].
 #[derive(Clone, Default, Debug)]
-pub(crate) struct Chosen(Vec<(Part, u64)>);
+pub struct Chosen(Vec<(Part, u64)>);
 
 impl FromIterator<(Part, u64)> for Chosen {
     fn from_iter<T: IntoIterator<Item = (Part, u64)>>(parts: T) -> Self {
@@ -194,7 +194,7 @@ impl Chosen {
 
 /// The division of the memory limit among all parts.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct MemoryPlan {
+pub struct MemoryPlan {
     limit: u64,
     shards: u64,
     /// The sizes in bytes, in the order of [`Part::ALL`].
@@ -203,7 +203,7 @@ pub(crate) struct MemoryPlan {
 
 /// The error for a limit that is too small for the minimum sizes or the configured sizes.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct TooLittle {
+pub struct TooLittle {
     /// The smallest possible division.
     least: MemoryPlan,
     chosen: Vec<&'static str>,
@@ -214,7 +214,7 @@ impl MemoryPlan {
     ///
     /// # Errors
     /// [`TooLittle`] if the minimum sizes and the configured sizes together exceed the limit.
-    pub(crate) fn new(limit: u64, shards: u64, chosen: &Chosen) -> Result<MemoryPlan, Box<TooLittle>> {
+    pub fn new(limit: u64, shards: u64, chosen: &Chosen) -> Result<MemoryPlan, Box<TooLittle>> {
         let sizes = Part::ALL.map(|part| match chosen.size(part) {
             Some(bytes) => [bytes; 4],
             None => part.sizes(limit, shards),
@@ -243,7 +243,7 @@ impl MemoryPlan {
 
     /// Returns the largest number of shards, at most `shards`, with which every part has at least
     /// its modest size. Returns at least 1.
-    pub(crate) fn shards_that_fit(limit: u64, shards: u64, chosen: impl Fn(u64) -> Chosen) -> u64 {
+    pub fn shards_that_fit(limit: u64, shards: u64, chosen: impl Fn(u64) -> Chosen) -> u64 {
         let modest = |shards: u64| {
             let chosen = chosen(shards);
             let size = |part: Part| chosen.size(part).unwrap_or_else(|| part.sizes(limit, shards)[1]);
@@ -264,55 +264,55 @@ impl MemoryPlan {
     }
 
     /// Returns the memory limit of the whole process in bytes.
-    pub(crate) fn limit(&self) -> u64 {
+    pub fn limit(&self) -> u64 {
         self.limit
     }
 
     /// Returns the number of shards that share the limit.
-    pub(crate) fn shards(&self) -> u64 {
+    pub fn shards(&self) -> u64 {
         self.shards
     }
 
     /// Returns the sum of all parts in bytes.
-    pub(crate) fn total(&self) -> u64 {
+    pub fn total(&self) -> u64 {
         self.sizes.iter().sum()
     }
 
     /// Returns the size of one part in bytes, for all shards together.
-    pub(crate) fn size(&self, part: Part) -> u64 {
+    pub fn size(&self, part: Part) -> u64 {
         self.parts().find(|(each, _)| *each == part).map_or(0, |(_, bytes)| bytes)
     }
 
     /// Returns the size of one part on each shard in bytes.
-    pub(crate) fn per_shard(&self, part: Part) -> u64 {
+    pub fn per_shard(&self, part: Part) -> u64 {
         self.size(part) / self.shards
     }
 
     /// Returns the number of bytes that requests in progress may use: their part without the
     /// buffers that are kept for later requests.
-    pub(crate) fn requests_in_progress(&self) -> u64 {
+    pub fn requests_in_progress(&self) -> u64 {
         self.size(Part::Requests) / (KEPT_BUFFERS_PART + 1) * KEPT_BUFFERS_PART
     }
 
     /// Returns the maximum number of connections, if any of them may have TLS or if none has.
-    pub(crate) fn connections_max(&self, has_tls: bool) -> usize {
+    pub fn connections_max(&self, has_tls: bool) -> usize {
         (self.size(Part::Connections) / if has_tls { TLS_CONNECTION_BYTES } else { CONNECTION_BYTES }) as usize
     }
 
     /// Returns the maximum size in bytes of the entries in one commit of a shard's journal.
-    pub(crate) fn commit_bytes_max(&self) -> u64 {
+    pub fn commit_bytes_max(&self) -> u64 {
         self.per_shard(Part::Journal) / JOURNAL_COMMITS
     }
 
     /// Returns the maximum number of partitions of users' topics, beside `reserved` partitions of
     /// the broker's internal topics. Returns at least 1.
-    pub(crate) fn partitions_max(&self, reserved: u64) -> u64 {
+    pub fn partitions_max(&self, reserved: u64) -> u64 {
         let all = self.size(Part::Partitions) / partition_bytes(self.shards);
         all.saturating_sub(reserved).clamp(1, i32::MAX as u64)
     }
 
     /// Returns all parts with their sizes in bytes.
-    pub(crate) fn parts(&self) -> impl Iterator<Item = (Part, u64)> {
+    pub fn parts(&self) -> impl Iterator<Item = (Part, u64)> {
         Part::ALL.into_iter().zip(self.sizes)
     }
 
@@ -324,7 +324,7 @@ impl MemoryPlan {
 
 /// Returns the size of [`Part::Requests`] that allows requests in progress to use `in_progress`
 /// bytes.
-pub(crate) fn requests_part(in_progress: u64) -> u64 {
+pub fn requests_part(in_progress: u64) -> u64 {
     in_progress.saturating_add(in_progress.div_ceil(KEPT_BUFFERS_PART))
 }
 

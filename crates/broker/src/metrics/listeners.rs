@@ -8,7 +8,7 @@ use ailurus_kafka::KafkaShard;
 use ailurus_kafka::stats::Handshake;
 use ailurus_rt::{Outside, Sharded};
 
-use crate::gather::gather;
+use crate::admin::gather::gather;
 
 /// The numbers of one shard.
 pub(crate) struct Handshakes {

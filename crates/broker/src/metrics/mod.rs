@@ -5,6 +5,15 @@
 //! others with the prefix `ailurus_`. Topics are labels, but partitions are not, so that a scrape
 //! of a thousand partitions stays small.
 
+mod acls;
+mod audit;
+mod cluster;
+mod lag;
+mod listeners;
+mod quotas;
+mod sasl;
+mod telemetry;
+
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -18,12 +27,9 @@ use ailurus_rt::{self as rt, Outside, ShardStats, Sharded};
 use ailurus_storage::StorageStats;
 use ailurus_wire::ApiKey;
 
-use crate::certificates::Certificates;
-use crate::gather::gather;
-use crate::{
-    acl_metrics, admin_guard, audit_metrics, client_metrics, cluster_metrics, lag, listener_metrics, probes,
-    quota_metrics, sasl_metrics,
-};
+use crate::admin::gather::gather;
+use crate::admin::{guard, probes};
+use crate::listen::certificates::Certificates;
 
 /// The first bucket of a histogram of times, up to 2^10 ns, about a microsecond.
 const BUCKET_FIRST: usize = 9;
@@ -116,20 +122,20 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, cer
                 "shards",
                 Box::new(move || gather(shards.clone(), cluster, async |part| ask_shard(&part).await, shard_families)),
             ),
-            ("cluster", Box::new(move || cluster_metrics::gather_all(health.clone(), cluster))),
-            ("acls", Box::new(move || acl_metrics::gather_all(rights.clone(), cluster, kafka))),
+            ("cluster", Box::new(move || cluster::gather_all(health.clone(), cluster))),
+            ("acls", Box::new(move || acls::gather_all(rights.clone(), cluster, kafka))),
             ("groups", Box::new(move || lag::gather_lag(groups.clone(), cluster, kafka))),
-            ("telemetry", Box::new(move || client_metrics::gather_all(clients.clone(), kafka))),
-            ("listeners", Box::new(move || listener_metrics::gather_all(handshakes.clone(), kafka))),
-            ("quotas", Box::new(move || quota_metrics::gather_all(quotas.clone(), kafka))),
-            ("sasl", Box::new(move || sasl_metrics::gather_all(sessions.clone(), kafka))),
-            ("audit", audit_metrics::source(kafka)),
+            ("telemetry", Box::new(move || telemetry::gather_all(clients.clone(), kafka))),
+            ("listeners", Box::new(move || listeners::gather_all(handshakes.clone(), kafka))),
+            ("quotas", Box::new(move || quotas::gather_all(quotas.clone(), kafka))),
+            ("sasl", Box::new(move || sasl::gather_all(sessions.clone(), kafka))),
+            ("audit", audit::source(kafka)),
             ("kafka", Box::new(move || gather(requests.clone(), kafka, async |part| ask_kafka(&part), kafka_families))),
         ],
         health: probes::serving(cluster, kafka),
         liveness: probes::liveness(cluster),
         restart: probes::restart(cluster, kafka),
-        guard: admin_guard::guard(kafka),
+        guard: guard::guard(kafka),
     }
 }
 
@@ -633,7 +639,13 @@ fn seconds(times: &rt::Histogram) -> Histogram {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+#[path = "../../../ailurus/tests/support/interface.rs"]
+#[allow(dead_code, reason = "the binary checks the other entries")]
+mod list;
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
     use ailurus_kafka::sasl::Counted;
 
     use ailurus_admin::Kind;
@@ -654,7 +666,7 @@ pub(crate) mod tests {
     }
 
     /// Returns every family, with a sample for each kind of label.
-    pub(crate) fn all_families() -> Vec<Family> {
+    fn all_families() -> Vec<Family> {
         let api = (ApiKey::Produce, rt::Histogram::default());
         let metrics = KafkaMetrics {
             requests: [api].into(),
@@ -673,14 +685,14 @@ pub(crate) mod tests {
         let stat = "1 (x) S 1 2 3 4 5 6 7 8 9 10 1 1";
         let mut families = process_families(stat, "VmRSS: 1 kB");
         families.extend(kafka_families(vec![metrics]));
-        families.extend(acl_metrics::families(Vec::new()));
-        let audited = audit_metrics::Shard { outputs: vec![("topic", Default::default())], refused: 0 };
-        families.extend(audit_metrics::families(vec![Some(audited)]));
+        families.extend(acls::families(Vec::new()));
+        let audited = audit::Shard { outputs: vec![("topic", Default::default())], refused: 0 };
+        families.extend(audit::families(vec![Some(audited)]));
         let ended = vec![("SSL".to_owned(), ailurus_kafka::stats::Handshake::Succeeded, 0)];
-        families.extend(listener_metrics::families(vec![listener_metrics::Handshakes { in_progress: 0, ended }]));
+        families.extend(listeners::families(vec![listeners::Handshakes { in_progress: 0, ended }]));
         let authentication = Counted::Authentication { mechanism: None, is_repeated: false, succeeded: false };
         let events = [authentication, Counted::Expiry, Counted::KeyLoad { succeeded: true }];
-        families.extend(sasl_metrics::families(vec![events.map(|event| ("SASL".to_owned(), event, 0)).into()]));
+        families.extend(sasl::families(vec![events.map(|event| ("SASL".to_owned(), event, 0)).into()]));
         let mut shard = Shard { topics: [("t".to_owned(), TopicCounts::default())].into(), ..Shard::default() };
         shard.reactor.disk[0].flush_ns.record(1);
         shard.damages.push(Damaged::default());
@@ -698,15 +710,29 @@ pub(crate) mod tests {
             voters: Vec::new(),
             partitions: Vec::new(),
         };
-        families.extend(cluster_metrics::health_families(&health));
-        families.extend(cluster_metrics::balance_families(0, 1, 0));
-        families.extend(cluster_metrics::counter_families(Vec::new()));
+        families.extend(cluster::health_families(&health));
+        families.extend(cluster::balance_families(0, 1, 0));
+        families.extend(cluster::counter_families(Vec::new()));
         let scrape = ailurus_kafka::telemetry::Scrape { pushes: [(0, 0)].into(), ..Default::default() };
-        families.extend(client_metrics::own_families(&scrape));
-        families.extend(crate::certificates::families([("SSL", 0, false)]));
-        families.extend(quota_metrics::families(&Default::default()));
+        families.extend(telemetry::own_families(&scrape));
+        families.extend(crate::listen::certificates::families([("SSL", 0, false)]));
+        families.extend(quotas::families(&Default::default()));
         families.sort_by_key(|family| family.name.clone());
         families
+    }
+
+    #[test]
+    fn metrics_are_listed_with_their_labels() {
+        let mut entries = BTreeSet::new();
+        for family in all_families() {
+            let start = format!("metric {} {}", family.name, format!("{:?}", family.kind).to_lowercase());
+            for sample in &family.samples {
+                let labels: BTreeSet<&str> = sample.labels.iter().map(|(name, _)| &**name).collect();
+                entries.insert(format!("{start} {{{}}}", Vec::from_iter(labels).join(",")));
+            }
+            entries.extend(family.samples.is_empty().then_some(start));
+        }
+        list::check(&["metric "], &entries);
     }
 
     /// Generates the reference page, which lists every family with its description.
@@ -731,7 +757,7 @@ pub(crate) mod tests {
 The broker serves all metrics at `http://<admin address>/metrics`, in the text format of Prometheus or, if a client asks for it, of
 OpenMetrics. Metrics that Kafka has, too, have the names that jmx_exporter commonly gives them, and metrics of consumer groups have those
 of kafka_exporter. All other names begin with `ailurus_`. Counters begin at 0 when the process starts. This page is written by
-`AILURUS_WRITE_PAGES=1 cargo test -p ailurus`. The texts are in `crates/ailurus/src/metrics.rs` and `cluster_metrics.rs`.
+`AILURUS_WRITE_PAGES=1 cargo test -p ailurus-broker --lib`. The texts are in `crates/broker/src/metrics`.
 
 | name | kind | labels | what it says |
 |---|---|---|---|

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 /// Returns an error message with the owner of `dir`. If `dir` does not exist, the message names the
 /// nearest existing parent directory, because `dir` would be created there.
-pub(crate) fn no_write_access(dir: &Path) -> String {
+pub fn no_write_access(dir: &Path) -> String {
     let dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
     let owned = |dir: &Path| Some((dir.to_owned(), rustix::fs::stat(dir).ok()?.st_uid));
     let (found, owner) = dir.ancestors().find_map(owned).unwrap_or((PathBuf::from("/"), 0));

@@ -17,7 +17,7 @@ use ailurus_rt as rt;
 use ailurus_security::tls::{Context, ServerOptions, Tls, show_time};
 use ailurus_settings::BrokerConfig;
 
-use crate::keystore::{Keystore, Texts, broker_options, client_options};
+use crate::listen::keystore::{Keystore, Texts, broker_options, client_options};
 
 /// The interval at which the files are read. A change counts once two reads agree: a list of
 /// certificates that is being written may be valid and incomplete.

@@ -8,13 +8,13 @@ use ailurus_kafka::{BoundListener, ClientListener, Endpoint};
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, ListenerSetting};
 
-use crate::addresses::{
+use crate::error::{StartError, cannot_listen};
+use crate::listen::addresses::{
     PORT_WAIT, bind, everywhere, everywhere_without_ipv6, first_address, is_nowhere, outward_address, until_resolved,
 };
-use crate::banner::Mode;
-use crate::broken::{StartError, cannot_listen};
-use crate::certificates::Certificates;
-use crate::keystore::tls_settings;
+use crate::listen::certificates::Certificates;
+use crate::listen::keystore::tls_settings;
+use crate::options::Mode;
 
 /// Binds all listeners, which accept no connections yet. Together they will have at most
 /// `connections_max` connections.
@@ -45,7 +45,7 @@ pub(crate) async fn open(
 
 /// Checks that the ports of the listeners do not overlap, if each listener has `count` of them
 /// because of `cause`.
-pub(crate) fn check_ranges(listeners: &[ListenerSetting], count: u16, cause: &str) -> Result<(), StartError> {
+pub fn check_ranges(listeners: &[ListenerSetting], count: u16, cause: &str) -> Result<(), StartError> {
     let endpoints = || listeners.iter().map(|listener| &listener.endpoint).filter(|endpoint| endpoint.port != 0);
     for one in endpoints() {
         let follows = |port: u16| port > one.port && port - one.port < count;

@@ -16,7 +16,7 @@ use ailurus_coordinator::{GroupLag, Readable};
 use ailurus_kafka::KafkaShard;
 use ailurus_rt::{self as rt, Outside, Sharded};
 
-use crate::gather::{ask_first, gather};
+use crate::admin::gather::{ask_first, gather};
 
 /// Maximum number of pairs of group and topic in `/metrics`. Clients choose the names of groups,
 /// and each pair is a time series for the monitoring system. Beyond this limit, the pairs with the

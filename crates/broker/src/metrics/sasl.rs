@@ -9,7 +9,7 @@ use ailurus_kafka::sasl::Counted;
 use ailurus_rt::{Outside, Sharded};
 use ailurus_security::sasl::Mechanism;
 
-use crate::gather::gather;
+use crate::admin::gather::gather;
 
 /// The events of one shard, each with the name of its listener and its count.
 pub(crate) type Events = Vec<(String, Counted, u64)>;

@@ -8,7 +8,7 @@ use ailurus_kafka::{DenialCounts, KafkaShard};
 use ailurus_rt::{Outside, Sharded};
 use ailurus_security::acl::ResourceType;
 
-use crate::gather::gather;
+use crate::admin::gather::gather;
 
 /// The types of the resources that requests name.
 const CHECKED: [ResourceType; 4] =

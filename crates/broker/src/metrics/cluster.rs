@@ -8,8 +8,8 @@ use ailurus_cluster::status::Presence;
 use ailurus_cluster::{Cluster, survey};
 use ailurus_rt::{Outside, Sharded};
 
-use crate::gather::{ask_first, gather};
-use crate::probes::stopping;
+use crate::admin::gather::{ask_first, gather};
+use crate::admin::probes::stopping;
 
 /// A counter that each shard has: its name, its description, and the function that reads it.
 type Counter = (&'static str, &'static str, fn(&Cluster) -> u64);

@@ -3,7 +3,6 @@
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
-use std::process::ExitCode;
 
 use ailurus_admin::AdminError;
 use ailurus_client::error::plain;
@@ -14,33 +13,33 @@ use ailurus_storage::StorageError;
 
 /// The reason why the broker cannot start or serve.
 #[derive(Debug)]
-pub(crate) struct StartError {
+pub struct StartError {
     fatal: rt::Fatal,
     sentence: String,
     hint: Option<String>,
 }
 
 impl StartError {
-    pub(crate) fn new(fatal: rt::Fatal, sentence: impl fmt::Display) -> Self {
+    /// Creates an error of the class `fatal`, without a hint.
+    pub fn new(fatal: rt::Fatal, sentence: impl fmt::Display) -> Self {
         StartError { fatal, sentence: sentence.to_string(), hint: None }
     }
 
-    pub(crate) fn settings(sentence: impl fmt::Display) -> Self {
+    /// Creates the error for wrong settings.
+    pub fn settings(sentence: impl fmt::Display) -> Self {
         StartError::new(rt::Fatal::Config, sentence)
     }
 
-    pub(crate) fn hint(mut self, hint: impl fmt::Display) -> Self {
+    /// Adds advice for the operator.
+    pub fn hint(mut self, hint: impl fmt::Display) -> Self {
         self.hint = Some(hint.to_string());
         self
     }
 
-    pub(crate) fn exit_code(&self) -> ExitCode {
-        ExitCode::from(self.fatal as u8)
+    /// Returns the class of the error, whose number is the exit code of the binary.
+    pub fn reason(&self) -> rt::Fatal {
+        self.fatal
     }
-}
-
-impl crate::report::Notice for StartError {
-    const HAS_LINES: bool = true;
 }
 
 impl fmt::Display for StartError {
@@ -145,7 +144,8 @@ impl From<AdminError> for StartError {
     }
 }
 
-pub(crate) fn cannot_listen(addr: SocketAddr, error: &io::Error, flag: &str) -> StartError {
+/// Returns the error for an address that cannot be bound. `flag` is the flag that changes it.
+pub fn cannot_listen(addr: SocketAddr, error: &io::Error, flag: &str) -> StartError {
     match error.kind() {
         io::ErrorKind::AddrInUse => {
             StartError::new(rt::Fatal::PortTaken, format!("another process already listens on {addr}"))

@@ -14,9 +14,9 @@ use ailurus_security::audit::{Action, Actor, Event, Verdict};
 use ailurus_security::sasl::Failure;
 use ailurus_settings::BrokerSettings;
 
-use crate::broken::StartError;
-use crate::certificates::Certificates;
-use crate::gather::ask_first;
+use crate::admin::gather::ask_first;
+use crate::error::StartError;
+use crate::listen::certificates::Certificates;
 
 /// The name of the admin listener in settings, logs and audit records.
 const LISTENER: &str = "admin";

@@ -11,7 +11,7 @@ use ailurus_kafka::sasl::verify::listener_without_keys;
 use ailurus_rt::{Outside, Sharded};
 use serde_json::{Value, json};
 
-use crate::gather::{ask_first, gather};
+use crate::admin::gather::{ask_first, gather};
 
 /// Returns the probe that succeeds if every shard responds.
 pub(crate) fn liveness(cluster: Sharded<Cluster>) -> Health {

@@ -8,7 +8,7 @@ use ailurus_kafka::audit::OutputStats;
 use ailurus_rt::{Outside, Sharded};
 use ailurus_security::audit::Category;
 
-use crate::gather::gather;
+use crate::admin::gather::gather;
 
 /// The numbers of one shard.
 #[derive(Default)]

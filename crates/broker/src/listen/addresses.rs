@@ -7,13 +7,13 @@ use std::time::Duration;
 use ailurus_client::address;
 use ailurus_rt as rt;
 
-use crate::broken::StartError;
+use crate::error::StartError;
 
 /// Time that a start waits for its port to become free. After a killed process has ended, the
 /// kernel still has to release its io_uring instances, and its listening socket stays open until
 /// then. A broker that is restarted immediately would find its own port in use. The release waits
 /// for the disk, so on a busy disk it takes more than a second.
-pub(crate) const PORT_WAIT: Duration = Duration::from_secs(5);
+pub const PORT_WAIT: Duration = Duration::from_secs(5);
 
 /// The pause between two attempts to resolve a host name.
 const RESOLVE_PAUSE: Duration = Duration::from_millis(500);
@@ -22,7 +22,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Reserves an address without listening on it yet. If the port is in use, waits up to
 /// `time_max` for it.
-pub(crate) async fn bind(addr: SocketAddr, time_max: Duration) -> io::Result<rt::Listener> {
+pub async fn bind(addr: SocketAddr, time_max: Duration) -> io::Result<rt::Listener> {
     let deadline = rt::now() + time_max;
     let mut told = false;
     loop {
@@ -74,7 +74,7 @@ pub(crate) async fn until_resolved(setting: &str, host: &str, port: u16) -> Sock
 
 /// Returns whether a host is the unspecified address (`0.0.0.0` or `::`), which clients cannot
 /// connect to.
-pub(crate) fn is_nowhere(host: &str) -> bool {
+pub fn is_nowhere(host: &str) -> bool {
     host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified())
 }
 

@@ -2,7 +2,7 @@
 //! coordinator, Kafka API. A stop hands the leaderships over first.
 
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,19 +15,21 @@ use ailurus_cluster::{ClientLimits, Cluster, ClusterOptions, Rescue};
 use ailurus_coordinator::Groups;
 use ailurus_kafka::listener::registration;
 use ailurus_kafka::nodes::why_not_direct;
-use ailurus_kafka::{BoundListener, ClientListener, KafkaServer, sasl};
+use ailurus_kafka::{BoundListener, KafkaServer, sasl};
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, Layer};
 use ailurus_storage::StorageConfig;
 
 use crate::access;
-use crate::addresses::{everywhere, everywhere_without_ipv6, first_address};
-use crate::banner::{Banner, Files, ListenerLine, Mode};
-use crate::broken::{StartError, cannot_listen};
-use crate::certificates::Certificates;
+use crate::admin::guard;
+use crate::error::{StartError, cannot_listen};
+use crate::listen::addresses::{everywhere, everywhere_without_ipv6, first_address};
+use crate::listen::certificates::Certificates;
+use crate::listen::{listeners, peering};
 use crate::memory::{MemoryPlan, Part};
-use crate::{admin_guard, listeners, metrics, peering, secrets};
+use crate::metrics;
+use crate::options::BrokerOptions;
 
 /// Time that connections have to end when the broker stops.
 const GOODBYE: Duration = Duration::from_secs(3);
@@ -44,26 +46,26 @@ const FILES_KEPT: usize = 256;
 /// message of the largest size with its buffer; honest clients need a fraction of it.
 const UNAUTHENTICATED_BYTES: u64 = rt::net::TLS_HANDSHAKE_MEMORY_MAX as u64 / 2;
 
-/// The checked input for starting a broker.
-#[derive(Clone)]
-pub(crate) struct BrokerOptions {
-    /// All layers of settings.
-    pub(crate) settings: Arc<BrokerSettings>,
-    /// The values of `settings`, with their types.
-    pub(crate) config: BrokerConfig,
-    /// The division of `memory.bytes` among its uses.
-    pub(crate) memory: MemoryPlan,
-    /// The mode, which the banner shows and which affects the advertised address.
-    pub(crate) mode: Mode,
+/// How segment files are read and written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Files {
+    /// With direct I/O, without the page cache.
+    Direct,
+    /// Through the page cache, because `io.direct` is off.
+    BufferedByChoice,
+    /// Through the page cache, because the file system does not support direct I/O.
+    BufferedByNeed,
+    /// Unknown, because the file system could not be checked.
+    Unknown,
 }
 
 /// A running broker.
-pub(crate) struct Broker {
+pub struct Broker {
     cluster: rt::Sharded<Cluster>,
     groups: Groups,
     kafka: KafkaServer,
-    /// The task that waits for the first secret.
-    protection: rt::Task<()>,
+    /// See [`BrokerOptions::companion`].
+    companion: Option<rt::Task<()>>,
     admin: Option<Admin>,
     data_dir: PathBuf,
     files: Files,
@@ -74,8 +76,9 @@ pub(crate) struct Broker {
 }
 
 /// A broker that has its ports and has not opened its data directory yet.
-pub(crate) struct Prepared {
-    pub(crate) cluster_options: ClusterOptions,
+pub struct Prepared {
+    /// The options of the cluster service.
+    pub cluster_options: ClusterOptions,
     listeners: Vec<BoundListener>,
     admin: Option<Admin>,
     cluster_ip: IpAddr,
@@ -84,7 +87,7 @@ pub(crate) struct Prepared {
 
 /// Reserves the ports, so that a wrong or used address is reported before the data directory is
 /// changed. From here on, the admin server answers the liveness probe.
-pub(crate) async fn prepare(options: &BrokerOptions, rescue: Rescue) -> Result<Prepared, StartError> {
+pub async fn prepare(options: &BrokerOptions, rescue: Rescue) -> Result<Prepared, StartError> {
     let config = &options.config;
     if config.shard_direct {
         have_ids(NodeId(config.node_id), rt::shard_count())?;
@@ -95,7 +98,7 @@ pub(crate) async fn prepare(options: &BrokerOptions, rescue: Rescue) -> Result<P
     let listeners = listeners::open(&settings, options.mode, connections_max(options), &certificates).await?;
     let admin = match &config.admin_listener {
         Some(addr) => {
-            Some(Admin::start(listen_admin(addr).await?, admin_guard::protection(&settings, &certificates).await?)?)
+            Some(Admin::start(listen_admin(addr).await?, guard::protection(&settings, &certificates).await?)?)
         }
         None => None,
     };
@@ -117,7 +120,7 @@ pub(crate) async fn prepare(options: &BrokerOptions, rescue: Rescue) -> Result<P
 /// Starts all parts of the broker. Runs on shard 0. Clients can connect only after everything else
 /// has started, because some of them treat a connection that ends without an answer as a different
 /// protocol.
-pub(crate) async fn start(options: &BrokerOptions) -> Result<Broker, StartError> {
+pub async fn start(options: &BrokerOptions) -> Result<Broker, StartError> {
     let Prepared { cluster_options, listeners, admin, cluster_ip, certificates } = prepare(options, Rescue::No).await?;
     let (config, data_dir) = (&options.config, cluster_options.storage.dir.clone());
     let cluster = node::start(cluster_options).await?;
@@ -134,14 +137,14 @@ pub(crate) async fn start(options: &BrokerOptions) -> Result<Broker, StartError>
         node::stop(cluster).await;
         return Err(cannot_listen(addr, &error, "--kafka-addr"));
     }
-    let protection = rt::spawn(rt::TaskClass::Admin, secrets::protect_when_needed(cluster.local()));
+    let companion = options.companion.map(|task| rt::spawn(rt::TaskClass::Admin, task(cluster.local())));
     let kafka = KafkaServer::start(cluster, groups, listeners, config.shard_direct).await;
     kafka.load_token_keys(|url| Box::pin(ailurus_admin::download(url)));
     let files = files(config, &data_dir).await;
     if let Some(admin) = &admin {
         admin.attach(metrics::sources(cluster, kafka.shards(), &certificates));
     }
-    Ok(Broker { cluster, groups, kafka, admin, data_dir, files, cluster_ip, _certificates: certificates, protection })
+    Ok(Broker { cluster, groups, kafka, admin, data_dir, files, cluster_ip, _certificates: certificates, companion })
 }
 
 /// Checks that each shard of this broker can have its own node id.
@@ -152,7 +155,7 @@ fn have_ids(broker: NodeId, shards: u16) -> Result<(), StartError> {
 impl Broker {
     /// Stops all parts in reverse order. Acknowledged records are flushed, and the data directory
     /// is marked as cleanly closed.
-    pub(crate) async fn stop(self) {
+    pub async fn stop(self) {
         // Start flushing the records that `write.caching` acknowledged from memory before waiting
         // for clients and scrapes. A second signal in that time would otherwise lose them.
         node::flush_now(self.cluster);
@@ -164,7 +167,9 @@ impl Broker {
             rt::run_blocking(move || admin.stop()).await;
         }
         self.kafka.stop(GOODBYE).await;
-        self.protection.cancel().await;
+        if let Some(companion) = self.companion {
+            companion.cancel().await;
+        }
         self.groups.stop().await;
         node::stop(self.cluster).await;
     }
@@ -176,38 +181,34 @@ impl Broker {
         }
     }
 
-    pub(crate) fn banner(&self, options: &BrokerOptions) -> Banner {
-        let cluster = self.cluster.local();
-        let program = std::env::args_os().next().unwrap_or_else(|| "ailurus".into()).to_string_lossy().into_owned();
-        let nodes = self.kafka.nodes();
-        let told: Vec<(i32, String)> = nodes.all(0).map(|(id, endpoint)| (id, endpoint.to_string())).collect();
-        let line = |listener: &Arc<ClientListener>| ListenerLine {
-            name: listener.name.clone(),
-            protocol: listener.protocol,
-            address: self.kafka.local_addrs()[listener.index].to_string(),
-            advertised: nodes.all(listener.index).take(1).map(|(_, endpoint)| endpoint.to_string()).collect(),
-        };
-        let address = cluster.state().broker(cluster.node()).and_then(|own| own.address.clone());
-        Banner {
-            cluster_addr: address.map(|address| address.to_string()),
-            cluster_on_loopback: self.cluster_ip.is_loopback(),
-            cluster_requires_tls: options.config.cluster_ssl_mode == "require",
-            mode: options.mode,
-            program,
-            listeners: self.kafka.shards().local().listeners().iter().map(line).collect(),
-            nodes: if nodes.is_direct() { told } else { Vec::new() },
-            admin: self.admin.as_ref().map(|admin| admin.local_addr().to_string()),
-            admin_has_tls: options.config.admin_tls_enable,
-            cluster: cluster.cluster_id().to_owned(),
-            node: cluster.node().0,
-            shards: rt::active_shards(),
-            pin_state: rt::pin_state(),
-            backend: rt::backend().to_string(),
-            files: self.files,
-            memory: options.memory.clone(),
-            data_dir: self.data_dir.display().to_string(),
-            started_in: Duration::ZERO,
-        }
+    /// Returns the cluster service.
+    pub fn cluster(&self) -> rt::Sharded<Cluster> {
+        self.cluster
+    }
+
+    /// Returns the Kafka server.
+    pub fn kafka(&self) -> &KafkaServer {
+        &self.kafka
+    }
+
+    /// Returns the address of the admin HTTP server, if there is one.
+    pub fn admin_addr(&self) -> Option<SocketAddr> {
+        self.admin.as_ref().map(|admin| admin.local_addr())
+    }
+
+    /// Returns the address on which the broker listens for other brokers.
+    pub fn cluster_ip(&self) -> IpAddr {
+        self.cluster_ip
+    }
+
+    /// Returns the absolute path of the data directory.
+    pub fn data_dir(&self) -> &Path {
+        &self.data_dir
+    }
+
+    /// Returns how segment files are read and written.
+    pub fn files(&self) -> Files {
+        self.files
     }
 }
 
@@ -246,7 +247,7 @@ fn segment_files_max(config: &BrokerConfig) -> usize {
 /// Returns the free disk space in bytes below which a broker refuses records, given
 /// `storage.min.free.bytes` and `storage.max.bytes`. If the size of the directory is limited, the
 /// reserve is at most a quarter of that limit, so that most of it can be used.
-pub(crate) fn disk_reserve(min_free: i64, max: Option<i64>) -> i64 {
+pub fn disk_reserve(min_free: i64, max: Option<i64>) -> i64 {
     max.map_or(min_free, |max| min_free.min(max / 4))
 }
 

@@ -8,9 +8,9 @@ use ailurus_cluster::{INVITATION_TIME_MAX, Peering, Protection, ReplicationConfi
 use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
 
-use crate::addresses::{PORT_WAIT, bind, is_nowhere, outward_address, until_resolved};
-use crate::broken::{StartError, cannot_listen};
-use crate::certificates::Certificates;
+use crate::error::{StartError, cannot_listen};
+use crate::listen::addresses::{PORT_WAIT, bind, is_nowhere, outward_address, until_resolved};
+use crate::listen::certificates::Certificates;
 
 /// The default cluster port is this much lower than the Kafka port. So each broker of a machine has
 /// its own, which is the same at each start and outside the ports of `shard.direct`.
@@ -125,7 +125,7 @@ async fn chosen_listener(Address { host, port }: Address) -> Result<(SocketAddr,
 }
 
 /// Returns the default cluster port for a Kafka port. 0 means any free port.
-pub(crate) fn default_port(kafka_port: u16) -> u16 {
+pub fn default_port(kafka_port: u16) -> u16 {
     kafka_port.saturating_sub(PORT_DISTANCE)
 }
 

@@ -11,7 +11,7 @@ use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Outside, Sharded};
 use ailurus_wire::ErrorCode;
 
-use crate::gather::ask_first;
+use crate::admin::gather::ask_first;
 
 const _: () = assert!(matches!(telemetry::OWNER, ShardId(0)), "the first shard is asked for the reports");
 

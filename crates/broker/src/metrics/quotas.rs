@@ -7,7 +7,7 @@ use ailurus_kafka::KafkaShard;
 use ailurus_rt::{Outside, Sharded};
 use ailurus_security::quota::{Ledger, Limit};
 
-use crate::gather::ask_first;
+use crate::admin::gather::ask_first;
 
 /// Returns the families of quotas. The ledger of each shard covers the whole broker.
 pub(crate) fn gather_all(outside: Outside, kafka: Sharded<KafkaShard>) -> Gather<Vec<Family>> {

@@ -3,10 +3,11 @@
 use ailurus_base::text::{escaped, needs_escape};
 use clap::{Parser, Subcommand};
 
-use crate::flags::Global;
-use crate::{
-    acl, balance, cluster, config, consume, doctor, group, pages, partition, produce, quota, role, security, start,
-    topic, transaction, user,
+use crate::args::flags::Global;
+use crate::commands::cluster::balance;
+use crate::commands::{
+    acl, cluster, config, consume, doctor, group, pages, partition, produce, quota, role, security, start, topic,
+    transaction, user,
 };
 
 /// An event-streaming broker that Kafka clients can use, and a command line for any Kafka broker.
@@ -105,7 +106,7 @@ mod tests {
     use clap::CommandFactory;
 
     use super::*;
-    use crate::report::Format;
+    use crate::output::report::Format;
 
     #[test]
     fn the_command_line_is_consistent() {

@@ -11,8 +11,9 @@ use std::collections::BTreeSet;
 use ailurus_settings::{Setting, registry};
 use clap::{Arg, Command, CommandFactory};
 
+use crate::args::client_options;
 use crate::cli::Cli;
-use crate::{client_options, start};
+use crate::commands::start;
 
 /// Returns what a command line can contain for one argument.
 fn argument_entries(path: &str, argument: &Arg) -> Vec<String> {

@@ -1,69 +1,24 @@
 //! The `ailurus` binary: the broker and the command line.
 //!
-//! The binary makes no decisions about data. It reads settings and flags, starts the other crates
-//! in order, and prints what [`ailurus_client::Client`] returns. Each family of commands is one
-//! module, and its reports are pure functions.
+//! The binary makes no decisions about data. It reads settings and flags, runs an
+//! [`ailurus_broker::Broker`], and prints what [`ailurus_client::Client`] returns. All state of the
+//! process belongs here: signals, limits, the umask, the logger and the allocator.
 //!
 //! Invariants: results go to standard output, everything else to standard error. A failure is an
-//! error message with a hint and an exit code for its class ([`fault`]). Commands that delete or
-//! move something ask for confirmation first ([`consent`]).
+//! error message with a hint and an exit code for its class ([`output::error`]). Commands that
+//! delete or move something ask for confirmation first ([`output::consent`]).
 //!
-//! Reading order:
-//! - The argument parser: [`cli`].
-//! - Shared by all commands: [`flags`], [`client_options`], [`fault`], [`report`], [`session`],
-//!   [`consent`], [`dry_run`].
-//! - The syntax of arguments: [`units`], [`position`], [`template`], [`message`], [`resolve`],
-//!   [`names`].
-//! - The commands: [`topic`] with [`damage`], [`group`], [`transaction`], [`produce`], [`consume`],
-//!   [`cluster`] with [`health`], [`partition`], [`config`], [`doctor`], [`pages`].
-//! - The commands for rights: [`acl`], [`role`].
-//! - The broker: [`start`], [`boot`] with [`broken`], [`addresses`], [`listeners`] and
-//!   [`peering`], [`access`], [`memory`], [`banner`], [`probes`], [`metrics`] with [`gather`],
-//!   [`lag`], [`cluster_metrics`] and [`listener_metrics`].
-//! - Authentication: [`user`], [`secrets`], [`sasl_metrics`].
-//! - TLS: [`keystore`], [`certificates`], and the command [`security`].
-//! - Other kinds of start: [`dev_cluster`], [`rescue`].
+//! Reading order: [`cli`] parses the command line, with the shared arguments of [`args`].
+//! [`session`] connects a command to a cluster, [`commands`] carries it out, and [`output`] shows
+//! the result.
 
-mod acl;
-mod balance;
-mod banner;
+mod args;
 mod cli;
-mod client_options;
-mod cluster;
-mod config;
-mod consent;
-mod consume;
-mod damage;
-mod dev_cluster;
-mod doctor;
-mod dry_run;
-mod fault;
-mod flags;
-mod group;
-mod health;
+mod commands;
 #[cfg(test)]
 mod interface;
-mod maintenance;
-mod message;
-mod names;
-mod pages;
-mod partition;
-mod position;
-mod produce;
-mod quota;
-mod report;
-mod rescue;
-mod resolve;
-mod role;
-mod secrets;
-mod security;
+mod output;
 mod session;
-mod start;
-mod template;
-mod topic;
-mod transaction;
-mod units;
-mod user;
 
 use std::io::IsTerminal;
 use std::process::ExitCode;
@@ -72,7 +27,8 @@ use clap::CommandFactory;
 use tracing_subscriber::EnvFilter;
 
 use cli::{Cli, Command};
-use report::tell;
+use commands::{doctor, start};
+use output::report::{self, tell};
 
 /// Shards often free memory that another shard allocated. mimalloc returns it without a lock. The
 /// allocator of the C library would take a lock, and the two shards would wait for each other.

@@ -6,10 +6,10 @@ use ailurus_client::{Client, ClientConfig, ConnectionChange};
 use ailurus_rt as rt;
 use serde_json::{Value, json};
 
-use crate::fault::{CommandError, NO_MAJORITY};
-use crate::flags::Global;
-use crate::names;
-use crate::report::{Output, Section, tell};
+use crate::args::flags::Global;
+use crate::args::names;
+use crate::output::error::{CommandError, NO_MAJORITY};
+use crate::output::report::{Output, Section, tell};
 
 /// Memory limit in bytes for responses in progress.
 const MEMORY_BYTES: u64 = 256 << 20;

@@ -97,18 +97,18 @@ const EFFECTS_ALLOWED: [&str; 16] = [
     "crates/security/src/tls/shared.rs",
     // Code that runs before the reactor, or uses system information that `rt` does not provide.
     "crates/broker/src/listen/addresses.rs",
-    "crates/ailurus/src/dev_cluster.rs",
+    "crates/ailurus/src/commands/start/dev_cluster.rs",
     "crates/broker/src/metrics/mod.rs",
-    "crates/ailurus/src/rescue/stand_in.rs",
-    "crates/ailurus/src/start.rs",
+    "crates/ailurus/src/commands/start/rescue/stand_in.rs",
+    "crates/ailurus/src/commands/start/mod.rs",
     // Commands that run on a terminal, and a lookup of the users of the machine.
     "crates/broker/src/access.rs",
-    "crates/ailurus/src/client_options.rs",
-    "crates/ailurus/src/pages.rs",
-    "crates/ailurus/src/security/store.rs",
+    "crates/ailurus/src/args/client_options.rs",
+    "crates/ailurus/src/commands/pages.rs",
+    "crates/ailurus/src/commands/security/store.rs",
     // The program around the simulated machines.
     "sim/src/main.rs",
-    "crates/ailurus/src/produce.rs",
+    "crates/ailurus/src/commands/produce/mod.rs",
     "xtask/",
 ];
 

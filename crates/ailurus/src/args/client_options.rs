@@ -1,0 +1,366 @@
+//! The options with which a command protects its connections.
+//!
+//! Each option has the name of a property of Kafka's clients. Flags take precedence over
+//! environment variables, and these over the file of `--command-config`. A secret is never the
+//! value of a flag, because every user of the machine can read command lines.
+
+use std::collections::BTreeMap;
+
+use ailurus_client::Security;
+use ailurus_client::error::plain;
+use ailurus_rt as rt;
+use ailurus_security::Protocol;
+use ailurus_security::sasl::{JaasEntry, Login, Mechanism};
+use ailurus_security::tls::{self, Identity, Pem};
+use ailurus_settings::{Property, parse_properties, text};
+use clap::{Args, ValueHint::FilePath};
+
+use crate::output::error::CommandError;
+use crate::output::report::tell;
+
+/// Heading of the flags in the help.
+pub(crate) const SECURITY: &str = "Security";
+
+/// The environment variables of the options, with their properties.
+pub(crate) const VARIABLES: [(&str, &str); 9] = [
+    ("AILURUS_COMMAND_CONFIG", FILE),
+    ("AILURUS_TLS", USES_TLS),
+    ("AILURUS_TLS_CA", "ssl.truststore.location"),
+    ("AILURUS_TLS_CERT", "ssl.keystore.location"),
+    ("AILURUS_TLS_KEY", "ssl.keystore.key.location"),
+    ("AILURUS_SASL_MECHANISM", "sasl.mechanism"),
+    ("AILURUS_SASL_USER", "sasl.username"),
+    ("AILURUS_SASL_PASSWORD", "sasl.password"),
+    ("AILURUS_SASL_TOKEN", TOKEN),
+];
+
+/// The options that are no properties of Kafka's clients.
+const FILE: &str = "command.config";
+const USES_TLS: &str = "ssl.enable";
+const TOKEN: &str = "sasl.token";
+
+/// The names that librdkafka has for some properties.
+const ALIASES: [(&str, &str); 5] = [
+    ("metadata.broker.list", "bootstrap.servers"),
+    ("sasl.mechanisms", "sasl.mechanism"),
+    ("ssl.ca.location", "ssl.truststore.location"),
+    ("ssl.certificate.location", "ssl.keystore.location"),
+    ("ssl.key.location", "ssl.keystore.key.location"),
+];
+
+/// The properties of TLS and SASL that a file may have. Any other one is refused, because a
+/// connection without it might be less protected than the file says.
+const UNDERSTOOD: [&str; 21] = [
+    "sasl.jaas.config",
+    "sasl.login.callback.handler.class",
+    "sasl.mechanism",
+    "sasl.oauthbearer.token.endpoint.url",
+    "sasl.password",
+    "sasl.username",
+    "ssl.cipher.suites",
+    "ssl.enabled.protocols",
+    "ssl.endpoint.identification.algorithm",
+    "ssl.key.password",
+    "ssl.keystore.certificate.chain",
+    "ssl.keystore.key",
+    "ssl.keystore.key.location",
+    "ssl.keystore.location",
+    "ssl.keystore.password",
+    "ssl.keystore.type",
+    "ssl.protocol",
+    "ssl.truststore.certificates",
+    "ssl.truststore.location",
+    "ssl.truststore.password",
+    "ssl.truststore.type",
+];
+
+/// The flags for TLS and SASL.
+#[derive(Clone, Debug, Default, Args)]
+pub(crate) struct SecurityFlags {
+    /// File with the properties of a Kafka client, like security.protocol and sasl.jaas.config
+    /// [env: AILURUS_COMMAND_CONFIG].
+    #[arg(long, value_name = "FILE", value_hint = FilePath, global = true, help_heading = SECURITY)]
+    command_config: Option<String>,
+    /// Connect with TLS. The other flags for TLS imply this [env: AILURUS_TLS=true].
+    #[arg(long, global = true, help_heading = SECURITY, hide_short_help = true)]
+    tls: bool,
+    /// PEM file with the authorities to trust, instead of the system's [env: AILURUS_TLS_CA].
+    #[arg(long, value_name = "FILE", value_hint = FilePath)]
+    #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
+    tls_ca: Option<String>,
+    /// PEM file with the client's certificate [env: AILURUS_TLS_CERT].
+    #[arg(long, value_name = "FILE", value_hint = FilePath)]
+    #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
+    tls_cert: Option<String>,
+    /// PEM file with the client's key, unless it is in the file of --tls-cert [env:
+    /// AILURUS_TLS_KEY].
+    #[arg(long, value_name = "FILE", value_hint = FilePath)]
+    #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
+    tls_key: Option<String>,
+    /// PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER [default: SCRAM-SHA-512, or OAUTHBEARER
+    /// with a token] [env: AILURUS_SASL_MECHANISM].
+    #[arg(long, value_name = "NAME", global = true, help_heading = SECURITY, hide_short_help = true)]
+    sasl_mechanism: Option<String>,
+    /// User to authenticate as [env: AILURUS_SASL_USER].
+    #[arg(long, value_name = "NAME", global = true, help_heading = SECURITY, hide_short_help = true)]
+    sasl_user: Option<String>,
+    /// File with the user's password [default: the password in AILURUS_SASL_PASSWORD].
+    #[arg(long, value_name = "FILE", value_hint = FilePath)]
+    #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
+    sasl_password_file: Option<String>,
+    /// File with a token for OAUTHBEARER [default: the token in AILURUS_SASL_TOKEN].
+    #[arg(long, value_name = "FILE", value_hint = FilePath)]
+    #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
+    sasl_token_file: Option<String>,
+}
+
+/// The options from all sources, by the names of their properties. The values include secrets.
+#[derive(Default)]
+pub(crate) struct ClientOptions {
+    values: BTreeMap<String, String>,
+}
+
+impl SecurityFlags {
+    /// Joins the flags with the environment and the file. `variable` returns the value of an
+    /// environment variable.
+    pub(crate) fn options(&self, variable: impl Fn(&str) -> Option<String>) -> Result<ClientOptions, CommandError> {
+        let flags = [
+            (FILE, self.command_config.clone()),
+            (USES_TLS, self.tls.then(|| "true".to_owned())),
+            ("ssl.truststore.location", self.tls_ca.clone()),
+            ("ssl.keystore.location", self.tls_cert.clone()),
+            ("ssl.keystore.key.location", self.tls_key.clone()),
+            ("sasl.mechanism", self.sasl_mechanism.clone()),
+            ("sasl.username", self.sasl_user.clone()),
+            ("sasl.password", self.sasl_password_file.as_deref().map(read_password).transpose()?),
+            (TOKEN, self.sasl_token_file.as_deref().map(read_secret).transpose()?),
+        ];
+        let variables = VARIABLES.map(|(name, property)| (property, variable(name).filter(|value| !value.is_empty())));
+        let given = variables.into_iter().chain(flags).filter_map(|(name, value)| Some((name.to_owned(), value?)));
+        let given: BTreeMap<String, String> = given.collect();
+        let mut options = match given.get(FILE) {
+            Some(file) => {
+                let properties = parse_properties(file, &read(file)?).map_err(CommandError::usage)?;
+                ClientOptions::of(properties).map_err(|why| CommandError::usage(format!("{file}: {why}")))?
+            }
+            None => ClientOptions::default(),
+        };
+        options.values.extend(given);
+        Ok(options)
+    }
+}
+
+impl ClientOptions {
+    /// Takes the properties of a file. As in Kafka, `security.protocol` decides which of them
+    /// apply.
+    fn of(properties: Vec<Property>) -> Result<ClientOptions, String> {
+        let mut values = BTreeMap::new();
+        for property in properties {
+            let alias = ALIASES.iter().find(|(alias, _)| *alias == property.name);
+            values.insert(alias.map_or(property.name, |(_, name)| (*name).to_owned()), property.value);
+        }
+        let named = |name: &String| {
+            Protocol::named(name).ok_or("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
+        };
+        let protocol = values.get("security.protocol").map(named).transpose()?;
+        let applies = |name: &str, it: Protocol| if name.starts_with("ssl.") { it.has_tls() } else { it.has_sasl() };
+        values.retain(|name, _| !is_secure(name) || protocol.is_none_or(|protocol| applies(name, protocol)));
+        values.keys().try_for_each(|name| check_understood(name))?;
+        if let Some(config) = values.remove("sasl.jaas.config") {
+            let mut entry = JaasEntry::parse(&config).map_err(|why| format!("sasl.jaas.config {why}"))?;
+            for (option, name) in [("username", "sasl.username"), ("password", "sasl.password")] {
+                values.extend(entry.options.remove(option).map(|value| (name.to_owned(), value)));
+            }
+        }
+        Ok(ClientOptions { values })
+    }
+
+    /// Returns the value of a property, unless it is empty.
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
+        self.values.get(name).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    /// Returns the protection of the connections. Reads the files that the options name.
+    pub(crate) fn security(&self) -> Result<Security, CommandError> {
+        let protocol = self.get("security.protocol").and_then(Protocol::named).unwrap_or_default();
+        let has = |prefix| self.values.keys().any(|name| name.starts_with(prefix) && name != USES_TLS);
+        let is_asked = match self.get(USES_TLS) {
+            Some("true" | "1") => true,
+            Some("false" | "0") | None => false,
+            Some(other) => {
+                return Err(CommandError::usage(format!("AILURUS_TLS must be true or false, not `{other}`")));
+            }
+        };
+        Ok(Security {
+            tls: (protocol.has_tls() || is_asked || has("ssl.")).then(|| self.tls()).transpose()?,
+            login: (protocol.has_sasl() || has("sasl.")).then(|| self.login()).transpose()?,
+        })
+    }
+
+    fn tls(&self) -> Result<std::sync::Arc<tls::rustls::ClientConfig>, CommandError> {
+        for name in ["ssl.truststore.type", "ssl.keystore.type"] {
+            if let Some(kind) = self.get(name).filter(|kind| !kind.eq_ignore_ascii_case("PEM")) {
+                return Err(CommandError::usage(format!("{name} is {kind}, but only PEM is supported"))
+                    .hint("`openssl pkcs12 -nodes -in FILE` converts a store in the format PKCS12"));
+            }
+        }
+        let trusted = match self.pem("ssl.truststore.location", "ssl.truststore.certificates")? {
+            Some(pem) => tls::certificates(&pem).map_err(CommandError::usage)?,
+            None => rustls_native_certs::load_native_certs().certs,
+        };
+        if trusted.is_empty() {
+            return Err(
+                CommandError::usage("this machine trusts no certificate authority").hint("name one with --tls-ca")
+            );
+        }
+        let chain = self.pem("ssl.keystore.location", "ssl.keystore.certificate.chain")?;
+        let identity = match (chain, self.pem("ssl.keystore.key.location", "ssl.keystore.key")?) {
+            (Some(chain), key) => {
+                Some(Identity::parse(&chain, key.as_ref().unwrap_or(&chain)).map_err(CommandError::usage)?)
+            }
+            (None, Some(_)) => {
+                return Err(CommandError::usage("the key has no certificate").hint("name it with --tls-cert"));
+            }
+            (None, None) => None,
+        };
+        let list = |name| self.get(name).into_iter().flat_map(|text| text.split(',')).map(|it| it.trim().to_owned());
+        let algorithm = self.values.get("ssl.endpoint.identification.algorithm");
+        let options = tls::ClientOptions {
+            trusted,
+            identity,
+            verifies_host: !algorithm.is_some_and(|name| name.is_empty() || name == "none"),
+            protocols: list("ssl.enabled.protocols").collect(),
+            cipher_suites: list("ssl.cipher.suites").collect(),
+        };
+        tls::client_config(&options, rt::unix_ms).map_err(CommandError::usage)
+    }
+
+    /// Returns the content of the file that the property `location` names, or else the value of the
+    /// property `inline`.
+    fn pem(&self, location: &str, inline: &str) -> Result<Option<Pem>, CommandError> {
+        match self.get(location) {
+            Some(file) => Ok(Some(Pem::new(file, read(file)?))),
+            None => Ok(self.get(inline).map(|text| Pem::new(inline, text.as_bytes().to_vec()))),
+        }
+    }
+
+    fn login(&self) -> Result<Login, CommandError> {
+        let token_url = self.get("sasl.oauthbearer.token.endpoint.url");
+        let has_token = self.get(TOKEN).or(token_url).is_some() && self.get("sasl.username").is_none();
+        let name = self.get("sasl.mechanism").unwrap_or(if has_token { "OAUTHBEARER" } else { "SCRAM-SHA-512" });
+        let mechanism = Mechanism::from_name(&name.to_ascii_uppercase()).ok_or_else(|| {
+            CommandError::usage(format!("the SASL mechanism {name} is not supported"))
+                .hint("use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+        })?;
+        let missing = |what, hint| CommandError::usage(format!("{name} needs a {what}")).hint(hint);
+        if mechanism == Mechanism::OAuthBearer {
+            return match (self.get(TOKEN), token_url.and_then(|url| url.strip_prefix("file:"))) {
+                (Some(token), _) => Ok(Login::token(token.trim())),
+                (None, Some(file)) => Ok(Login::token(read_secret(file.strip_prefix("//").unwrap_or(file))?.trim())),
+                (None, None) => Err(missing("token", "set AILURUS_SASL_TOKEN, or name a file with --sasl-token-file")),
+            };
+        }
+        let user = self.get("sasl.username").ok_or_else(|| missing("user", "name one with --sasl-user"))?;
+        let hint = "set AILURUS_SASL_PASSWORD, or name a file with --sasl-password-file";
+        Ok(Login::password(mechanism, user, self.get("sasl.password").ok_or_else(|| missing("password", hint))?))
+    }
+}
+
+fn is_secure(name: &str) -> bool {
+    name.starts_with("ssl.") || name.starts_with("sasl.")
+}
+
+/// Refuses an unknown property of TLS or SASL, and a misspelt one. Without `security.protocol`, for
+/// example, a password might be sent in the clear.
+fn check_understood(name: &str) -> Result<(), String> {
+    let known = || UNDERSTOOD.into_iter().chain(ALIASES.map(|(alias, _)| alias)).chain(["security.protocol"]);
+    if known().any(|known| known == name) {
+        return Ok(());
+    }
+    let dotted = name.to_ascii_lowercase().replace(['_', '-'], ".");
+    let near = known().map(|known| (strsim::damerau_levenshtein(&dotted, known), known)).min();
+    let name_shown = name.escape_default();
+    match near.filter(|(typos, _)| *typos <= 2) {
+        Some((_, near)) => Err(format!("the property {name_shown} is not supported; did you mean {near}?")),
+        None if is_secure(&dotted) => Err(format!("the property {name_shown} is not supported")),
+        None => Ok(()),
+    }
+}
+
+fn read(file: &str) -> Result<Vec<u8>, CommandError> {
+    #[allow(clippy::disallowed_methods, reason = "read once by a command, and the file may be a pipe")]
+    let bytes = std::fs::read(file);
+    bytes.map_err(|error| CommandError::local(format!("cannot read {file}: {}", plain(&error))))
+}
+
+/// Reads a file that holds a password or a token. The end of the line and blank lines after it
+/// are no part of it.
+fn read_secret(file: &str) -> Result<String, CommandError> {
+    let text = text::decode(&read(file)?).map_err(|error| CommandError::usage(format!("{file}: {error}")))?;
+    let end = text.trim_end().len();
+    Ok(text[..text[end..].find('\n').map_or(text.len(), |spaces| end + spaces)].to_owned())
+}
+
+fn read_password(file: &str) -> Result<String, CommandError> {
+    read_secret(file).inspect(|password| warn_of_spaces(password))
+}
+
+/// Warns about spaces that nobody sees in a file. `echo secret > file` writes one on Windows.
+pub(crate) fn warn_of_spaces(password: &str) {
+    if password.trim() != password {
+        tell(&"warning: the password begins or ends with a space, which is part of it");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const JAAS: &str = r#"sasl.jaas.config=a.ScramLoginModule required username="ann" password="p w";"#;
+
+    fn parse(text: &str) -> Result<ClientOptions, String> {
+        ClientOptions::of(parse_properties("f", text.as_bytes()).unwrap())
+    }
+
+    /// Returns the mechanism of a file's login, or the error.
+    fn mechanism(text: &str) -> String {
+        let security = parse(text).and_then(|it| it.security().map_err(|it| it.to_string()));
+        security.map_or_else(|error| error, |it| it.login.map_or("none", |login| login.mechanism().name()).to_owned())
+    }
+
+    #[test]
+    fn files_of_clients_are_understood_or_refused() {
+        let cases = [
+            ("linger.ms=5", "none"),
+            (&format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n{JAAS}"), "PLAIN"),
+            (&format!("security.protocol=PLAINTEXT\nssl.provider=x\n{JAAS}"), "none"),
+            ("sasl.mechanisms=SCRAM-SHA-256\nsasl.username=a\nsasl.password=b", "SCRAM-SHA-256"),
+            ("security.protocol=sasl_plaintext", "SCRAM-SHA-512 needs a user"),
+            ("sasl.username=a", "needs a password"),
+            ("sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=https://a", "needs a token"),
+            ("sasl.mechanism=GSSAPI", "GSSAPI is not supported"),
+            ("security.protocol=TLS", "security.protocol must be"),
+            ("security.protocol=SSL\nssl.provider=x", "ssl.provider is not supported"),
+            ("security.protocl=SSL", "did you mean security.protocol?"),
+            ("SECURITY_PROTOCOL=SSL", "did you mean security.protocol?"),
+            ("sasl.usrname=a", "did you mean sasl.username?"),
+            ("ssl.truststore.type=JKS", "only PEM is supported"),
+            ("ssl.ca.location=/does/not/exist", "cannot read /does/not/exist"),
+        ];
+        for (text, part) in cases {
+            assert!(mechanism(text).contains(part), "{text}: {}", mechanism(text));
+        }
+        let options = parse(JAAS).unwrap();
+        assert_eq!((options.get("sasl.username"), options.get("sasl.password")), (Some("ann"), Some("p w")));
+    }
+
+    #[test]
+    fn flags_take_precedence_over_the_environment() {
+        let variable = |name: &str| ["AILURUS_SASL_USER", "AILURUS_SASL_PASSWORD"].contains(&name).then(|| "e".into());
+        let flags = SecurityFlags { sasl_user: Some("f".into()), ..SecurityFlags::default() };
+        let options = flags.options(variable).unwrap();
+        assert_eq!((options.get("sasl.username"), options.get("sasl.password")), (Some("f"), Some("e")));
+        let security = SecurityFlags::default().options(|_| None).unwrap().security().unwrap();
+        assert!(security.tls.is_none() && security.login.is_none());
+    }
+}

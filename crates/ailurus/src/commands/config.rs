@@ -1,0 +1,390 @@
+//! `ailurus config`: shows and changes the settings of topics, brokers and groups.
+
+use ailurus_client::ClientError;
+use ailurus_client::admin::{ConfigChange, ConfigEntry, ConfigSource, Resource};
+use ailurus_settings::{NoEffect, Setting, registry};
+use clap::{Args, Subcommand, ValueEnum};
+use serde_json::{Value, json};
+
+use crate::args::flags::{hidden_connection, parse_pair};
+use crate::output::error::CommandError;
+use crate::output::report::{Section, print, tell};
+use crate::session::Session;
+
+/// Commands for settings.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Config {
+    /// Show the settings of a topic, broker or group.
+    #[command(visible_alias = "get")]
+    Describe(Describe),
+    /// Change the settings of a topic, broker or group while it is in use.
+    #[command(visible_alias = "set")]
+    Alter(Alter),
+    /// Print an explanation of every setting, as Markdown; needs no broker.
+    #[command(args(hidden_connection()), after_help = "Examples:\n  ailurus config reference | less")]
+    Reference,
+}
+
+/// The type of a resource that has settings.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum Kind {
+    /// A topic, by name.
+    #[value(alias = "topics")]
+    Topic,
+    /// A broker, by id, or `all` for all brokers.
+    #[value(alias = "brokers")]
+    Broker,
+    /// A consumer group or a share group, by name.
+    #[value(alias = "groups")]
+    Group,
+}
+
+impl Kind {
+    fn word(self) -> &'static str {
+        match self {
+            Kind::Topic => "topic",
+            Kind::Broker => "broker",
+            Kind::Group => "group",
+        }
+    }
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+    ailurus config describe topic orders\n  \
+    ailurus config describe broker 1 retention --docs\n  \
+    ailurus config describe broker all")]
+pub(crate) struct Describe {
+    /// Type of the resource.
+    kind: Kind,
+    /// Name of the topic or group, or id of the broker [default: the controller].
+    name: Option<String>,
+    /// Only settings whose name contains this text.
+    #[arg(value_name = "FILTER")]
+    filter: Option<String>,
+    /// Only settings that are set to a value, and do not have the built-in default.
+    #[arg(long)]
+    set: bool,
+    /// Explain each setting.
+    #[arg(short, long)]
+    docs: bool,
+}
+
+#[derive(Debug, Args)]
+#[command(override_usage = "ailurus config alter <KIND> <NAME> --set <NAME=VALUE> [OPTIONS]")]
+#[command(after_help = "Examples:\n  \
+    ailurus config alter topic orders --set retention.ms=7d\n  \
+    ailurus config alter broker all --set message.max.bytes=8MiB\n  \
+    ailurus config alter group jobs --set share.record.lock.duration.ms=1m\n  \
+    ailurus config alter topic orders --delete retention.ms")]
+pub(crate) struct Alter {
+    /// Type of the resource.
+    kind: Kind,
+    /// Name of the topic or group, or id of the broker; `all` for all brokers.
+    name: String,
+    #[command(flatten)]
+    change: Change,
+}
+
+/// The changes of settings that a command line asks for.
+#[derive(Clone, Debug, Args)]
+#[command(group(clap::ArgGroup::new("changes").required(true).multiple(true).args(["set", "delete", "append", "subtract"])))]
+pub(crate) struct Change {
+    /// Set a value; can be repeated. Times and sizes may have a unit: 7d, 64MiB.
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_pair)]
+    set: Vec<(String, String)>,
+    /// Remove a value that was set, so that the default applies again.
+    #[arg(short, long, visible_alias = "unset", value_name = "NAME")]
+    delete: Vec<String>,
+    /// Add an element to a list.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_pair)]
+    append: Vec<(String, String)>,
+    /// Remove an element from a list.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_pair)]
+    subtract: Vec<(String, String)>,
+    /// Only check whether the settings could be changed.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl Change {
+    fn changes(&self, lookup: Lookup) -> Result<Vec<ConfigChange>, CommandError> {
+        let pairs = |pairs: &[(String, String)], make: fn(String, String) -> ConfigChange| {
+            pairs.iter().map(|(name, value)| make(name.clone(), value.clone())).collect::<Vec<_>>()
+        };
+        let mut changes = pairs(&in_units(lookup, &self.set)?, ConfigChange::Set);
+        changes.extend(self.delete.iter().cloned().map(ConfigChange::Delete));
+        changes.extend(pairs(&self.append, ConfigChange::Append));
+        changes.extend(pairs(&self.subtract, ConfigChange::Subtract));
+        Ok(changes)
+    }
+}
+
+/// A function that finds a setting by its name.
+type Lookup = fn(&str) -> Option<&'static Setting>;
+
+/// Converts times and sizes to the plain numbers that brokers accept. All other checks are left to
+/// the broker, which may be another version or Apache Kafka.
+///
+/// # Errors
+/// The unit of a value is ambiguous, or a setting is given twice.
+pub(crate) fn in_units(lookup: Lookup, pairs: &[(String, String)]) -> Result<Vec<(String, String)>, CommandError> {
+    let mut converted: Vec<(String, String)> = Vec::new();
+    for (name, value) in pairs {
+        if converted.iter().any(|(known, _)| known == name) {
+            return Err(CommandError::usage(format!("{name} is specified twice")));
+        }
+        let value = lookup(name).map_or_else(|| Ok(value.clone()), |setting| setting.without_unit(value));
+        converted.push((name.clone(), value.map_err(CommandError::usage)?));
+    }
+    Ok(converted)
+}
+
+impl Config {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
+        match self {
+            Config::Describe(describe) => describe.run(session).await,
+            Config::Reference => {
+                // Skip the comment above the title, which is for readers of the repository.
+                let page = ailurus_settings::reference::page();
+                print(&page.as_bytes()[page.find("# ").unwrap_or(0)..])
+            }
+            Config::Alter(change) => {
+                let resource = resource(change.kind, &change.name)?;
+                alter(session, vec![resource], &change.change).await
+            }
+        }
+    }
+}
+
+fn resource(kind: Kind, name: &str) -> Result<Resource, CommandError> {
+    Ok(match (kind, name) {
+        (Kind::Topic, name) => Resource::Topic(name.to_owned()),
+        (Kind::Group, name) => Resource::Group(name.to_owned()),
+        (Kind::Broker, "all") => Resource::Brokers,
+        (Kind::Broker, id) => {
+            let bad = |_| {
+                let sentence = format!("`{id}` is not a broker id: write a number, or all");
+                CommandError::usage(sentence).hint("`ailurus cluster info` shows the ids of the brokers")
+            };
+            Resource::Broker(id.parse().map_err(bad)?)
+        }
+    })
+}
+
+/// Changes the settings of each resource. If one change fails, the others are still made.
+pub(crate) async fn alter(session: &Session, of: Vec<Resource>, change: &Change) -> Result<(), CommandError> {
+    let verb = if change.dry_run { "could change" } else { "changed" };
+    let (mut outcomes, mut warnings) = (Vec::new(), Vec::new());
+    for resource in of {
+        let lookup = match &resource {
+            Resource::Topic(_) => registry::topic,
+            Resource::Broker(_) | Resource::Brokers => registry::broker,
+            Resource::Group(_) => registry::group,
+        };
+        let changes = change.changes(lookup)?;
+        let outcome = session.client.alter_configs(&resource, &changes, change.dry_run).await;
+        if outcome.is_ok() {
+            warnings =
+                change.set.iter().chain(&change.append).filter_map(|(name, _)| no_effect(&resource, name)).collect();
+        }
+        let list: Vec<String> = changes.iter().map(show_change).collect();
+        let line = format!("{verb} {resource}: {}", list.join(", "));
+        outcomes
+            .push((json!({ "resource": resource.to_string() }), outcome.map(|()| line).map_err(CommandError::from)));
+    }
+    warn(warnings);
+    session.show_outcomes(outcomes).await
+}
+
+/// Writes the warnings about settings without effect to standard error.
+pub(crate) fn warn(warnings: impl IntoIterator<Item = NoEffect>) {
+    warnings.into_iter().for_each(|warning| tell(&format!("warning: {warning}")));
+}
+
+fn no_effect(resource: &Resource, name: &str) -> Option<NoEffect> {
+    match resource {
+        Resource::Topic(_) => NoEffect::of_topic(name),
+        Resource::Broker(_) | Resource::Brokers => NoEffect::of_broker(name),
+        Resource::Group(_) => NoEffect::of_group(name),
+    }
+}
+
+/// Returns whether a described setting has an effect. The broker may be Apache Kafka or another
+/// version, so its documentation must confirm that there is none.
+fn has_effect(resource: &Resource, entry: &ConfigEntry) -> bool {
+    let is_confirmed = |(warning, text): (NoEffect, &str)| text.contains(warning.reason) || text.contains("no effect");
+    !no_effect(resource, &entry.name).zip(entry.documentation.as_deref()).is_some_and(is_confirmed)
+}
+
+fn show_change(change: &ConfigChange) -> String {
+    match change {
+        ConfigChange::Set(name, value) => format!("{name}={value}"),
+        ConfigChange::Delete(name) => format!("{name} has its default value again"),
+        ConfigChange::Append(name, value) => format!("{value} added to {name}"),
+        ConfigChange::Subtract(name, value) => format!("{value} removed from {name}"),
+    }
+}
+
+impl Describe {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
+        let name = match (self.kind, self.name) {
+            (_, Some(name)) => name,
+            (Kind::Broker, None) => {
+                let metadata = session.client.metadata(Some(&[]), false).await?;
+                metadata.broker(metadata.controller).or(metadata.brokers.first()).map_or(-1, |it| it.id).to_string()
+            }
+            (kind, None) => return Err(missing_name(kind)),
+        };
+        let resource = resource(self.kind, &name)?;
+        let entries = match session.client.describe_configs(&resource, true).await {
+            Err(ClientError::Unsupported { .. }) if !self.docs => {
+                session.client.describe_configs(&resource, false).await
+            }
+            described => described,
+        }?;
+        let filter = self.filter.unwrap_or_default();
+        let wanted =
+            |entry: &&ConfigEntry| entry.name.contains(&filter) && (!self.set || entry.source != ConfigSource::Default);
+        let entries: Vec<ConfigEntry> = entries.iter().filter(wanted).cloned().collect();
+        let (json, sections) = report(&resource, &entries, self.docs);
+        session.output.show(&json, &sections)
+    }
+}
+
+fn missing_name(kind: Kind) -> CommandError {
+    CommandError::usage(format!("missing name: `ailurus config describe {} NAME`", kind.word()))
+}
+
+fn report(resource: &Resource, entries: &[ConfigEntry], docs: bool) -> (Value, Vec<Section>) {
+    let json = json!({
+        "resource": resource.to_string(),
+        "configs": entries.iter().map(|entry| {
+            let mut value = json!({
+                "name": entry.name, "value": entry.value, "source": entry.source.name(),
+                "read_only": entry.read_only, "sensitive": entry.sensitive, "has_effect": has_effect(resource, entry),
+            });
+            if let Some(text) = entry.documentation.as_ref().filter(|_| docs) {
+                value["documentation"] = json!(text);
+            }
+            value
+        }).collect::<Vec<_>>(),
+    });
+    if entries.is_empty() {
+        return (json, vec![Section::line(format!("{resource} has no such setting"))]);
+    }
+    let value = |entry: &ConfigEntry| match &entry.value {
+        _ if entry.sensitive => "(hidden)".to_owned(),
+        value => value.clone().unwrap_or_default(),
+    };
+    if docs {
+        let page = entries.iter().flat_map(|entry| {
+            let documentation = entry.documentation.as_deref().unwrap_or("(the broker does not explain it)");
+            [Section::line(format!("{} = {}", entry.name, value(entry))), Section::Text(documentation.to_owned())]
+        });
+        return (json, page.collect());
+    }
+    let rows = entries.iter().map(|entry| {
+        let change = match (has_effect(resource, entry), entry.read_only) {
+            (false, _) => "no effect",
+            (true, true) => "at restart",
+            (true, false) => "at once",
+        };
+        vec![entry.name.clone(), value(entry), source(entry.source).to_owned(), change.to_owned()]
+    });
+    (json, vec![Section::Table { headings: vec!["SETTING", "VALUE", "SET BY", "CHANGES APPLY"], rows: rows.collect() }])
+}
+
+/// Returns the source of a value as text for people. The JSON output has Kafka's names.
+pub(crate) fn source(source: ConfigSource) -> &'static str {
+    match source {
+        ConfigSource::Topic => "topic",
+        ConfigSource::Group => "group",
+        ConfigSource::DynamicBroker => "broker, at run time",
+        ConfigSource::DynamicDefault => "all brokers, at run time",
+        ConfigSource::Static => "broker, at start",
+        ConfigSource::Default => "default",
+        ConfigSource::Other(_) => "unknown",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::output::report::render;
+
+    #[test]
+    fn describe_is_a_table_with_sources() {
+        let entry = |name: &str, value: Option<&str>, source, read_only, sensitive| ConfigEntry {
+            name: name.into(),
+            value: value.map(Into::into),
+            source,
+            read_only,
+            sensitive,
+            documentation: None,
+        };
+        let entries = [
+            entry("num.partitions", Some("4"), ConfigSource::Static, true, false),
+            entry("retention.ms", Some("60000"), ConfigSource::DynamicBroker, false, false),
+            entry("ssl.key", None, ConfigSource::Default, false, true),
+        ];
+        let expected = "\
+SETTING         VALUE     SET BY               CHANGES APPLY
+num.partitions  4         broker, at start     at restart
+retention.ms    60000     broker, at run time  at once
+ssl.key         (hidden)  default              at once
+";
+        let (json, sections) = report(&Resource::Broker(1), &entries, false);
+        assert_eq!(render(&sections), expected);
+        assert_eq!(json["configs"][0]["value"], "4");
+    }
+
+    #[test]
+    fn a_setting_has_an_effect_unless_the_broker_denies_it() {
+        let ours = registry::topic("preallocate").unwrap().doc;
+        for (documentation, expected) in [(Some(ours), false), (Some("What Kafka does."), true), (None, true)] {
+            let entry = ConfigEntry {
+                name: "preallocate".into(),
+                value: None,
+                source: ConfigSource::Default,
+                read_only: false,
+                sensitive: false,
+                documentation: documentation.map(Into::into),
+            };
+            assert_eq!(has_effect(&Resource::Topic("t".into()), &entry), expected, "{documentation:?}");
+        }
+    }
+
+    #[test]
+    fn resources() {
+        assert_eq!(resource(Kind::Broker, "7").unwrap(), Resource::Broker(7));
+        assert_eq!(resource(Kind::Broker, "all").unwrap(), Resource::Brokers);
+        assert!(resource(Kind::Broker, "x").is_err());
+    }
+
+    #[test]
+    fn a_missing_name_shows_the_whole_command() {
+        assert_eq!(missing_name(Kind::Topic).sentence(), "missing name: `ailurus config describe topic NAME`");
+    }
+
+    #[test]
+    fn values_with_units_become_numbers() {
+        let convert = |name: &str, value: &str| {
+            let pairs = in_units(registry::topic, &[(name.to_owned(), value.to_owned())]);
+            pairs.map(|mut pairs| pairs.remove(0).1).map_err(|fault| fault.sentence().to_owned())
+        };
+        let cases = [
+            ("retention.ms", "7d", "604800000"),
+            ("retention.ms", "-1", "-1"),
+            ("segment.bytes", "64MiB", "67108864"),
+            ("cleanup.policy", "compact", "compact"),
+            ("not.of.ours", "7d", "7d"),
+        ];
+        for (name, value, expected) in cases {
+            assert_eq!(convert(name, value).as_deref(), Ok(expected), "{name}={value}");
+        }
+        assert!(convert("segment.bytes", "64MB").unwrap_err().contains("64MiB"));
+        let twice = [("a".to_owned(), "1".to_owned()), ("a".to_owned(), "2".to_owned())];
+        assert_eq!(in_units(registry::topic, &twice).unwrap_err().sentence(), "a is specified twice");
+    }
+}

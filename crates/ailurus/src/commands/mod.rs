@@ -1,0 +1,27 @@
+//! The commands, one module for each verb of the command line. Their reports are pure functions.
+//!
+//! Reading order:
+//! - The broker: [`start`]; [`doctor`] checks a machine for it.
+//! - Records: [`topic`], [`partition`], [`produce`], [`consume`], [`group`], [`transaction`].
+//! - The cluster: [`cluster`], [`config`], [`quota`].
+//! - Security: [`user`], [`acl`], [`role`], and [`security`] for certificates.
+//! - [`pages`] writes the manual and the completions. [`dry_run`] has the checks that `--dry-run`
+//!   makes for several verbs.
+
+pub(crate) mod acl;
+pub(crate) mod cluster;
+pub(crate) mod config;
+pub(crate) mod consume;
+pub(crate) mod doctor;
+pub(crate) mod dry_run;
+pub(crate) mod group;
+pub(crate) mod pages;
+pub(crate) mod partition;
+pub(crate) mod produce;
+pub(crate) mod quota;
+pub(crate) mod role;
+pub(crate) mod security;
+pub(crate) mod start;
+pub(crate) mod topic;
+pub(crate) mod transaction;
+pub(crate) mod user;

@@ -1,0 +1,223 @@
+//! `ailurus start --mode dev --brokers N`: runs a cluster on one machine, to try things out.
+//!
+//! Each broker is a child process with the command line of its parent, and with an id, ports and a
+//! directory of its own. A broker that is killed is started again. No broker outlives the parent.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use ailurus_rt as rt;
+use ailurus_settings::Endpoint;
+use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_death_signal};
+use serde_json::{Value, json};
+
+use crate::output::report::{Output, Section, print, render, tell};
+use ailurus_broker::BrokerOptions;
+use ailurus_broker::listen::check_ranges;
+use ailurus_broker::listen::default_port;
+use ailurus_broker::listen::{PORT_WAIT, bind};
+use ailurus_broker::{StartError, cannot_listen};
+
+/// The interval at which the parent looks at its children.
+const INTERVAL: Duration = Duration::from_millis(100);
+/// Time for which a broker stays down, so that the cluster can be watched without it.
+const RESTART_AFTER: Duration = Duration::from_secs(10);
+
+/// The addresses of one broker.
+struct Ports {
+    /// The address of the first listener for clients.
+    kafka: SocketAddr,
+    /// The names and addresses of all listeners for clients.
+    listeners: Vec<(String, SocketAddr)>,
+    cluster: SocketAddr,
+    admin: Option<SocketAddr>,
+}
+
+/// The process of one broker.
+struct Process {
+    id: u16,
+    ports: Ports,
+    command: Command,
+    child: Child,
+    /// Set while the broker is down.
+    restart_at: Option<rt::Instant>,
+}
+
+/// Makes this process stop when the process `parent` ends, even if that one is killed.
+pub(crate) fn end_with(parent: i32) -> Result<(), StartError> {
+    set_parent_process_death_signal(Some(Signal::TERM)).map_err(|error| system(error.into()))?;
+    match Pid::as_raw(getppid()) == parent {
+        true => Ok(()),
+        false => Err(StartError::new(rt::Fatal::System, "the process that started this broker has ended")),
+    }
+}
+
+/// Runs `count` brokers until a signal arrives or one of them fails.
+pub(crate) async fn run(options: BrokerOptions, count: u16, output: Output) -> Result<(), StartError> {
+    let all = choose_ports(&options, count).await?;
+    let seeds = all.iter().map(|ports| ports.cluster.to_string()).collect::<Vec<_>>().join(",");
+    let mut processes = Vec::new();
+    for (id, ports) in (1..).zip(all) {
+        let mut command = command(&options, id, &ports, &seeds).map_err(system)?;
+        processes.push(Process { id, ports, child: command.spawn().map_err(system)?, command, restart_at: None });
+    }
+    let outcome = supervise(&mut processes, &options.config.log_dirs.join(","), output).await;
+    for process in &mut processes {
+        if process.child.try_wait().map_err(system)?.is_none() {
+            kill_process(Pid::from_child(&process.child), Signal::TERM).map_err(|error| system(error.into()))?;
+        }
+    }
+    while processes.iter_mut().any(|process| matches!(process.child.try_wait(), Ok(None))) {
+        rt::sleep(INTERVAL).await;
+    }
+    outcome
+}
+
+fn system(error: io::Error) -> StartError {
+    StartError::new(rt::Fatal::System, format!("cannot control the processes of the brokers: {error}"))
+}
+
+/// Returns free loopback addresses, with ports that count up from those in the settings.
+async fn choose_ports(options: &BrokerOptions, count: u16) -> Result<Vec<Ports>, StartError> {
+    let config = &options.config;
+    let described = config.client_listeners().map_err(StartError::settings)?;
+    let kafka = described[0].endpoint.port;
+    let port_of = |text: &str| {
+        let port = text.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
+        port.ok_or_else(|| StartError::settings(format!("admin.listener: `{text}` has no port")))
+    };
+    let admin = config.admin_listener.as_deref().map(port_of).transpose()?;
+    let stride = if config.shard_direct { config.shards.max(config.shards_max.unwrap_or(0)) as u16 } else { 1 };
+    check_ranges(&described, count * stride, "--brokers")?;
+    let (mut all, mut reserved) = (Vec::new(), Vec::new());
+    let mut reserve = async |first: u16, step: u16, flag: &str| {
+        let port = if first == 0 { Some(0) } else { first.checked_add(step) };
+        let port = port.ok_or_else(|| StartError::settings(format!("{flag}: too few ports follow {first}")))?;
+        let addr = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        let listener = bind(addr, PORT_WAIT).await.map_err(|error| cannot_listen(addr, &error, flag))?;
+        let addr = listener.local_addr();
+        reserved.push(listener);
+        Ok::<_, StartError>(addr)
+    };
+    for place in 0..count {
+        let mut listeners = Vec::new();
+        for Endpoint { listener, port, .. } in described.iter().map(|it| &it.endpoint) {
+            listeners.push((listener.clone(), reserve(*port, place * stride, "--kafka-addr").await?));
+        }
+        all.push(Ports {
+            kafka: listeners[0].1,
+            listeners,
+            cluster: reserve(default_port(kafka), place, "--kafka-addr").await?,
+            admin: match admin {
+                Some(first) => Some(reserve(first, place, "--admin-addr").await?),
+                None => None,
+            },
+        });
+    }
+    Ok(all)
+}
+
+fn command(options: &BrokerOptions, id: u16, ports: &Ports, seeds: &str) -> io::Result<Command> {
+    #[allow(clippy::disallowed_methods, reason = "the parent serves no clients, and is never simulated")]
+    let mut command = Command::new(std::env::current_exe()?);
+    command.args(std::env::args_os().skip(1)).args(["--parent", &std::process::id().to_string()]);
+    let listeners: Vec<String> = ports.listeners.iter().map(|(name, addr)| format!("{name}://{addr}")).collect();
+    let settings = [
+        format!("node.id={id}"),
+        format!("log.dirs={}/broker-{id}", options.config.log_dirs.join(",")),
+        format!("listeners={}", listeners.join(",")),
+        "advertised.listeners=".to_owned(),
+        format!("admin.listener={}", ports.admin.map(|addr| addr.to_string()).unwrap_or_default()),
+        format!("cluster.listener={}", ports.cluster),
+        format!("cluster.seeds={seeds}"),
+        format!("memory.bytes={}", options.memory.limit()),
+        "shard.pin=false".to_owned(),
+    ];
+    command.args(settings.iter().flat_map(|setting| ["--set", setting]));
+    // All brokers log to one terminal, where each event would appear several times.
+    command.env("AILURUS_LOG", std::env::var_os("AILURUS_LOG").unwrap_or_else(|| "warn,ailurus_rpc=error".into()));
+    command.stdin(Stdio::null()).stdout(Stdio::null());
+    Ok(command)
+}
+
+async fn supervise(processes: &mut [Process], data_dir: &str, output: Output) -> Result<(), StartError> {
+    let mut signal = std::pin::pin!(rt::shutdown_signal());
+    let mut serving = 0;
+    while rt::timeout(INTERVAL, signal.as_mut()).await.is_err() {
+        processes.iter_mut().try_for_each(Process::keep_running)?;
+        while serving < processes.len() && processes[serving].serves().await {
+            serving += 1;
+            if serving == processes.len() {
+                // The brokers also serve if the banner cannot be written.
+                let _ = print(banner(processes, data_dir, output).as_bytes());
+            }
+        }
+    }
+    Ok(())
+}
+
+impl Process {
+    /// Returns whether the broker accepts connections, which is the last step of its start.
+    async fn serves(&self) -> bool {
+        rt::Conn::connect(self.ports.kafka).await.is_ok()
+    }
+
+    /// Starts the broker again some time after a signal has ended it.
+    ///
+    /// # Errors
+    /// The broker has ended with an error of its own.
+    fn keep_running(&mut self) -> Result<(), StartError> {
+        let (id, Some(status)) = (self.id, self.child.try_wait().map_err(system)?) else { return Ok(()) };
+        if status.code().is_some_and(|code| code != 0 && code != rt::Fatal::Killed as i32) {
+            return Err(StartError::new(rt::Fatal::System, format!("broker {id} has failed ({status})")));
+        }
+        match self.restart_at {
+            None => {
+                self.restart_at = Some(rt::now() + RESTART_AFTER);
+                tell(&format!("broker {id} has ended, and starts again in {} s", RESTART_AFTER.as_secs()));
+            }
+            Some(at) if rt::now() >= at => {
+                (self.child, self.restart_at) = (self.command.spawn().map_err(system)?, None);
+                tell(&format!("broker {id} starts again with pid {}", self.child.id()));
+            }
+            Some(_) => {}
+        }
+        Ok(())
+    }
+}
+
+fn banner(processes: &[Process], data_dir: &str, output: Output) -> String {
+    let bootstrap = processes.iter().map(|process| process.ports.kafka.to_string()).collect::<Vec<_>>().join(",");
+    if output.is_json() {
+        let value = |Process { id, ports, child, .. }: &Process| {
+            let listeners = ports.listeners.iter().map(|(name, addr)| json!({ "name": name, "address": addr }));
+            let listeners: Value = listeners.collect();
+            json!({ "node": id, "pid": child.id(), "kafka": ports.kafka, "listeners": listeners, "admin": ports.admin })
+        };
+        return format!(
+            "{}\n",
+            json!({ "kafka": bootstrap, "brokers": processes.iter().map(value).collect::<Value>() })
+        );
+    }
+    let row = |Process { id, ports, child, .. }: &Process| {
+        let admin = ports.admin.map_or("off".to_owned(), |addr| format!("http://{addr}"));
+        let kafka = match &ports.listeners[..] {
+            [(name, addr)] if name == "PLAINTEXT" => addr.to_string(),
+            all => all.iter().map(|(name, addr)| format!("{name}://{addr}")).collect::<Vec<_>>().join(" "),
+        };
+        vec![id.to_string(), child.id().to_string(), kafka, ports.cluster.to_string(), admin]
+    };
+    let headings = vec!["#BROKER", "#PID", "KAFKA", "CLUSTER", "ADMIN"];
+    render(&[
+        Section::line(format!("Ailurus {} is running in dev mode, on loopback only", env!("CARGO_PKG_VERSION"))),
+        Section::Table { headings, rows: processes.iter().map(row).collect() },
+        Section::Facts(vec![
+            ("data", format!("{data_dir}/broker-N; this cluster does not have the topics of a single broker")),
+            ("connect", format!("export AILURUS_BOOTSTRAP={bootstrap}")),
+            ("break", format!("kill -9 {} (it returns after {} s)", processes[0].child.id(), RESTART_AFTER.as_secs())),
+            ("stop", "Ctrl-C".to_owned()),
+        ]),
+    ])
+}

@@ -88,7 +88,7 @@ fn only_rt_is_built_differently_for_the_simulation() {
 /// The places where an effect (time, randomness, disk, network) may be used without `rt`, which
 /// `clippy.toml` forbids elsewhere. Tests, examples and development tasks may also do so. Each
 /// place states its reason.
-const EFFECTS_ALLOWED: [&str; 16] = [
+const EFFECTS_ALLOWED: [&str; 17] = [
     "crates/rt/src/",
     "crates/base/src/hash.rs",
     // A thread beside the shards.
@@ -98,7 +98,8 @@ const EFFECTS_ALLOWED: [&str; 16] = [
     // Code that runs before the reactor, or uses system information that `rt` does not provide.
     "crates/broker/src/listen/addresses.rs",
     "crates/ailurus/src/commands/start/dev_cluster.rs",
-    "crates/broker/src/metrics/mod.rs",
+    "crates/broker/src/metrics/process.rs",
+    "crates/broker/src/metrics/tests.rs",
     "crates/ailurus/src/commands/start/rescue/stand_in.rs",
     "crates/ailurus/src/commands/start/mod.rs",
     // Commands that run on a terminal, and a lookup of the users of the machine.

@@ -1,6 +1,7 @@
 //! The configuration of the runtime: the number of shards, the I/O backend and the memory limits.
 
 use crate::backend::report::Rung;
+use crate::failure::Fatal;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -153,4 +154,10 @@ pub enum Error {
     /// A shard ended before `main` did, without a panic of its own.
     #[error("the main task was lost")]
     Lost,
+    /// A task of a contained runtime has called [`crate::fatal()`].
+    #[error(transparent)]
+    Fatal(Fatal),
+    /// A task of a contained runtime has panicked, with this message.
+    #[error("a shard has panicked: {0}")]
+    Panicked(String),
 }

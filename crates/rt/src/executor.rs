@@ -16,7 +16,9 @@
 //! - A sleeping shard is woken by every event: I/O, a timer or a notification from another thread.
 
 use crate::backend::climb;
+use crate::blocking::pool::Pool;
 use crate::config::{Config, Error, Spin};
+use crate::containment::contain;
 use crate::crossing::{Crossing, connect};
 use crate::driver::Driver;
 use crate::hub::{BARRIERS, Hub, Inbound};
@@ -26,7 +28,7 @@ use crate::shard::{Machine, Shard};
 use crate::sharded::Lane;
 use crate::space::Space;
 use crate::spin::SpinHistory;
-use crate::task::spawn;
+use crate::task::{spawn, stop_or_resume};
 use crate::task_class::{QUOTA_NS, TaskClass};
 use crate::thread::start_thread_on;
 use crate::watchdog::Watchdog;
@@ -93,6 +95,7 @@ where
     let hub = Hub::new(config, shards, spin_max_ns, space, cpus.set)
         .map_err(|error| Error::NoDriver(format!("no eventfd for blocking work: {error}")))?;
     hub.pin_state.set(pin_state);
+    let pool = ClosingPool(hub.pool.clone());
     let (result, results) = mpsc::channel();
     let mut main = Some(move || {
         spawn(TaskClass::Cluster, async move {
@@ -132,13 +135,38 @@ where
         #[allow(clippy::disallowed_methods, reason = "this thread is no shard")]
         readies.recv().unwrap_or(Err(Error::Lost))?;
     }
-    let (pool, pinner) = (hub.pool.clone(), Pinner::new(&hub, cpus));
+    let pinner = Pinner::new(&hub, cpus);
     let _watchdog = Watchdog::start(hub, pinner).map_err(|source| Error::Thread { shard: shards, source })?;
     let result = finish(threads, || results.try_recv().ok());
     // Blocking work that is still running may write to files. It must end before the next runtime
     // in this process uses them.
-    pool.wait_idle();
+    pool.0.wait_idle();
     result
+}
+
+/// Like [`run`], for a runtime in the process of another program, which it must never end.
+///
+/// A panic or a call of [`crate::fatal()`] stops all shards as if `main` had returned. When this
+/// function returns, all threads of the runtime have finished, including those of
+/// [`crate::start_thread`], and its locks are released. The program must unwind on panics.
+///
+/// # Errors
+/// The errors of [`run`], [`Error::Fatal`] and [`Error::Panicked`].
+pub fn run_contained<T, F>(config: Config, main: impl FnOnce() -> F + Send + 'static) -> Result<T, Error>
+where
+    T: Send + 'static,
+    F: Future<Output = T> + 'static,
+{
+    contain(|| run(config, main))
+}
+
+/// Closes the thread pool on each way out of [`run`], so that no idle thread stays behind.
+struct ClosingPool(Arc<Pool>);
+
+impl Drop for ClosingPool {
+    fn drop(&mut self) {
+        self.0.close();
+    }
 }
 
 /// Lets all shards start their main loops, waits until they have ended, and resumes a panic of any
@@ -236,10 +264,16 @@ impl Birth {
         }
         let lived = catch_unwind(AssertUnwindSafe(|| {
             shard.enter(|| {
-                if let Some(first) = first {
-                    first();
+                let served = catch_unwind(AssertUnwindSafe(|| {
+                    if let Some(first) = first {
+                        first();
+                    }
+                    Loop::new(&shard, &driver).run();
+                }));
+                if let Err(payload) = served {
+                    shard.inbox.running_since_us.store(0, Ordering::Relaxed);
+                    stop_or_resume(payload);
                 }
-                Loop::new(&shard, &driver).run();
                 shard.end(&driver);
             });
         }));

@@ -8,6 +8,7 @@ mod file_system;
 pub use file_system::{FileSystem, Medium, Volume};
 
 use crate::blocking::run_blocking;
+use crate::containment::Containment;
 use crate::file::{File, IoClass, OpenOptions};
 use crate::shard::Shard;
 use crate::space::size_below;
@@ -17,6 +18,7 @@ use std::ffi::OsString;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// An entry of a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -307,7 +309,7 @@ pub async fn free_space(path: &Path) -> io::Result<u64> {
 pub struct Lock(#[allow(dead_code, reason = "it is held to be dropped")] Held);
 
 enum Held {
-    Real(#[allow(dead_code, reason = "closing it gives the lock back")] OwnedFd),
+    Real(#[allow(dead_code, reason = "closing it gives the lock back")] Arc<OwnedFd>),
     #[cfg(feature = "sim")]
     Sim(#[allow(dead_code, reason = "dropping it gives the lock back")] crate::sim::SimLock),
 }
@@ -331,7 +333,11 @@ pub async fn lock(path: &Path) -> io::Result<Lock> {
     };
     let fd: io::Result<OwnedFd> =
         on_machine!(machine => crate::sim::SimLock::take(machine, path).await.map(|lock| Lock(Held::Sim(lock))), real);
-    fd.map(|fd| Lock(Held::Real(fd)))
+    let fd = Arc::new(fd?);
+    if let Some(containment) = Containment::current() {
+        containment.unlock_at_end(&fd);
+    }
+    Ok(Lock(Held::Real(fd)))
 }
 
 fn open_dir(path: &PathBuf) -> io::Result<OwnedFd> {

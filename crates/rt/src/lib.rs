@@ -43,8 +43,8 @@
 //! - [`cgroup`]: the memory and the CPUs that the kernel allows.
 //! - [`allocator`]: the return of free heap memory to the operating system.
 //! - [`net`]: listeners and connections, with or without TLS.
-//! - [`stats`], `log_limit`, [`fatal`]: metrics, a limit for repeated log lines, and errors that
-//!   end the process.
+//! - [`stats`], `log_limit`, `failure`, [`fatal`]: metrics, a limit for repeated log lines, and
+//!   errors that end the process; `containment`: runtimes whose failures must not end it.
 //! - `sim`: simulated machines; [`rare`]: marks for paths that simulated runs must reach;
 //!   [`planted`]: bugs that simulated runs must find; [`stuck_call`]: calls that arrive late.
 
@@ -54,12 +54,14 @@ mod blocking;
 pub mod cgroup;
 mod chunk;
 pub mod config;
+mod containment;
 pub mod cpus;
 mod crossing;
 mod disk_queue;
 pub mod dma;
 mod driver;
 mod executor;
+mod failure;
 pub mod fatal;
 pub mod file;
 pub mod foreign;
@@ -103,7 +105,7 @@ pub use chunk::Chunk;
 pub use config::{Backend, Config, Error, Pinning, Spin};
 pub use cpus::{active_shards, cpu_time, set_active_shards, usable_cpus};
 pub use dma::DmaBuf;
-pub use executor::run;
+pub use executor::{run, run_contained};
 pub use fatal::{Fatal, fatal};
 pub use file::{File, IoClass, OpenOptions};
 pub use foreign::Foreign;

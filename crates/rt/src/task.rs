@@ -6,13 +6,17 @@
 
 pub(crate) mod registry;
 
+use crate::containment::Containment;
 use crate::hub::{Inbound, Inbox};
 use crate::shard::Shard;
 use crate::task_class::TaskClass;
 use async_task::Runnable;
 use registry::Entry;
+use std::any::Any;
 use std::future::Future;
 use std::marker::PhantomData;
+use std::mem::ManuallyDrop;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -97,7 +101,7 @@ fn make<T: 'static>(
     future: impl Future<Output = T> + 'static,
 ) -> (Runnable, Task<T>) {
     let (entry, place) = shard.tasks.reserve();
-    let future = Registered { future, _entry: entry };
+    let future = Registered { future: ManuallyDrop::new(future), _entry: entry };
     let inbox = shard.inbox.clone();
     let schedule = move |runnable| schedule(&inbox, class, runnable);
     // SAFETY: `future` is not `Send`, so it must be polled and dropped on this shard. Its runnable
@@ -126,8 +130,29 @@ fn schedule(inbox: &Arc<Inbox>, class: TaskClass, runnable: Runnable) {
 }
 
 struct Registered<F> {
-    future: F,
+    future: ManuallyDrop<F>,
     _entry: Entry,
+}
+
+impl<F> Drop for Registered<F> {
+    /// Drops the future. `async_task` aborts the process if a panic leaves this function.
+    fn drop(&mut self) {
+        // SAFETY: the future is dropped in place, as its pinning requires, and only here.
+        #[allow(unsafe_code, reason = "see SAFETY")]
+        let dropped = catch_unwind(AssertUnwindSafe(|| unsafe { ManuallyDrop::drop(&mut self.future) }));
+        if let Err(payload) = dropped {
+            stop_or_resume(payload);
+        }
+    }
+}
+
+/// Handles a panic that was caught on a shard. A contained runtime records it and begins to stop.
+/// In any other runtime, the panic continues.
+#[cold]
+pub(crate) fn stop_or_resume(payload: Box<dyn Any + Send>) {
+    let Some(containment) = Containment::current() else { resume_unwind(payload) };
+    containment.record_failure(&*payload);
+    Shard::try_with(|shard| shard.hub.phase.stop());
 }
 
 impl<F: Future> Future for Registered<F> {
@@ -135,9 +160,9 @@ impl<F: Future> Future for Registered<F> {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
         // SAFETY: this projects to the only pinned field. The field is never moved out, and
-        // `Registered` has no `Drop`.
+        // `Drop` drops it in place.
         #[allow(unsafe_code, reason = "see SAFETY")]
-        let future = unsafe { self.map_unchecked_mut(|this| &mut this.future) };
+        let future = unsafe { self.map_unchecked_mut(|this| &mut *this.future) };
         future.poll(context)
     }
 }

@@ -18,7 +18,7 @@ use rustix::thread::CpuSet;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 #[allow(clippy::disallowed_types, reason = "the pool's threads are no shards, and a shard never holds the lock")]
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -40,6 +40,8 @@ pub(crate) struct Pool {
     /// One bit for each thread that waits for its eventfd, or is about to. Any thread that clears a
     /// bit must then write to the corresponding eventfd.
     idle: AtomicU64,
+    /// Whether threads end as soon as they find no job.
+    is_closed: AtomicBool,
     running: Mutex<Running>,
     rest: Condvar,
     /// Number of threads that may run jobs of the urgency `Usual`. The pool has one more thread.
@@ -88,6 +90,7 @@ impl Pool {
             eventfds: (0..=threads_max).map(new_eventfd).collect::<io::Result<_>>()?,
             threads: AtomicU64::new(0),
             idle: AtomicU64::new(0),
+            is_closed: AtomicBool::new(false),
             running: Mutex::default(),
             rest: Condvar::new(),
             threads_max,
@@ -137,6 +140,15 @@ impl Pool {
         let mut running = self.lock();
         while running.all > 0 || !self.urgent.is_empty() || !self.usual.is_empty() {
             running = self.rest.wait(running).unwrap_or_else(PoisonError::into_inner);
+        }
+    }
+
+    /// Lets all threads end once the queues are empty.
+    pub(crate) fn close(&self) {
+        self.is_closed.store(true, SeqCst);
+        for eventfd in &self.eventfds {
+            // As in `call`, the write fails only if the thread is already notified.
+            _ = rustix::io::write(eventfd, &1u64.to_ne_bytes());
         }
     }
 
@@ -202,8 +214,12 @@ impl Pool {
         !self.urgent.is_empty() || (!self.usual.is_empty() && running.usual < self.threads_max)
     }
 
-    /// Waits until this thread is woken. Returns false if the wait timed out.
+    /// Waits until this thread is woken. Returns false if the wait timed out, or if the pool is
+    /// closed.
     fn listen(&self, place: usize) -> bool {
+        if self.is_closed.load(SeqCst) {
+            return false;
+        }
         let eventfd = &self.eventfds[place];
         let (seconds, nanos) = (self.idle_max.as_secs(), self.idle_max.subsec_nanos());
         let timeout = Timespec { tv_sec: seconds as i64, tv_nsec: nanos.into() };

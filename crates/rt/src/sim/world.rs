@@ -9,7 +9,7 @@
 //! Invariant: the cost of a step does not depend on the number of machines and shards. A shard
 //! without ready tasks is visited only for an event or after a notification.
 
-use crate::fatal::FatalInSim;
+use crate::failure::FatalPayload;
 use crate::lane::Direction;
 use crate::random::generator::mix;
 use crate::shard::Shard;
@@ -522,7 +522,7 @@ impl World {
     }
 
     fn on_panic(&mut self, machine: MachineId, panic: Box<dyn Any + Send>) {
-        match panic.downcast::<FatalInSim>() {
+        match panic.downcast::<FatalPayload>() {
             Ok(fatal) => self.end(machine, Life::Fatal(fatal.0)),
             Err(panic) => {
                 eprintln!("a task on {} panicked at {:?}", self.node(machine).config.name, self.now());

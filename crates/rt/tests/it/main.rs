@@ -2,6 +2,7 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests stand outside the reactor")]
 
 mod conformance;
+mod contained;
 mod ladder;
 mod network;
 mod network_faults;

@@ -214,7 +214,7 @@ impl Broker {
 
 /// Returns the number of connections for which there are files and memory.
 fn connections_max(options: &BrokerOptions) -> usize {
-    let files = files_max();
+    let files = rt::fs::open_files_max();
     let has_tls = options.config.client_listeners().is_ok_and(|all| all.iter().any(|it| it.protocol.ends_with("SSL")));
     (files - FILES_KEPT.min(files / 4) - segment_files_max(&options.config))
         .min(options.memory.connections_max(has_tls))
@@ -231,17 +231,11 @@ fn with_unauthenticated_max(options: &BrokerOptions) -> Result<BrokerSettings, S
     Ok(settings)
 }
 
-/// Returns the number of files that this process may have open. Each connection is a file.
-fn files_max() -> usize {
-    let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
-    limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX))
-}
-
 /// Returns the number of segment files that may be open on all shards. It is at most a quarter of
 /// all files, so that enough remain for connections.
 fn segment_files_max(config: &BrokerConfig) -> usize {
     let wanted = config.storage_handles_max as usize * usize::from(rt::shard_count());
-    wanted.min(files_max() / 4)
+    wanted.min(rt::fs::open_files_max() / 4)
 }
 
 /// Returns the free disk space in bytes below which a broker refuses records, given
@@ -297,8 +291,7 @@ async fn data_dir(config: &BrokerConfig) -> Result<PathBuf, StartError> {
     };
     let unusable = |error: io::Error| cannot_use(&dir, &error);
     rt::fs::create_dir_all(&dir).await.map_err(unusable)?;
-    rustix::fs::access(&dir, rustix::fs::Access::WRITE_OK | rustix::fs::Access::EXEC_OK)
-        .map_err(|error| cannot_use(&dir, &error.into()))?;
+    rt::fs::check_writable(&dir).await.map_err(unusable)?;
     if rt::fs::exists(&dir.join("meta.properties")).await.map_err(unusable)? {
         let sentence = format!("{} holds data of Apache Kafka, which Ailurus cannot read", dir.display());
         return Err(StartError::settings(sentence).hint(

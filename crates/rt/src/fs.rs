@@ -305,6 +305,28 @@ pub async fn free_space(path: &Path) -> io::Result<u64> {
     Ok(space(path).await?.free)
 }
 
+/// Checks that this process may create files in the directory `path`. A simulated disk has no
+/// permissions.
+///
+/// # Errors
+/// Returns the error of the operating system.
+pub async fn check_writable(path: &Path) -> io::Result<()> {
+    use rustix::fs::Access;
+    let path = path.to_path_buf();
+    let real = move || Ok(rustix::fs::access(path, Access::WRITE_OK | Access::EXEC_OK)?);
+    on_machine!(_machine => Ok(()), real)
+}
+
+/// Returns the number of files that this process may have open. Each connection is a file. A
+/// simulated machine has no limit.
+pub fn open_files_max() -> usize {
+    if Shard::with(|shard| shard.is_simulated()) {
+        return usize::MAX;
+    }
+    let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
+    limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX))
+}
+
 /// A lock on a file. It is released when this value is dropped or when the process ends.
 pub struct Lock(#[allow(dead_code, reason = "it is held to be dropped")] Held);
 

@@ -26,7 +26,7 @@ use crate::blocking::run_blocking;
 #[cfg(feature = "sim")]
 use crate::shard::Shard;
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 
 pub use connection::{Closer, Conn, ConnRx, ConnTx};
 pub use count::{better_shard, connection_count};
@@ -52,4 +52,19 @@ pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     #[allow(clippy::disallowed_methods, reason = "rt implements the effects")]
     let ask = move || (host.as_str(), port).to_socket_addrs().map(Vec::from_iter);
     run_blocking(ask).await
+}
+
+/// Returns the address from which this machine would send to others, or 127.0.0.1 without a
+/// network. Sends nothing.
+pub fn outward_address() -> IpAddr {
+    #[cfg(feature = "sim")]
+    if Shard::with(|shard| shard.is_simulated()) {
+        return crate::sim::own_address();
+    }
+    #[allow(clippy::disallowed_methods, reason = "rt implements the effects")]
+    let socket = std::net::UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0));
+    // 192.0.2.1 is reserved for examples (RFC 5737).
+    let local =
+        socket.and_then(|socket| socket.connect((Ipv4Addr::new(192, 0, 2, 1), 9)).and_then(|()| socket.local_addr()));
+    local.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |local| local.ip())
 }

@@ -44,7 +44,7 @@ pub use machine::MachineConfig;
 pub(crate) use machine::SimMachine;
 pub use machine_id::MachineId;
 pub use network::{NetworkFaults, SimNetwork};
-pub(crate) use network::{SimListener, SimSocket, resolve};
+pub(crate) use network::{SimListener, SimSocket, own_address, resolve};
 pub use process::{Outcome, Run};
 pub use seeds::seeds;
 pub use single::{Sim, SimConfig};

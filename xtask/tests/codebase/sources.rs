@@ -88,7 +88,7 @@ fn only_rt_is_built_differently_for_the_simulation() {
 /// The places where an effect (time, randomness, disk, network) may be used without `rt`, which
 /// `clippy.toml` forbids elsewhere. Tests, examples and development tasks may also do so. Each
 /// place states its reason.
-const EFFECTS_ALLOWED: [&str; 17] = [
+const EFFECTS_ALLOWED: [&str; 16] = [
     "crates/rt/src/",
     "crates/base/src/hash.rs",
     // A thread beside the shards.
@@ -96,7 +96,6 @@ const EFFECTS_ALLOWED: [&str; 17] = [
     // A lock around the current certificates, which the shards share with that thread.
     "crates/security/src/tls/shared.rs",
     // Code that runs before the reactor, or uses system information that `rt` does not provide.
-    "crates/broker/src/listen/addresses.rs",
     "crates/ailurus/src/commands/start/dev_cluster.rs",
     "crates/broker/src/metrics/process.rs",
     "crates/broker/src/metrics/tests.rs",

@@ -77,14 +77,3 @@ pub(crate) async fn until_resolved(setting: &str, host: &str, port: u16) -> Sock
 pub fn is_nowhere(host: &str) -> bool {
     host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified())
 }
-
-/// Returns the address from which this machine would send to others, or 127.0.0.1 without a
-/// network. Sends nothing.
-pub(crate) fn outward_address() -> IpAddr {
-    #[allow(clippy::disallowed_methods, reason = "a question to the routing table, not the network; once at start")]
-    let socket = std::net::UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0));
-    // 192.0.2.1 is reserved for examples (RFC 5737).
-    let local =
-        socket.and_then(|socket| socket.connect((Ipv4Addr::new(192, 0, 2, 1), 9)).and_then(|()| socket.local_addr()));
-    local.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |local| local.ip())
-}

@@ -10,7 +10,7 @@ use ailurus_settings::{BrokerConfig, BrokerSettings, ListenerSetting};
 
 use crate::error::{StartError, cannot_listen};
 use crate::listen::addresses::{
-    PORT_WAIT, bind, everywhere, everywhere_without_ipv6, first_address, is_nowhere, outward_address, until_resolved,
+    PORT_WAIT, bind, everywhere, everywhere_without_ipv6, first_address, is_nowhere, until_resolved,
 };
 use crate::listen::certificates::Certificates;
 use crate::listen::keystore::tls_settings;
@@ -137,7 +137,7 @@ fn advertised(setting: &ListenerSetting, mode: Mode, sockets: &[rt::Listener]) -
 fn host_of(named: &str, mode: Mode, local: SocketAddr) -> String {
     match local.ip() {
         ip if ip.is_unspecified() && mode == Mode::Dev => Ipv4Addr::LOCALHOST.to_string(),
-        ip if ip.is_unspecified() => outward_address().to_string(),
+        ip if ip.is_unspecified() => rt::net::outward_address().to_string(),
         // Keep a host name: clients on other machines may resolve it to an address that reaches
         // this broker.
         _ if !named.is_empty() => named.to_owned(),

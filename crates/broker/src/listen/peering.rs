@@ -9,7 +9,7 @@ use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
 
 use crate::error::{StartError, cannot_listen};
-use crate::listen::addresses::{PORT_WAIT, bind, is_nowhere, outward_address, until_resolved};
+use crate::listen::addresses::{PORT_WAIT, bind, is_nowhere, until_resolved};
 use crate::listen::certificates::Certificates;
 
 /// The default cluster port is this much lower than the Kafka port. So each broker of a machine has
@@ -121,7 +121,7 @@ fn check_local(address: &Address) -> Result<(), StartError> {
 async fn chosen_listener(Address { host, port }: Address) -> Result<(SocketAddr, String), StartError> {
     let listen = until_resolved("cluster.listener", &host, port).await;
     bind(listen, PORT_WAIT).await.map_err(|error| cannot_listen(listen, &error, "--cluster-addr"))?;
-    Ok((listen, if listen.ip().is_unspecified() { outward_address().to_string() } else { host }))
+    Ok((listen, if listen.ip().is_unspecified() { rt::net::outward_address().to_string() } else { host }))
 }
 
 /// Returns the default cluster port for a Kafka port. 0 means any free port.

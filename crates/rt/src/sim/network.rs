@@ -43,7 +43,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::task::Waker;
 use std::time::Duration;
 
-pub(crate) use socket::{SimListener, SimSocket, resolve};
+pub(crate) use socket::{SimListener, SimSocket, own_address, resolve};
 
 /// How long a sender repeats a packet before the connection times out. This is Linux's default
 /// (`tcp_retries2`).

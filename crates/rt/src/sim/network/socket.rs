@@ -131,6 +131,12 @@ fn close(close: impl FnOnce(&mut SimNetwork)) {
     }
 }
 
+/// Returns the address of the current machine.
+pub(crate) fn own_address() -> IpAddr {
+    let machine = machine();
+    machine.shared.with_network(|network| network.hosts[&machine.id].address)
+}
+
 /// Returns all addresses of `host`.
 pub(crate) async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     sleep(RESOLVE_TIME).await;

@@ -4,7 +4,6 @@ use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 
-use ailurus_admin::AdminError;
 use ailurus_client::error::plain;
 use ailurus_cluster::identity::IdentityError;
 use ailurus_cluster::node::NodeStartError;
@@ -36,6 +35,11 @@ impl StartError {
         self
     }
 
+    /// Returns the description of the error, without the hint.
+    pub fn message(&self) -> &str {
+        &self.sentence
+    }
+
     /// Returns the class of the error, whose number is the exit code of the binary.
     pub fn reason(&self) -> rt::Fatal {
         self.fatal
@@ -53,6 +57,18 @@ impl fmt::Display for StartError {
             )?;
         }
         Ok(())
+    }
+}
+
+impl From<rt::Error> for StartError {
+    fn from(error: rt::Error) -> Self {
+        match error {
+            rt::Error::Config(why) => StartError::settings(why),
+            rt::Error::Fatal(why) => StartError::new(why, why),
+            error => {
+                StartError::new(rt::Fatal::System, error).hint("`ailurus doctor` shows what is missing on this machine")
+            }
+        }
     }
 }
 
@@ -132,15 +148,6 @@ fn identity(error: &IdentityError) -> StartError {
         IdentityError::Version(_) => StartError::new(rt::Fatal::DataDirVersion, error)
             .hint("use the version of Ailurus that wrote it, or choose another directory with --data-dir"),
         IdentityError::Io(source) => refused(error, source),
-    }
-}
-
-impl From<AdminError> for StartError {
-    fn from(error: AdminError) -> Self {
-        match &error {
-            AdminError::Bind(addr, source) => cannot_listen(*addr, source, "--admin-addr"),
-            AdminError::Thread(_) => StartError::new(rt::Fatal::System, &error),
-        }
     }
 }
 

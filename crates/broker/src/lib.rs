@@ -1,15 +1,36 @@
-//! The broker as a library.
+//! The broker as a library, with one start and one stop. The binary, the simulator, the tests of
+//! whole brokers and the instruction benchmark all use it.
+//!
+//! Invariants:
+//! - This crate changes no state of the process. Signals, resource limits, the umask, the logger
+//!   and the allocator belong to the program.
+//! - Ports and settings are checked before the data directory is changed.
+//! - Parts stop in the reverse of the order in which they started.
+//!
+//! Reading order:
+//! - `options`: the input of a start; `memory`: the division of `memory.bytes`.
+//! - `broker`: the start and the stop; `prepare`: the first half of a start; `error`: its failures.
+//! - `listen`: ports and certificates; `data_dir`: the checks of the data directory.
+//! - `admin`: the HTTP server for operators; `metrics`: the names of all metrics.
 
-mod access;
 mod admin;
 mod broker;
+mod data_dir;
 mod error;
+#[doc(hidden)]
 pub mod listen;
+#[doc(hidden)]
 pub mod memory;
+#[cfg(feature = "admin")]
 mod metrics;
 mod options;
+mod prepare;
 
-pub use access::no_write_access;
-pub use broker::{Broker, Files, Prepared, disk_reserve, prepare, start};
-pub use error::{StartError, cannot_listen};
-pub use options::{BrokerOptions, Mode};
+#[doc(hidden)]
+pub use self::{
+    broker::Broker,
+    data_dir::{Files, disk_reserve, no_write_access},
+    error::{StartError, cannot_listen},
+    options::{BrokerOptions, Mode},
+    prepare::{Prepared, prepare},
+};

@@ -102,7 +102,7 @@ const EFFECTS_ALLOWED: [&str; 16] = [
     "crates/ailurus/src/commands/start/rescue/stand_in.rs",
     "crates/ailurus/src/commands/start/mod.rs",
     // Commands that run on a terminal, and a lookup of the users of the machine.
-    "crates/broker/src/access.rs",
+    "crates/broker/src/data_dir.rs",
     "crates/ailurus/src/args/client_options.rs",
     "crates/ailurus/src/commands/pages.rs",
     "crates/ailurus/src/commands/security/store.rs",

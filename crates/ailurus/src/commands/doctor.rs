@@ -18,7 +18,6 @@ use serde_json::json;
 
 use crate::args::flags::{Global, hidden_connection};
 use crate::args::units::{show_bytes, show_time};
-use crate::commands::start::cpus_usable;
 use crate::output::error::CommandError;
 use crate::output::report::{Output, Progress, Section};
 use crate::session::{client_config, finish, on_one_shard};
@@ -457,6 +456,12 @@ async fn unreachable(brokers: &[Broker], timeout: Duration) -> Option<String> {
         }
     }
     None
+}
+
+/// Returns the number of CPUs that this process may use at the same time, given its affinity and
+/// the quota of its cgroup.
+fn cpus_usable() -> u64 {
+    rt::cgroup::cpus() as u64
 }
 
 #[cfg(test)]

@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ailurus_admin::{Family, Source};
 use ailurus_rt as rt;
 use ailurus_security::tls::{Context, ServerOptions, Tls, show_time};
 use ailurus_settings::BrokerConfig;
@@ -33,7 +32,7 @@ pub(crate) struct Certificates {
 
 /// The state of one listener's certificates, which the admin thread reads.
 #[derive(Clone)]
-struct Status {
+pub(crate) struct Status {
     listener: String,
     tls: Tls,
     /// Whether the files differ from the configuration in use, and cannot be used.
@@ -66,34 +65,19 @@ impl Certificates {
         Ok(status.tls)
     }
 
-    /// Returns the source of the metrics of all certificates that were opened so far.
-    pub(crate) fn metrics(&self) -> Source {
-        let all: Vec<Status> = self.watched.borrow().iter().map(|(status, _)| status.clone()).collect();
-        Box::new(move || Box::pin(std::future::ready(Ok(families(all.iter().map(Status::numbers))))))
+    /// Returns the state of all certificates that were opened so far.
+    #[cfg_attr(not(feature = "admin"), expect(dead_code, reason = "only metrics read it"))]
+    pub(crate) fn statuses(&self) -> Vec<Status> {
+        self.watched.borrow().iter().map(|(status, _)| status.clone()).collect()
     }
 }
 
 impl Status {
-    fn numbers(&self) -> (&str, i64, bool) {
+    /// Returns the listener, its time of expiry, and whether it is stale.
+    #[cfg_attr(not(feature = "admin"), expect(dead_code, reason = "only metrics read it"))]
+    pub(crate) fn numbers(&self) -> (&str, i64, bool) {
         (&self.listener, self.tls.context().expiry.at, self.is_stale.load(Ordering::Relaxed))
     }
-}
-
-/// Returns the metrics of listeners, each with its time of expiry and whether it is stale.
-pub(crate) fn families<'a>(listeners: impl IntoIterator<Item = (&'a str, i64, bool)>) -> Vec<Family> {
-    let mut expiry = Family::gauge(
-        "ailurus_tls_certificate_expiry_timestamp_seconds",
-        "The time at which the first certificate of a listener's chain expires, or its CA. In seconds since 1970.",
-    );
-    let mut failing = Family::gauge(
-        "ailurus_tls_reload_failing",
-        "1 if the files of a listener have changed and cannot be used, so that it keeps its previous certificates.",
-    );
-    for (listener, at, is_stale) in listeners {
-        expiry = expiry.level(&[("listener", &listener)], at as f64);
-        failing = failing.level(&[("listener", &listener)], f64::from(u8::from(is_stale)));
-    }
-    vec![expiry, failing]
 }
 
 /// The reloading of one listener's certificates.

@@ -10,6 +10,7 @@
 
 mod acls;
 mod audit;
+mod certificates;
 mod cluster;
 mod histogram;
 mod kafka;
@@ -55,7 +56,7 @@ pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, cer
     Sources {
         metrics: vec![
             ("process", process),
-            ("certificates", certificates.metrics()),
+            ("certificates", certificates::source(certificates)),
             (
                 "shards",
                 Box::new(move || gather(shards.clone(), cluster, async |part| ask_shard(&part).await, shard_families)),

@@ -70,7 +70,7 @@ fn all_families() -> Vec<Family> {
     families.extend(cluster::counter_families(Vec::new()));
     let scrape = ailurus_kafka::telemetry::Scrape { pushes: [(0, 0)].into(), ..Default::default() };
     families.extend(telemetry::own_families(&scrape));
-    families.extend(crate::listen::certificates::families([("SSL", 0, false)]));
+    families.extend(certificates::families([("SSL", 0, false)]));
     families.extend(quotas::families(&Default::default()));
     families.sort_by_key(|family| family.name.clone());
     families

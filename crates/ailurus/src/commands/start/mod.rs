@@ -12,26 +12,21 @@ mod secrets;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_client::error::plain;
 use ailurus_rt as rt;
-use ailurus_settings::{BrokerConfig, BrokerSettings, Endpoint, IoBackend, Layer, Profile, kafka_variables_warning};
+use ailurus_settings::{BrokerSettings, Endpoint, Layer, Profile, kafka_variables_warning};
 use clap::{Args, ValueEnum};
 
 use self::banner::Banner;
 use crate::args::client_options;
 use crate::args::flags::{Global, hidden_connection};
-use crate::args::units::show_bytes;
 use crate::commands::user;
 use crate::output::consent::Consent;
 use crate::output::report::{Output, print, tell};
 use crate::session;
-use ailurus_broker::StartError;
-use ailurus_broker::memory::shortfall::divide_or_raise;
-use ailurus_broker::memory::{self, MemoryPlan, Part};
-use ailurus_broker::{BrokerOptions, Mode};
+use ailurus_broker::{Broker, BrokerOptions, Mode, StartError, memory};
 
 /// Environment variables with the prefix `AILURUS_` that are not settings.
 pub(crate) const NOT_SETTINGS: &[&str] =
@@ -191,7 +186,7 @@ impl Start {
                 Ok(ExitCode::SUCCESS)
             }
             None if self.rescue => run_rescue(options, self.consent, output),
-            None => on_reactor(reactor(&options.config, &options.memory), async move || serve(options, output).await),
+            None => on_reactor(reactor(&options), async move || serve(options, output).await),
         }
     }
 
@@ -210,19 +205,10 @@ impl Start {
             settings.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
         }
         let available = memory::available().map(|bytes| bytes / u64::from(self.children().unwrap_or(1)));
-        let memory = divide_or_raise(&mut settings, available, cpus_usable(), cpus_present());
-        let memory = memory.map_err(|error| {
-            StartError::settings(error).hint("increase --memory, reduce --shards, or reduce the configured parts")
-        })?;
-        warn_of_memory(&memory, available);
-        let config = settings.config();
         let mode = if self.mode == ModeArg::Dev { Mode::Dev } else { Mode::Production };
         Ok(BrokerOptions {
-            settings: Arc::new(settings),
-            config,
-            memory,
-            mode,
             companion: Some(|cluster| Box::pin(secrets::protect_when_needed(cluster))),
+            ..BrokerOptions::new(settings, mode, available)?
         })
     }
 
@@ -319,27 +305,8 @@ fn has_identity(dir: &Path) -> bool {
 }
 
 /// Returns the configuration of the reactor.
-fn reactor(config: &BrokerConfig, memory: &MemoryPlan) -> rt::Config {
-    rt::Config {
-        shards: memory.shards() as usize,
-        backend: match config.io_backend {
-            IoBackend::Auto => rt::Backend::Auto,
-            IoBackend::Uring => rt::Backend::Uring,
-            IoBackend::Epoll => rt::Backend::Epoll,
-        },
-        memory: memory.requests_in_progress(),
-        decompression_memory: memory.size(Part::Compression),
-        pin: match config.shard_pin {
-            None => rt::Pinning::Auto,
-            Some(true) => rt::Pinning::Always,
-            Some(false) => rt::Pinning::Never,
-        },
-        direct_io: config.io_direct,
-        trim_allocator: rt::allocator::trim_mimalloc,
-        disk_space_max: config.storage_max_bytes.map(|bytes| bytes as u64),
-        disk_space_root: config.storage_max_bytes.and_then(|_| config.log_dirs.first().map(PathBuf::from)),
-        ..rt::Config::default()
-    }
+fn reactor(options: &BrokerOptions) -> rt::Config {
+    rt::Config { trim_allocator: rt::allocator::trim_mimalloc, ..options.runtime() }
 }
 
 /// Runs `main` on shard 0 of a new reactor.
@@ -347,14 +314,7 @@ fn on_reactor<T: Send + 'static>(
     config: rt::Config,
     main: impl AsyncFnOnce() -> Result<T, StartError> + Send + 'static,
 ) -> Result<T, StartError> {
-    match rt::run(config, move || async move { main().await }) {
-        Ok(outcome) => outcome,
-        Err(rt::Error::Config(why)) => Err(StartError::settings(why)),
-        Err(error) => {
-            Err(StartError::new(rt::Fatal::System, error)
-                .hint("`ailurus doctor` shows what is missing on this machine"))
-        }
-    }
+    rt::run(config, move || async move { main().await })?
 }
 
 /// Plans a rescue, and performs it if the user agrees. Each step opens the data directory anew.
@@ -363,9 +323,9 @@ fn run_rescue(mut options: BrokerOptions, consent: Consent, output: Output) -> R
     let stand_in = consent.dry_run.then(rescue::StandIn::new).transpose()?;
     let (broker, copy) = (options.clone(), stand_in.as_ref().map(rescue::StandIn::dir));
     let ask = async move || Ok(rescue::confirm(&rescue::plan(&broker, copy).await?, consent, output).await);
-    let confirmed = on_reactor(reactor(&options.config, &options.memory), ask)?;
+    let confirmed = on_reactor(reactor(&options), ask)?;
     if confirmed == Ok(true) {
-        on_reactor(reactor(&options.config, &options.memory), async move || rescue::perform(&options).await)?;
+        on_reactor(reactor(&options), async move || rescue::perform(&options).await)?;
         tell(&"rescued: start this broker without --rescue, and then the others with empty data directories");
     }
     Ok(session::finish(confirmed.map(drop)))
@@ -374,7 +334,7 @@ fn run_rescue(mut options: BrokerOptions, consent: Consent, output: Output) -> R
 /// Runs the broker until a signal stops it.
 async fn serve(options: BrokerOptions, output: Output) -> Result<ExitCode, StartError> {
     let began = rt::now();
-    let Some(broker) = race(ailurus_broker::start(&options), rt::shutdown_signal()).await else {
+    let Some(broker) = race(Broker::start(options.clone()), rt::shutdown_signal()).await else {
         tracing::info!("stopped before the broker served clients");
         // Nothing has been acknowledged since this process started, and a start can be repeated
         // from any point. So the process can exit as after a crash, but with exit code 0, because
@@ -407,34 +367,6 @@ async fn serve(options: BrokerOptions, output: Output) -> Result<ExitCode, Start
 fn notify(service: rt::Service) {
     if let Err(error) = rt::notify_supervisor(service) {
         tracing::warn!(%error, ?service, "the service manager could not be notified");
-    }
-}
-
-/// Returns the number of CPUs that this process may use at the same time, given its affinity and
-/// the quota of its cgroup.
-pub(crate) fn cpus_usable() -> u64 {
-    rt::cgroup::cpus() as u64
-}
-
-/// Returns the number of CPUs on which this process may run, whatever its quota is.
-pub(crate) fn cpus_present() -> u64 {
-    rustix::thread::sched_getaffinity(None).map_or(1, |cpus| cpus.count().into())
-}
-
-/// Warns if the limit leaves no memory for the kernel. The kernel would then kill the broker and
-/// report it only in its own log.
-fn warn_of_memory(plan: &MemoryPlan, available: Option<u64>) {
-    if let Some(available) = available
-        && plan.limit() > memory::default_limit(Some(available))
-    {
-        let (limit, available, wanted) =
-            (show_bytes(plan.limit()), show_bytes(available), show_bytes(memory::default_limit(Some(available))));
-        tracing::warn!(
-            limit,
-            available,
-            "memory.bytes leaves too little for socket buffers and other memory of the kernel: set it to {wanted} or \
-             less"
-        );
     }
 }
 
@@ -477,6 +409,7 @@ fn raise_file_limit() {
 
 #[cfg(test)]
 mod tests {
+    use ailurus_settings::BrokerConfig;
     use clap::Parser;
 
     use super::*;

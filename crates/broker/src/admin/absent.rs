@@ -1,0 +1,38 @@
+//! The admin HTTP server of a build without the feature `admin`. Every use of it is an error.
+
+use std::net::SocketAddr;
+
+use ailurus_cluster::Cluster;
+use ailurus_kafka::KafkaShard;
+use ailurus_rt::{self as rt, Sharded};
+use ailurus_settings::BrokerSettings;
+
+use crate::error::StartError;
+use crate::listen::certificates::Certificates;
+
+const NO_HTTP: &str = "HTTP needs the feature `admin` of the crate ailurus-broker";
+
+/// A server that cannot exist.
+pub(crate) enum AdminServer {}
+
+impl AdminServer {
+    pub(crate) async fn start(_: &str, _: &BrokerSettings, _: &Certificates) -> Result<AdminServer, StartError> {
+        Err(StartError::settings(format!("admin.listener: {NO_HTTP}")))
+    }
+
+    pub(crate) fn attach(&self, _: Sharded<Cluster>, _: Sharded<KafkaShard>, _: &Certificates) {
+        match *self {}
+    }
+
+    pub(crate) fn local_addr(&self) -> SocketAddr {
+        match *self {}
+    }
+
+    pub(crate) async fn stop(self) {
+        match self {}
+    }
+}
+
+pub(crate) fn download(_url: String) -> rt::LocalBoxFuture<Result<Vec<u8>, String>> {
+    Box::pin(std::future::ready(Err(NO_HTTP.to_owned())))
+}

@@ -1,17 +1,13 @@
-//! The broker's process on a simulated machine: the same parts as in production, in the same order,
+//! The broker's process on a simulated machine: the [`Broker`] of production, with tiny limits and
 //! without the HTTP server for operators.
 
 use std::cell::{Cell, RefCell};
 use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_cluster::node::{self, NodeStartError};
-use ailurus_cluster::{ClientLimits, Cluster, ClusterOptions, Peering, ReplicationConfig, Rescue, brokers};
-use ailurus_coordinator::Groups;
-use ailurus_kafka::listener::registration;
-use ailurus_kafka::{BoundListener, ClientListener, Endpoint, KafkaServer};
+use ailurus_broker::{Broker, BrokerOptions, StartError};
+use ailurus_cluster::{ClientLimits, Cluster, ReplicationConfig};
 use ailurus_record::{Batches, Limits, records};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerSettings, Layer};
@@ -29,8 +25,6 @@ const CLUSTER_PORT: u16 = 9192;
 const BACKGROUND_INTERVAL: Duration = Duration::from_millis(200);
 /// Interval at which a broker looks whether it is to stop.
 const STOP_INTERVAL: Duration = Duration::from_millis(20);
-/// Time that connections have to end when the broker stops.
-const GOODBYE: Duration = Duration::from_secs(3);
 
 /// The state of a broker's process, as the run sees it.
 #[derive(Default)]
@@ -51,7 +45,7 @@ pub struct Arguments {
     pub addr: SocketAddr,
     /// Whether each shard is a Kafka node of its own.
     pub direct: bool,
-    /// The machines of the seeds. `None` if the broker does not listen for other brokers.
+    /// The machines of the seeds. `None` if the broker runs alone.
     pub seeds: Option<Vec<IpAddr>>,
 }
 
@@ -59,39 +53,9 @@ pub struct Arguments {
 ///
 /// # Errors
 /// Returns the reason if the broker cannot start.
-pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), NodeStartError> {
-    let Arguments { addr, direct, seeds } = arguments;
-    let shards = if direct { rt::shard_count() } else { 1 };
-    let mut sockets = Vec::new();
-    for shard in 0..shards {
-        let addr = SocketAddr::new(addr.ip(), addr.port() + shard);
-        sockets.push(rt::Listener::reserve(addr).await.expect("no other process uses the machine's ports"));
-    }
-    let endpoint = |addr: SocketAddr| Endpoint { host: addr.ip().to_string(), port: addr.port() };
-    let advertised = sockets.iter().map(|socket| endpoint(socket.local_addr())).collect();
-    let listeners = vec![BoundListener { listener: ClientListener::plaintext(), sockets, advertised }];
-    // The disk may have faults from the first moment.
-    while rt::fs::create_dir_all(DATA_DIR.as_ref()).await.is_err() {
-        rt::sleep(STOP_INTERVAL).await;
-    }
-    let mut storage = StorageConfig::tiny(DATA_DIR);
-    if seeds.is_some() {
-        (storage.housekeeping_interval, storage.clean_interval) = (BACKGROUND_INTERVAL, BACKGROUND_INTERVAL);
-        storage.drain_idle = 5 * BACKGROUND_INTERVAL;
-    }
-    let options = ClusterOptions {
-        settings: settings(),
-        storage,
-        limits: ClientLimits::default(),
-        peering: seeds.map(|seeds| peering(addr.ip(), &seeds)),
-        endpoints: registration(&listeners, direct),
-    };
-    let cluster = node::start(options).await?;
-    let groups = Groups::start(cluster).await;
-    for socket in &listeners[0].sockets {
-        socket.listen().expect("the address was reserved");
-    }
-    let kafka = KafkaServer::start(cluster, groups, listeners, direct).await;
+pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), StartError> {
+    let broker = Broker::start(options(&arguments)).await?;
+    let cluster = broker.cluster();
     control.serving.set(Some(cluster));
     while !control.stop.get() {
         rt::sleep(STOP_INTERVAL).await;
@@ -104,25 +68,8 @@ pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), NodeS
         }
     }
     control.serving.set(None);
-    node::hand_over(cluster).await;
-    kafka.stop(GOODBYE).await;
-    groups.stop().await;
-    node::stop(cluster).await;
+    broker.stop().await;
     Ok(())
-}
-
-fn peering(own: IpAddr, seeds: &[IpAddr]) -> Peering {
-    let address = |ip: &IpAddr| brokers::Address { host: ip.to_string(), port: CLUSTER_PORT };
-    Peering {
-        is_closed_if_alone: false,
-        listen: SocketAddr::new(own, CLUSTER_PORT),
-        advertised: address(&own),
-        seeds: seeds.iter().map(address).collect(),
-        replication: ReplicationConfig { inspect: Some(monitor::inspect), ..ReplicationConfig::tiny() },
-        protection: Default::default(),
-        invitation_wait: Duration::ZERO,
-        rescue: Rescue::No,
-    }
 }
 
 /// Returns the content of all replicas of this shard.
@@ -157,19 +104,40 @@ async fn read_log(log: &Rc<Log>) -> Content {
     Content { start: log.log_start().offset.0, end: end.0, records: found }
 }
 
+/// Returns the options of a broker with tiny limits, whose replicas the monitor inspects.
+fn options(arguments: &Arguments) -> BrokerOptions {
+    let is_member = arguments.seeds.is_some();
+    BrokerOptions::simulated(settings(arguments), move |options| {
+        options.storage = StorageConfig::tiny(DATA_DIR);
+        options.limits = ClientLimits::default();
+        if let Some(peering) = options.peering.as_mut().filter(|_| is_member) {
+            peering.replication = ReplicationConfig { inspect: Some(monitor::inspect), ..ReplicationConfig::tiny() };
+            peering.invitation_wait = Duration::ZERO;
+            let storage = &mut options.storage;
+            (storage.housekeeping_interval, storage.clean_interval) = (BACKGROUND_INTERVAL, BACKGROUND_INTERVAL);
+            storage.drain_idle = 5 * BACKGROUND_INTERVAL;
+        }
+    })
+}
+
 /// Returns settings for a small broker whose groups rebalance quickly.
-fn settings() -> Arc<BrokerSettings> {
+fn settings(Arguments { addr, direct, seeds }: &Arguments) -> BrokerSettings {
     let mut settings = BrokerSettings::default();
-    for (name, value) in [
-        ("group.initial.rebalance.delay.ms", "100"),
-        ("group.consumer.min.session.timeout.ms", "6000"),
-        ("group.consumer.session.timeout.ms", "6000"),
-        ("group.consumer.min.heartbeat.interval.ms", "1000"),
-        ("group.consumer.heartbeat.interval.ms", "1000"),
-        ("offsets.topic.num.partitions", "3"),
-        ("transaction.state.log.num.partitions", "2"),
-    ] {
-        settings.set(Layer::Flags, name, value).expect("a valid setting");
+    let mut set = |name: &str, value: &str| settings.set(Layer::Flags, name, value).expect("a valid setting");
+    set("log.dirs", DATA_DIR);
+    set("listeners", &format!("PLAINTEXT://{addr}"));
+    set("shard.direct", &direct.to_string());
+    if let Some(seeds) = seeds {
+        let cluster_addr = |ip: &IpAddr| SocketAddr::new(*ip, CLUSTER_PORT).to_string();
+        set("cluster.listener", &cluster_addr(&addr.ip()));
+        set("cluster.seeds", &seeds.iter().map(cluster_addr).collect::<Vec<_>>().join(","));
     }
-    Arc::new(settings)
+    set("group.initial.rebalance.delay.ms", "100");
+    set("group.consumer.min.session.timeout.ms", "6000");
+    set("group.consumer.session.timeout.ms", "6000");
+    set("group.consumer.min.heartbeat.interval.ms", "1000");
+    set("group.consumer.heartbeat.interval.ms", "1000");
+    set("offsets.topic.num.partitions", "3");
+    set("transaction.state.log.num.partitions", "2");
+    settings
 }

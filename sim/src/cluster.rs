@@ -6,8 +6,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_broker::StartError;
 use ailurus_client::{ClientError, Isolation};
-use ailurus_cluster::node::NodeStartError;
 use ailurus_model::Acks;
 use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, Run, World};
 use ailurus_rt::{Fatal, Instant, Sharded};
@@ -35,7 +35,7 @@ pub struct Broker {
     pub name: String,
     arguments: Arguments,
     control: Rc<Control>,
-    process: Option<Run<Result<(), NodeStartError>>>,
+    process: Option<Run<Result<(), StartError>>>,
     /// When the broker starts again, while no process runs.
     start_at: Instant,
     has_disk_errors: bool,
@@ -133,7 +133,9 @@ impl Broker {
                 Outcome::Finished(Ok(())) if self.control.stop.get() => {}
                 Outcome::Crashed | Outcome::Killed => {}
                 Outcome::Fatal(Fatal::Decommissioned) => self.is_removed = true,
-                Outcome::Finished(Err(NodeStartError::Refused(why))) if why.0.contains("decommissioned") => {
+                Outcome::Finished(Err(error))
+                    if error.reason() == Fatal::Config && error.message().contains("decommissioned") =>
+                {
                     self.is_removed = true
                 }
                 // A broker ends when its disk fails, and a supervisor starts it again.
@@ -148,7 +150,9 @@ impl Broker {
                     self.start_at = world.now() + RESTART_PAUSE;
                 }
                 Outcome::Finished(Ok(())) => return Err(format!("{} ended by itself", self.name)),
-                Outcome::Finished(Err(error)) => return Err(format!("{} cannot start: {error}", self.name)),
+                Outcome::Finished(Err(error)) => {
+                    return Err(format!("{} cannot start: {}", self.name, error.message()));
+                }
                 Outcome::Fatal(reason) => return Err(format!("{} ended itself: {reason}", self.name)),
             }
         }

@@ -1,19 +1,18 @@
 //! A broker on the simulated machine. It receives request frames as a connection would deliver
 //! them.
 
-use std::sync::Arc;
 use std::time::Duration;
 
+use ailurus_broker::BrokerOptions;
+use ailurus_cluster::Cluster;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::NewTopic;
-use ailurus_cluster::{Cluster, ClusterOptions, node};
-use ailurus_coordinator::Groups;
 use ailurus_kafka::{KafkaShard, in_process};
 use ailurus_model::PartitionId;
 use ailurus_record::BatchBuilder;
 use ailurus_rt::sim::{Sim, SimConfig};
 use ailurus_rt::{self as rt, Lane, Sharded};
-use ailurus_settings::BrokerSettings;
+use ailurus_settings::{BrokerSettings, Layer};
 use ailurus_storage::StorageConfig;
 use ailurus_wire::{Request, decode_response, encode_request};
 use bytes::Bytes;
@@ -65,7 +64,7 @@ pub(crate) fn batch() -> Bytes {
     batch.build()
 }
 
-/// A broker without sockets. Requests are made on shard 0.
+/// A broker whose requests bypass its sockets. They are made on shard 0.
 #[derive(Clone, Copy)]
 pub(crate) struct Broker {
     cluster: Sharded<Cluster>,
@@ -74,16 +73,21 @@ pub(crate) struct Broker {
 
 impl Broker {
     pub(crate) async fn start() -> Broker {
-        rt::fs::create_dir_all("/data".as_ref()).await.expect("the disk never fails");
-        let options = ClusterOptions {
-            settings: Arc::new(BrokerSettings::default()),
-            storage: storage(),
-            limits: Default::default(), peering: None,
-            endpoints: Vec::new(),
-        };
-        let cluster = node::start(options).await.expect("the directory is empty");
-        let groups = Groups::start(cluster).await;
-        Broker { cluster, shards: in_process::start(cluster, groups).await }
+        let mut settings = BrokerSettings::default();
+        for (name, value) in [("log.dirs", "/data"), ("advertised.listeners", "PLAINTEXT://localhost:9092")] {
+            settings.set(Layer::Flags, name, value).expect("a valid setting");
+        }
+        let options = BrokerOptions::simulated(settings, |options| {
+            (options.storage, options.limits, options.peering) = (storage(), Default::default(), None);
+        });
+        let broker = ailurus_broker::Broker::start(options).await.expect("the directory is empty");
+        let handles = Broker { cluster: broker.cluster(), shards: broker.kafka().shards() };
+        rt::spawn(rt::TaskClass::Admin, async move {
+            let _serves_until_the_machine_ends = broker;
+            std::future::pending::<()>().await;
+        })
+        .detach();
+        handles
     }
 
     /// Creates topics and waits until every partition has a leader.

@@ -6,33 +6,21 @@
 
 use std::net::Ipv4Addr;
 use std::rc::Rc;
-use std::sync::Arc;
 
-use ailurus_cluster::Cluster;
-use ailurus_coordinator::Groups;
-use ailurus_rt::{self as rt, Sharded};
+use ailurus_rt as rt;
 use ailurus_wire::LENGTH_BYTES;
 use bytes::Bytes;
 
 use crate::dispatch;
 use crate::listener::ClientListener;
-use crate::nodes::{Endpoint, Nodes};
 use crate::origin::Origin;
 use crate::request::{Answer, Request};
-use crate::server::start_shards;
 use crate::shard::KafkaShard;
 
 thread_local! {
     /// The client of all requests. As on a connection, it is not allocated for each request.
     static ORIGIN: Rc<Origin> =
         Rc::new(Origin::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into()));
-}
-
-/// Starts the Kafka server's part on each shard, without listeners. Must be called on shard 0.
-pub async fn start(cluster: Sharded<Cluster>, groups: Groups) -> Sharded<KafkaShard> {
-    let nodes =
-        Nodes::new(cluster.local().node(), false, vec![vec![Endpoint { host: "localhost".into(), port: 9092 }]]);
-    start_shards(cluster, groups, Arc::new(nodes), vec![ClientListener::plaintext().into()]).await
 }
 
 /// Returns the response of `shard` to a request, as the parts of one frame. `frame` begins with its

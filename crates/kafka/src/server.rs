@@ -123,7 +123,7 @@ fn accept(shard: &KafkaShard, listener: Arc<ClientListener>, socket: Listener) {
 }
 
 /// Starts the server's part and the transaction coordinator on each shard, without sockets.
-pub(crate) async fn start_shards(
+async fn start_shards(
     cluster: Sharded<Cluster>,
     groups: Groups,
     nodes: Arc<Nodes>,

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use ailurus_cluster::{Cluster, Rescue, node};
 use ailurus_coordinator::Groups;
-use ailurus_kafka::KafkaServer;
+use ailurus_coordinator::transaction::Transactions;
+use ailurus_kafka::{AuditLog, KafkaServer, KafkaServices};
 use ailurus_rt as rt;
 
 use crate::admin::{self, AdminServer};
@@ -17,7 +18,7 @@ use crate::listen::certificates::Certificates;
 use crate::options::BrokerOptions;
 use crate::prepare::{Prepared, have_ids, prepare};
 
-/// Time that connections have to end when the broker stops.
+/// Time that connections have to end when the broker stops, and each batch of audit records.
 const GOODBYE: Duration = Duration::from_secs(3);
 
 /// Time for which clients are still served after the leaderships were handed over. Their next
@@ -27,7 +28,7 @@ const REDIRECT_TIME: Duration = Duration::from_millis(500);
 /// A running broker.
 pub struct Broker {
     cluster: rt::Sharded<Cluster>,
-    groups: Groups,
+    services: KafkaServices,
     kafka: KafkaServer,
     /// See [`BrokerOptions::companion`].
     companion: Option<rt::Task<()>>,
@@ -65,7 +66,9 @@ impl Broker {
             return Err(cannot_listen(addr, &error, "--kafka-addr"));
         }
         let companion = options.companion.map(|task| rt::spawn(rt::TaskClass::Admin, task(cluster.local())));
-        let kafka = KafkaServer::start(cluster, groups, listeners, config.shard_direct).await;
+        let transactions = Transactions::start(groups).await;
+        let services = KafkaServices { groups, transactions, audit: AuditLog::start(cluster).await };
+        let kafka = KafkaServer::start(cluster, services, listeners, config.shard_direct).await;
         kafka.load_token_keys(admin::download);
         let files = data_dir::files(config, &data_dir).await;
         if let Some(admin) = &admin {
@@ -73,7 +76,7 @@ impl Broker {
         }
         Ok(Broker {
             cluster,
-            groups,
+            services,
             kafka,
             companion,
             admin,
@@ -90,16 +93,19 @@ impl Broker {
         // Start flushing the records that `write.caching` acknowledged from memory before waiting
         // for clients and scrapes. A second signal in that time would otherwise lose them.
         node::flush_now(self.cluster);
-        self.kafka.flush_now().await;
+        self.services.audit.flush_now().await;
         self.hand_over().await;
         if let Some(admin) = self.admin {
             admin.stop().await;
         }
-        self.kafka.stop(GOODBYE).await;
+        self.kafka.close(GOODBYE).await;
+        self.services.audit.stop(GOODBYE).await;
+        self.services.transactions.stop().await;
+        self.kafka.stop().await;
         if let Some(companion) = self.companion {
             companion.cancel().await;
         }
-        self.groups.stop().await;
+        self.services.groups.stop().await;
         node::stop(self.cluster).await;
     }
 
@@ -113,6 +119,11 @@ impl Broker {
     /// Returns the cluster service.
     pub fn cluster(&self) -> rt::Sharded<Cluster> {
         self.cluster
+    }
+
+    /// Returns the coordinators and the audit log.
+    pub fn services(&self) -> KafkaServices {
+        self.services
     }
 
     /// Returns the Kafka server.

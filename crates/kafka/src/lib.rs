@@ -69,8 +69,9 @@ pub mod telemetry;
 mod tests;
 mod throttling;
 
+pub use audit::log::AuditLog;
 pub use denials::DenialCounts;
 pub use listener::{BoundListener, ClientListener};
 pub use nodes::{Endpoint, Nodes};
-pub use server::KafkaServer;
+pub use server::{KafkaServer, KafkaServices};
 pub use shard::KafkaShard;

@@ -20,6 +20,18 @@ use crate::shard::KafkaShard;
 use crate::sweeper;
 use crate::throttling::accounts::Accounts;
 
+/// The services that handlers call beside the cluster. They start before the server, and stop after
+/// it is closed.
+#[derive(Clone, Copy)]
+pub struct KafkaServices {
+    /// The coordinator of groups.
+    pub groups: Groups,
+    /// The coordinator of transactions.
+    pub transactions: Transactions,
+    /// The audit log.
+    pub audit: AuditLog,
+}
+
 /// The Kafka server of the broker, on all shards.
 pub struct KafkaServer {
     shards: Sharded<KafkaShard>,
@@ -37,7 +49,7 @@ impl KafkaServer {
     /// If a listener lacks the socket or the address of a node, or the certificates for its TLS.
     pub async fn start(
         cluster: Sharded<Cluster>,
-        groups: Groups,
+        services: KafkaServices,
         bound: Vec<BoundListener>,
         is_direct: bool,
     ) -> KafkaServer {
@@ -50,7 +62,7 @@ impl KafkaServer {
             endpoints.push(advertised);
         }
         let nodes = Arc::new(Nodes::new(cluster.local().node(), is_direct, endpoints));
-        let shards = start_shards(cluster, groups, nodes.clone(), listeners.clone()).await;
+        let shards = start_shards(cluster, services, nodes.clone(), listeners.clone()).await;
         sasl::startup::start(&shards.local()).await;
         let local_addrs = sockets.iter().map(|sockets| sockets[0].local_addr()).collect();
         for (listener, sockets) in listeners.into_iter().zip(sockets) {
@@ -83,16 +95,10 @@ impl KafkaServer {
         self.shards
     }
 
-    /// Begins to write the audit events that wait to be merged. Call this early in a stop: if all
-    /// brokers stop together, the audit topic soon has no majority.
-    pub async fn flush_now(&self) {
-        self.shards.local().audit_log().flush_now().await;
-    }
-
     /// Stops accepting connections, closes all open ones and waits until they have ended, for at
-    /// most `patience`. Then waits as long again, at most, for fetches between shards to end,
-    /// and for each batch of audit records.
-    pub async fn stop(self, patience: Duration) {
+    /// most `patience`. Then waits as long again, at most, for fetches between shards to end.
+    /// Afterwards the server makes no more calls to its [`KafkaServices`].
+    pub async fn close(&self, patience: Duration) {
         let stop_accepting = |shard: Rc<KafkaShard>| async move { shard.connections().stop_accepting().await };
         self.shards.map_async(Lane::Kafka, stop_accepting).await;
         let close = move |shard: Rc<KafkaShard>| async move { close_connections(&shard, patience).await };
@@ -106,8 +112,10 @@ impl KafkaServer {
         self.shards.map_async(Lane::Kafka, behind).await;
         let finish = move |shard: Rc<KafkaShard>| async move { finish_waits(&shard, patience).await };
         self.shards.map_async(Lane::Kafka, finish).await;
-        self.shards.local().audit_log().stop(patience).await;
-        self.shards.local().transactions().stop().await;
+    }
+
+    /// Drops the parts of a closed server.
+    pub async fn stop(self) {
         self.shards.stop().await;
     }
 }
@@ -122,15 +130,13 @@ fn accept(shard: &KafkaShard, listener: Arc<ClientListener>, socket: Listener) {
     }
 }
 
-/// Starts the server's part and the transaction coordinator on each shard, without sockets.
+/// Starts the server's part on each shard, without sockets.
 async fn start_shards(
     cluster: Sharded<Cluster>,
-    groups: Groups,
+    KafkaServices { groups, transactions, audit }: KafkaServices,
     nodes: Arc<Nodes>,
     listeners: Vec<Arc<ClientListener>>,
 ) -> Sharded<KafkaShard> {
-    let transactions = Transactions::start(groups).await;
-    let audit = AuditLog::start(cluster).await;
     let accounts = Sharded::start(|_| Accounts::default()).await;
     let make = move |_| {
         KafkaShard::new(cluster.local(), groups, transactions, audit, nodes.clone(), listeners.clone(), accounts)

@@ -55,7 +55,6 @@ pub struct KafkaShard {
     stats: KafkaStats,
     refusals: Refusals,
     sasl: SaslState,
-    audit_log: AuditLog,
     recorder: Option<Rc<Recorder>>,
     /// Used only on the shard [`telemetry::OWNER`].
     telemetry: RefCell<Instances>,
@@ -103,7 +102,6 @@ impl KafkaShard {
             stats: KafkaStats::default(),
             refusals: Refusals::new(),
             sasl: SaslState::new(),
-            audit_log,
             recorder: audit_log.recorder(),
         }
     }
@@ -230,10 +228,6 @@ impl KafkaShard {
 
     pub(crate) fn refusals(&self) -> &Refusals {
         &self.refusals
-    }
-
-    pub(crate) fn audit_log(&self) -> AuditLog {
-        self.audit_log
     }
 
     /// Returns the recorder of this shard's audit events, if `audit.enable` is set.

@@ -27,7 +27,7 @@ const QUIET_TIME: Duration = Duration::from_secs(3);
 
 /// The audit log on all shards.
 #[derive(Clone, Copy)]
-pub(crate) struct AuditLog {
+pub struct AuditLog {
     appenders: Sharded<Appender>,
     /// `None` without `audit.enable`.
     parts: Option<Sharded<Part>>,
@@ -41,8 +41,8 @@ struct Part {
 }
 
 impl AuditLog {
-    /// Must be called on shard 0.
-    pub(crate) async fn start(cluster: Sharded<Cluster>) -> AuditLog {
+    /// Starts the audit log. Must be called on shard 0.
+    pub async fn start(cluster: Sharded<Cluster>) -> AuditLog {
         let appenders = Appender::start(cluster).await;
         if !cluster.local().settings().audit_enable {
             return AuditLog { appenders, parts: None };
@@ -64,15 +64,16 @@ impl AuditLog {
         self.parts.map(|parts| parts.local().recorder.clone())
     }
 
-    /// Begins to write the events that wait to be merged, and merges no further ones.
-    pub(crate) async fn flush_now(self) {
+    /// Begins to write the events that wait to be merged, and merges no further ones. Call this
+    /// early in a stop: if all brokers stop together, the audit topic soon has no majority.
+    pub async fn flush_now(self) {
         let Some(parts) = self.parts else { return };
         parts.map(Lane::Kafka, |part| part.recorder.outputs().for_each(Output::flush_now)).await;
     }
 
     /// Writes all events, unless an output is stalled for `patience`. The note `stopped` follows
     /// only if nothing is lost. Must be called on shard 0, when no more events can come.
-    pub(crate) async fn stop(self, patience: Duration) {
+    pub async fn stop(self, patience: Duration) {
         self.flush_now().await;
         if let Some(parts) = self.parts {
             let flushed = parts.map_async(Lane::Kafka, move |part| async move { part.flush(patience).await }).await;

@@ -50,6 +50,7 @@ use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::NewTopic;
 use ailurus_cluster::{Cluster, ClusterOptions, Peering, node};
 use ailurus_coordinator::Groups;
+use ailurus_coordinator::transaction::Transactions;
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_record::BatchBuilder;
 use ailurus_rt::sim::{Sim, SimConfig};
@@ -61,9 +62,10 @@ use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableCon
 use ailurus_wire::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
 use self::clients::Clients;
+use crate::AuditLog;
 use crate::listener::{BoundListener, ClientListener, registration};
 use crate::nodes::Endpoint;
-use crate::server::KafkaServer;
+use crate::server::{KafkaServer, KafkaServices};
 use crate::shard::KafkaShard;
 
 /// The port of the broker, or of its first shard in shard-direct mode.
@@ -119,6 +121,7 @@ async fn bind(settings: &BrokerSettings, host: &str) -> Vec<BoundListener> {
 #[derive(Clone, Copy)]
 struct Broker {
     cluster: Sharded<Cluster>,
+    services: KafkaServices,
     shards: Sharded<KafkaShard>,
     clients: Sharded<Clients>,
 }
@@ -148,8 +151,10 @@ impl Broker {
         let cluster = node::start(options).await.unwrap();
         let groups = Groups::start(cluster).await;
         listeners.iter().flat_map(|bound| &bound.sockets).for_each(|socket| socket.listen().unwrap());
-        let shards = KafkaServer::start(cluster, groups, listeners, is_direct).await.shards();
-        Broker { cluster, shards, clients: Sharded::start(|_| Clients::default()).await }
+        let transactions = Transactions::start(groups).await;
+        let services = KafkaServices { groups, transactions, audit: AuditLog::start(cluster).await };
+        let shards = KafkaServer::start(cluster, services, listeners, is_direct).await.shards();
+        Broker { cluster, services, shards, clients: Sharded::start(|_| Clients::default()).await }
     }
 
     /// Creates a topic with these settings. Every partition has a leader when this returns.

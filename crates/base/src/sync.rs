@@ -377,6 +377,16 @@ impl Drop for Acquire {
     }
 }
 
+/// Returns the result of `work`, or `None` if `stop` completes first.
+pub async fn race<T>(work: impl Future<Output = T>, stop: impl Future) -> Option<T> {
+    let (mut work, mut stop) = (std::pin::pin!(work), std::pin::pin!(stop));
+    std::future::poll_fn(|cx| match work.as_mut().poll(cx) {
+        std::task::Poll::Ready(done) => std::task::Poll::Ready(Some(done)),
+        std::task::Poll::Pending => stop.as_mut().poll(cx).map(|_| None),
+    })
+    .await
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -25,6 +25,15 @@ const GOODBYE: Duration = Duration::from_secs(3);
 /// request tells them the new leader, which is faster and safer than a closed connection.
 const REDIRECT_TIME: Duration = Duration::from_millis(500);
 
+/// The brokers that stop at the same time.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Departure {
+    /// Other brokers may continue, so they take over the leaderships.
+    Alone,
+    /// All brokers stop, so none of them could take over a leadership.
+    WithCluster,
+}
+
 /// A running broker.
 pub struct Broker {
     cluster: rt::Sharded<Cluster>,
@@ -90,11 +99,17 @@ impl Broker {
     /// Stops all parts in reverse order. Acknowledged records are flushed, and the data directory
     /// is marked as cleanly closed.
     pub async fn stop(self) {
+        self.stop_as(Departure::Alone).await;
+    }
+
+    pub(crate) async fn stop_as(self, departure: Departure) {
         // Start flushing the records that `write.caching` acknowledged from memory before waiting
         // for clients and scrapes. A second signal in that time would otherwise lose them.
         node::flush_now(self.cluster);
         self.services.audit.flush_now().await;
-        self.hand_over().await;
+        if departure == Departure::Alone {
+            self.hand_over().await;
+        }
         if let Some(admin) = self.admin {
             admin.stop().await;
         }

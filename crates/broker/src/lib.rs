@@ -1,6 +1,9 @@
 //! The broker as a library, with one start and one stop. The binary, the simulator, the tests of
 //! whole brokers and the instruction benchmark all use it.
 //!
+//! Applications use [`embedded`], which starts brokers for their tests. Only that module stays
+//! compatible. All other items are hidden from the documentation, and may change in any version.
+//!
 //! Invariants:
 //! - This crate changes no state of the process. Signals, resource limits, the umask, the logger
 //!   and the allocator belong to the program.
@@ -12,10 +15,12 @@
 //! - `broker`: the start and the stop; `prepare`: the first half of a start; `error`: its failures.
 //! - `listen`: ports and certificates; `data_dir`: the checks of the data directory.
 //! - `admin`: the HTTP server for operators; `metrics`: the names of all metrics.
+//! - [`embedded`]: brokers in the process of another program.
 
 mod admin;
 mod broker;
 mod data_dir;
+pub mod embedded;
 mod error;
 #[doc(hidden)]
 pub mod listen;

@@ -9,13 +9,15 @@
 //! Everything above the single operation on a socket is the same code.
 //!
 //! Reading order: `listener`, `connection`, `frame` (the buffers), `wire` (the socket of a
-//! connection), `kernel` (the operating system's sockets), `count`, `tls`, `unauthenticated`.
+//! connection), `kernel` (the operating system's sockets), `count`, `tls`, `unauthenticated`,
+//! `reservation`.
 
 mod connection;
 mod count;
 mod frame;
 mod kernel;
 mod listener;
+mod reservation;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -33,6 +35,7 @@ pub use count::{better_shard, connection_count};
 pub(crate) use frame::as_uninit;
 pub use frame::{Frame, READ_AHEAD, READ_AHEAD_MAX, footprint};
 pub use listener::Listener;
+pub use reservation::PortReservation;
 pub use tls::{TLS_HANDSHAKE_MEMORY_MAX, TlsError, TlsInfo};
 pub use unauthenticated::{Newcomer, Unauthenticated};
 

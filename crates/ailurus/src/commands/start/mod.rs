@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use ailurus_base::sync::race;
 use ailurus_client::error::plain;
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerSettings, Endpoint, Layer, Profile, kafka_variables_warning};
@@ -382,16 +383,6 @@ async fn second_signal(begun_by: rt::Signal) -> rt::Signal {
             return signal;
         }
     }
-}
-
-/// Returns the result of `work`, or `None` if `stop` completes first.
-async fn race<T>(work: impl Future<Output = T>, stop: impl Future) -> Option<T> {
-    let (mut work, mut stop) = (std::pin::pin!(work), std::pin::pin!(stop));
-    std::future::poll_fn(|cx| match work.as_mut().poll(cx) {
-        std::task::Poll::Ready(done) => std::task::Poll::Ready(Some(done)),
-        std::task::Poll::Pending => stop.as_mut().poll(cx).map(|_| None),
-    })
-    .await
 }
 
 /// Raises the limit of open files to the maximum that the system allows, because segments and

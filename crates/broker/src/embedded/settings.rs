@@ -1,0 +1,118 @@
+//! Gives each broker of an embedded cluster its settings and its ports.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ailurus_rt::net::PortReservation;
+use ailurus_settings::{BrokerSettings, Endpoint, Layer, Profile};
+
+use super::error::EmbeddedError;
+use crate::memory;
+use crate::options::{BrokerOptions, Mode};
+
+/// The differences from `--mode dev`, with which many brokers fit on one machine.
+const DEFAULTS: [(&str, &str); 7] = [
+    ("listeners", "PLAINTEXT://127.0.0.1:0"),
+    ("admin.listener", ""),
+    ("shards", "1"),
+    ("shard.pin", "false"),
+    ("memory.bytes", "256MiB"),
+    ("journal.file.bytes", "4MiB"),
+    ("storage.min.free.bytes", "16MiB"),
+];
+
+/// The settings that the application cannot choose, because they determine the directory, the id or
+/// the ports of each broker.
+const MANAGED: [&str; 9] = [
+    "node.id",
+    "broker.id",
+    "log.dirs",
+    "log.dir",
+    "advertised.listeners",
+    "cluster.listener",
+    "cluster.advertised.listener",
+    "cluster.seeds",
+    "shard.direct",
+];
+
+/// Everything that stays the same in all starts of one broker.
+pub(super) struct BrokerSetup {
+    pub(super) options: BrokerOptions,
+    /// The address of the first listener for clients.
+    pub(super) address: String,
+    _ports: Vec<PortReservation>,
+}
+
+/// Returns the setups of the brokers 1 to `count`, whose data directories are in `dir`.
+pub(super) fn for_cluster(
+    count: usize,
+    chosen: &[(String, String)],
+    dir: &Path,
+) -> Result<Vec<BrokerSetup>, EmbeddedError> {
+    let common = common(chosen)?;
+    let ports = (0..count).map(|_| reserve()).collect::<Result<Vec<_>, _>>()?;
+    let seeds: Vec<SocketAddr> = ports.iter().map(PortReservation::addr).collect();
+    (1..).zip(ports).map(|(id, port)| for_broker(common.clone(), id, port, &seeds, dir)).collect()
+}
+
+fn common(chosen: &[(String, String)]) -> Result<BrokerSettings, EmbeddedError> {
+    let mut settings = BrokerSettings::new(Profile::Dev);
+    for (name, value) in DEFAULTS {
+        settings.set(Layer::File, name, value).expect("the defaults are valid");
+    }
+    for (name, value) in chosen {
+        if MANAGED.contains(&name.as_str()) {
+            return Err(EmbeddedError::invalid(format!("{name} cannot be set for an embedded broker")));
+        }
+        settings.set(Layer::Flags, name, value).map_err(EmbeddedError::invalid)?;
+    }
+    Ok(settings)
+}
+
+fn for_broker(
+    mut settings: BrokerSettings,
+    id: i32,
+    cluster_port: PortReservation,
+    seeds: &[SocketAddr],
+    dir: &Path,
+) -> Result<BrokerSetup, EmbeddedError> {
+    let mut listeners = settings.config().listeners;
+    let mut own = vec![("node.id", id.to_string()), ("cluster.listener", cluster_port.addr().to_string())];
+    let mut ports = vec![cluster_port];
+    for listener in listeners.iter_mut().filter(|listener| listener.port == 0) {
+        let port = reserve()?;
+        listener.port = port.addr().port();
+        ports.push(port);
+    }
+    own.push(("listeners", comma_separated(&listeners)));
+    own.push(("log.dirs", dir.join(format!("broker-{id}")).display().to_string()));
+    own.extend((seeds.len() > 1).then(|| ("cluster.seeds", comma_separated(seeds))));
+    for (name, value) in own {
+        settings.set(Layer::Flags, name, &value).map_err(EmbeddedError::invalid)?;
+    }
+    settings.check().map_err(EmbeddedError::invalid)?;
+    let mut options = BrokerOptions::new(settings, Mode::Dev, memory::available()).map_err(EmbeddedError::of_start)?;
+    // The port is new, so no cluster can expect a broker there.
+    options.adjust = Arc::new(|options| options.peering.iter_mut().for_each(|it| it.invitation_wait = Duration::ZERO));
+    let first = options.config.client_listeners().map_err(EmbeddedError::invalid)?.remove(0);
+    Ok(BrokerSetup { options, address: address_of(&first.endpoint), _ports: ports })
+}
+
+/// Returns the address at which a client on this machine reaches a listener.
+fn address_of(Endpoint { host, port, .. }: &Endpoint) -> String {
+    match host {
+        host if host.is_empty() || crate::listen::is_nowhere(host) => format!("127.0.0.1:{port}"),
+        host if host.contains(':') => format!("[{host}]:{port}"),
+        host => format!("{host}:{port}"),
+    }
+}
+
+fn reserve() -> Result<PortReservation, EmbeddedError> {
+    PortReservation::on_loopback().map_err(|error| EmbeddedError::system(format!("cannot reserve a port: {error}")))
+}
+
+fn comma_separated(items: &[impl ToString]) -> String {
+    items.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+}

@@ -70,7 +70,7 @@ pub use ailurus_rpc::Protection;
 pub use cluster::Cluster;
 pub use identity::Identity;
 pub use limits::{ClientLimits, acl_bytes, name_limit, security_capacity};
-pub use options::{ClusterOptions, Peering, Rescue};
+pub use options::{ClusterOptions, Peering, RETRY_PAUSE, Rescue};
 pub use peers::invitations::INVITATION_TIME_MAX;
 pub use peers::messages::ReplicaPosition;
 pub use transport::replication_bytes;

@@ -10,6 +10,9 @@ use ailurus_storage::StorageConfig;
 use crate::brokers::{Address, Endpoint};
 use crate::limits::ClientLimits;
 
+/// The usual value of [`Peering::retry_pause`].
+pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
+
 /// Options for starting the cluster service of a broker.
 #[derive(Clone)]
 pub struct ClusterOptions {
@@ -44,6 +47,8 @@ pub struct Peering {
     /// The time for which an empty data directory waits for an invitation before it founds a
     /// cluster of one. See [`crate::INVITATION_TIME_MAX`].
     pub invitation_wait: Duration,
+    /// The pause between two attempts of a start to reach other brokers.
+    pub retry_pause: Duration,
     /// The timeouts and limits of replication.
     pub replication: ailurus_replica::ReplicationConfig,
     /// Whether the cluster is to continue with the data of this broker alone.

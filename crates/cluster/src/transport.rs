@@ -11,7 +11,7 @@ use ailurus_rt::{self as rt, Lane, Sharded};
 
 use crate::brokers::{Address, KnownBroker};
 use crate::identity::Identity;
-use crate::options::Peering;
+use crate::options::{Peering, RETRY_PAUSE};
 use crate::peers::addresses::{anonymous, registration};
 use crate::peers::gateway::{CONNECT_PAUSE_MAX, Gateway};
 
@@ -60,7 +60,7 @@ impl Transport {
         let (reserved, listener) = if is_reserved { (listener, None) } else { (None, listener) };
         Ok(Transport {
             rpcs,
-            gateway: Gateway::start(rpcs, of_visitor),
+            gateway: Gateway::start(rpcs, of_visitor, peering.map_or(RETRY_PAUSE, |peering| peering.retry_pause)),
             address,
             replication: peering.map(|peering| peering.replication.clone()).unwrap_or_default(),
             reserved: RefCell::new(reserved),

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ailurus_cluster::Peering;
 use ailurus_rt::net::PortReservation;
 use ailurus_settings::{BrokerSettings, Endpoint, Layer, Profile};
 
@@ -12,13 +13,19 @@ use super::error::EmbeddedError;
 use crate::memory;
 use crate::options::{BrokerOptions, Mode};
 
+/// The pause between two attempts of a start. All brokers start at the same moment and on the same
+/// machine, and founding a cluster takes several attempts in a row.
+const RETRY_PAUSE: Duration = Duration::from_millis(2);
+
 /// The differences from `--mode dev`, with which many brokers fit on one machine.
-const DEFAULTS: [(&str, &str); 7] = [
+const DEFAULTS: [(&str, &str); 8] = [
     ("listeners", "PLAINTEXT://127.0.0.1:0"),
     ("admin.listener", ""),
     ("shards", "1"),
     ("shard.pin", "false"),
     ("memory.bytes", "256MiB"),
+    // The first election and the first commits of a cluster each wait for a heartbeat.
+    ("raft.heartbeat.interval.ms", "20"),
     ("journal.file.bytes", "4MiB"),
     ("storage.min.free.bytes", "16MiB"),
 ];
@@ -94,10 +101,15 @@ fn for_broker(
     }
     settings.check().map_err(EmbeddedError::invalid)?;
     let mut options = BrokerOptions::new(settings, Mode::Dev, memory::available()).map_err(EmbeddedError::of_start)?;
-    // The port is new, so no cluster can expect a broker there.
-    options.adjust = Arc::new(|options| options.peering.iter_mut().for_each(|it| it.invitation_wait = Duration::ZERO));
+    options.adjust = Arc::new(|options| options.peering.iter_mut().for_each(shorten_waits));
     let first = options.config.client_listeners().map_err(EmbeddedError::invalid)?.remove(0);
     Ok(BrokerSetup { options, address: address_of(&first.endpoint), _ports: ports })
+}
+
+fn shorten_waits(peering: &mut Peering) {
+    // The port is new, so no cluster can expect a broker there.
+    peering.invitation_wait = Duration::ZERO;
+    peering.retry_pause = RETRY_PAUSE;
 }
 
 /// Returns the address at which a client on this machine reaches a listener.

@@ -59,6 +59,7 @@ pub(crate) async fn prepare(
         protection,
         seeds,
         invitation_wait,
+        retry_pause: ailurus_cluster::RETRY_PAUSE,
         replication: replication(config),
         rescue,
     })

@@ -41,6 +41,8 @@ pub(crate) struct Gateway {
     /// See [`Profile::process`].
     pub(crate) process: u64,
     pub(crate) addresses: Rc<Addresses>,
+    /// The pause between two attempts of a start.
+    pub(crate) retry_pause: Duration,
     /// Opens connections without an identity, which any broker accepts, even this one.
     visitor: Rpc,
     stage: RefCell<Stage>,
@@ -72,10 +74,11 @@ pub(crate) struct Services {
 impl Gateway {
     /// Creates the gateway, and lets it serve the requests that arrive on this shard. `config` is
     /// for the connections that it opens itself.
-    pub(crate) fn start(rpcs: Sharded<Rpc>, config: rpc::Config) -> Rc<Gateway> {
+    pub(crate) fn start(rpcs: Sharded<Rpc>, config: rpc::Config, retry_pause: Duration) -> Rc<Gateway> {
         let gateway = Rc::new(Gateway {
             process: rt::random_u64(),
             addresses: Rc::new(Addresses::new(rpcs)),
+            retry_pause,
             visitor: Rpc::new(config, anonymous()),
             stage: RefCell::new(Stage::Closed),
             invitation: RefCell::default(),

@@ -19,8 +19,6 @@ use crate::brokers::{Address, Candidate, Founder};
 use crate::command::{Command, Reply};
 use crate::identity::{Identity, new_cluster_id};
 
-/// The pause between two attempts.
-const RETRY_AFTER: Duration = Duration::from_millis(50);
 /// The time after which a start first logs what it waits for, and the interval afterwards.
 const LOG_AFTER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(15));
 
@@ -33,6 +31,7 @@ pub struct Refused(pub String);
 pub(crate) struct Contacts {
     contacts: BTreeMap<Address, (Rc<Contact>, rt::Task<()>)>,
     log_at: rt::Instant,
+    retry_pause: Duration,
 }
 
 struct Contact {
@@ -42,11 +41,11 @@ struct Contact {
 }
 
 impl Contact {
-    async fn probe(self: Rc<Self>) {
+    async fn probe(self: Rc<Self>, retry_pause: Duration) {
         loop {
             let answer = call(&self.peer, &Request::Probe, PROBE_TIME_MAX).await;
             self.answer.replace(Some(answer.map_err(|error| error.to_string())));
-            rt::sleep(RETRY_AFTER).await;
+            rt::sleep(retry_pause).await;
         }
     }
 }
@@ -55,9 +54,13 @@ impl Contacts {
     pub(crate) fn new(gateway: &Gateway, addresses: impl IntoIterator<Item = Address>) -> Contacts {
         let start = |address: Address| {
             let contact = Rc::new(Contact { peer: gateway.visit(&address), answer: RefCell::new(None) });
-            (address, (contact.clone(), rt::spawn(TaskClass::Cluster, contact.probe())))
+            (address, (contact.clone(), rt::spawn(TaskClass::Cluster, contact.probe(gateway.retry_pause))))
         };
-        Contacts { contacts: addresses.into_iter().map(start).collect(), log_at: rt::now() + LOG_AFTER.0 }
+        Contacts {
+            contacts: addresses.into_iter().map(start).collect(),
+            log_at: rt::now() + LOG_AFTER.0,
+            retry_pause: gateway.retry_pause,
+        }
     }
 
     /// Returns the latest answers in the order of the addresses, once each address was probed.
@@ -83,7 +86,7 @@ impl Contacts {
             self.log_at = rt::now() + LOG_AFTER.1;
             tracing::warn!(reason, "the start waits for other brokers");
         }
-        rt::sleep(RETRY_AFTER).await;
+        rt::sleep(self.retry_pause).await;
     }
 
     /// Waits until a broker of the cluster says that a broker other than `own` is the controller.
@@ -91,7 +94,7 @@ impl Contacts {
         let confirms =
             |member: &Member| member.cluster_id == cluster_id && member.controller.is_some_and(|id| id != own);
         while !self.members(0).iter().any(|(_, _, member)| confirms(member)) {
-            rt::sleep(RETRY_AFTER).await;
+            rt::sleep(self.retry_pause).await;
         }
     }
 }
@@ -177,7 +180,7 @@ pub(crate) async fn register(
             _ => contacts.pause("the cluster has no controller; a majority of its voters must run").await,
         }
     };
-    while rt::timeout(RETRY_AFTER, services.controller.until_revision(revision)).await.is_err() {
+    while rt::timeout(gateway.retry_pause, services.controller.until_revision(revision)).await.is_err() {
         fellows(gateway, &services.identity, &contacts)?;
         contacts.pause("the controller has not sent its log yet; it must be able to reach this broker").await;
     }

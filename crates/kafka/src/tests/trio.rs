@@ -69,6 +69,7 @@ async fn serve(trio: Rc<Trio>, id: i32, machine: MachineId, settings: Settings, 
         replication: Default::default(),
         protection: Default::default(),
         invitation_wait: INVITATION_TIME_MAX,
+        retry_pause: ailurus_cluster::RETRY_PAUSE,
         rescue: Rescue::No,
     };
     let (number, rack) = (id.to_string(), format!("r{id}"));

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "tests look at the broker from outside")]
 
 mod commands;
+mod embedded;
 mod support;
 
 use std::io::{BufRead, BufReader, Write};

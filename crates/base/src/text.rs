@@ -1,4 +1,4 @@
-//! Escapes text that clients have chosen, before it reaches a terminal or a log.
+//! Escapes text that clients have chosen, before it reaches a terminal or a log, and formats sizes.
 //!
 //! Invariant: escaped text contains no character for which [`needs_escape`] is true. Escaping it
 //! again changes nothing, so several layers may escape the same text.

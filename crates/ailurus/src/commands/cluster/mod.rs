@@ -1,6 +1,6 @@
 //! `ailurus cluster`: shows health, brokers, partitions, log directories and supported requests.
 
-mod balance;
+pub(crate) mod balance;
 mod health;
 mod maintenance;
 

@@ -197,7 +197,7 @@ impl Start {
     }
 
     fn options(&self) -> Result<BrokerOptions, StartError> {
-        let mut settings = self.settings(std::env::vars_os())?;
+        let settings = self.settings(std::env::vars_os())?;
         if self.brokers.is_none() {
             file::check_membership(&settings, has_identity)?;
         }

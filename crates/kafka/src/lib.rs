@@ -31,7 +31,7 @@
 //! - [`telemetry`]: the metrics that clients send; `origin`: the client of a connection.
 //! - [`audit`]: the records of who did what.
 //! - [`stats`]: metrics; `refusals`: log lines about refused clients; [`in_process`]: requests
-//!   without sockets, for benchmarks.
+//!   without sockets, for benchmarks; `testing`: the view that tests of whole brokers have.
 
 mod access;
 mod addresses;
@@ -65,8 +65,8 @@ pub mod stats;
 mod succession;
 mod sweeper;
 pub mod telemetry;
-#[cfg(test)]
-mod tests;
+#[cfg(feature = "testing")]
+pub mod testing;
 mod throttling;
 
 pub use audit::log::AuditLog;

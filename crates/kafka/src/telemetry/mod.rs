@@ -20,6 +20,7 @@ pub(crate) mod terms;
 use ailurus_model::ShardId;
 
 pub use instances::{Instances, Scrape};
+pub use protobuf::Unreadable;
 pub use report::{Labels, Report};
 
 /// The shard that knows the client instances. The first shard is always active.

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 /// The reason why a message cannot be read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Unreadable {
+pub enum Unreadable {
     /// The bytes are not a message.
     Malformed,
     /// The reader's budget is used up.

@@ -63,7 +63,7 @@ impl Waits {
     }
 
     /// Returns the numbers of the waits here, in any order.
-    #[cfg(test)]
+    #[cfg(feature = "testing")]
     pub(crate) fn numbers(&self) -> Vec<u64> {
         self.waiting.borrow().keys().map(|(_, number)| *number).collect()
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ailurus_kafka::testing::REVIEW_REQUESTS;
 use ailurus_model::ShardId;
 use ailurus_record::{BatchBuilder, Batches};
 use ailurus_rt::{self as rt, Lane};
@@ -12,7 +13,6 @@ use ailurus_wire::produce::{PartitionProduceData, ProduceRequest, TopicProduceDa
 use super::clients::OneConnection;
 use super::fetch::fetch;
 use super::{Broker, on_shards, on_shards_with};
-use crate::affinity::REVIEW_REQUESTS;
 
 /// Enough requests for a move: the first review only begins to measure the owner's load.
 const REQUESTS: i32 = 3 * REVIEW_REQUESTS as i32;

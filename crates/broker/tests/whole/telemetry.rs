@@ -1,7 +1,7 @@
 //! Settings of groups and subscriptions, and the telemetry of clients.
 
+use ailurus_kafka::telemetry::{OWNER, Report, Scrape, Unreadable};
 use ailurus_record::Codec;
-use ailurus_settings::SubscriptionConfig;
 use ailurus_wire::ApiKey;
 use ailurus_wire::api_versions::ApiVersionsRequest;
 use ailurus_wire::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
@@ -10,9 +10,6 @@ use ailurus_wire::list_config_resources::ListConfigResourcesRequest;
 use ailurus_wire::push_telemetry::PushTelemetryRequest;
 
 use super::*;
-use crate::telemetry::protobuf::Unreadable;
-use crate::telemetry::terms::Terms;
-use crate::telemetry::{OWNER, Report, Scrape, otlp};
 
 const CLIENT_METRICS: i8 = 16;
 const GROUP: i8 = 32;
@@ -87,9 +84,7 @@ fn gauge(name: &str, value: f64) -> Vec<u8> {
 }
 
 fn decoded(data: &[u8]) -> Result<Report, Unreadable> {
-    let all = SubscriptionConfig { metrics: vec!["*".into()], interval_ms: 100, conditions: vec![] };
-    let mut report = Report::new(2, "c".into());
-    otlp::decode(data, &Terms::of(&[&all]), &mut report).map(|()| report)
+    ailurus_kafka::testing::decode_metrics(2, "c", data)
 }
 
 #[test]

@@ -13,8 +13,8 @@ use ailurus_wire::{TopicId, init_producer_id};
 use super::exchange::{Exchange, Names};
 use super::requests;
 use super::table::Right;
-use crate::tests::Broker;
-use crate::tests::user::User;
+use crate::Broker;
+use crate::user::User;
 
 const SETTINGS: &[(&str, &str)] = &[
     ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),

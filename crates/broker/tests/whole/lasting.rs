@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ailurus_kafka::testing::{UNUSED_MAX, waiting_fetches};
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Lane};
 use ailurus_wire::ErrorCode;
@@ -11,7 +12,6 @@ use ailurus_wire::fetch::{FetchRequest, FetchResponse};
 use super::clients::OneConnection;
 use super::fetch::{bytes, fetch, produce_after};
 use super::{Broker, on_shards};
-use crate::api::fetch::lasting::UNUSED_MAX;
 
 /// Time for all shards to finish what they can.
 const SETTLE: Duration = Duration::from_millis(10);
@@ -54,7 +54,7 @@ impl Scene {
     /// Returns the numbers of the waits at the idle owner.
     async fn waits(&self) -> Vec<u64> {
         rt::sleep(SETTLE).await;
-        self.broker.shards.on(self.idle_owner, Lane::Kafka, |shard| shard.waits().numbers()).await
+        self.broker.shards.on(self.idle_owner, Lane::Kafka, |shard| waiting_fetches(shard)).await
     }
 }
 
@@ -125,7 +125,7 @@ fn an_unused_wait_ends_and_returns_its_memory() {
             assert_ne!(free().await, before);
             let consumer = (!closes).then_some(scene.consumer);
             rt::sleep(if consumer.is_some() { UNUSED_MAX } else { SETTLE }).await;
-            assert_eq!(broker.shards.map(Lane::Kafka, |shard| shard.waits().len()).await, [0; 2]);
+            assert_eq!(broker.shards.map(Lane::Kafka, |shard| waiting_fetches(shard).len()).await, [0; 2]);
             assert_eq!(free().await, before);
         });
     }

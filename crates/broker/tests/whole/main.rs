@@ -40,34 +40,29 @@ mod transactions;
 mod trio;
 mod user;
 
-use std::net::Ipv4Addr;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
+use ailurus_broker::BrokerOptions;
 use ailurus_client::ClientError;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::NewTopic;
-use ailurus_cluster::{Cluster, ClusterOptions, Peering, node};
-use ailurus_coordinator::Groups;
-use ailurus_coordinator::transaction::Transactions;
+use ailurus_cluster::{Cluster, Peering};
+use ailurus_kafka::{KafkaServices, KafkaShard};
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_record::BatchBuilder;
 use ailurus_rt::sim::{Sim, SimConfig};
-use ailurus_rt::{self as rt, Lane, Listener, Sharded};
-use ailurus_settings::{BrokerSettings, Layer};
+use ailurus_rt::{self as rt, Lane, Sharded};
+use ailurus_settings::{BrokerSettings, Endpoint, Layer};
 use ailurus_storage::StorageConfig;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest};
 use ailurus_wire::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
 use self::clients::Clients;
-use crate::AuditLog;
-use crate::listener::{BoundListener, ClientListener, registration};
-use crate::nodes::Endpoint;
-use crate::server::{KafkaServer, KafkaServices};
-use crate::shard::KafkaShard;
 
+/// The data directory on the simulated disk.
+const DATA_DIR: &str = "/data";
 /// The port of the broker, or of its first shard in shard-direct mode.
 const PORT: u16 = 9092;
 
@@ -101,22 +96,6 @@ fn for_seeds<F: Future<Output = ()>>(
     }
 }
 
-/// Reserves the ports of all listeners. Their clients are told `host`.
-async fn bind(settings: &BrokerSettings, host: &str) -> Vec<BoundListener> {
-    let config = settings.config();
-    let count = if config.shard_direct { rt::shard_count() } else { 1 };
-    let mut all = Vec::new();
-    for (listener, setting) in ClientListener::all(settings).into_iter().zip(config.client_listeners().unwrap()) {
-        let mut bound = BoundListener { listener, sockets: Vec::new(), advertised: Vec::new() };
-        for port in (setting.endpoint.port..).take(count.into()) {
-            bound.sockets.push(Listener::reserve((Ipv4Addr::UNSPECIFIED, port).into()).await.unwrap());
-            bound.advertised.push(Endpoint { host: host.into(), port });
-        }
-        all.push(bound);
-    }
-    all
-}
-
 /// A broker with its clients.
 #[derive(Clone, Copy)]
 struct Broker {
@@ -134,26 +113,26 @@ impl Broker {
 
     /// Starts a broker that advertises this host name to its clients.
     async fn start_as(host: &str, settings: &[(&str, &str)], peering: Option<Peering>) -> Broker {
-        rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
         let mut layers = BrokerSettings::default();
         for (name, value) in settings {
             layers.set(Layer::Flags, name, value).unwrap();
         }
-        let is_direct = layers.config().shard_direct;
-        let listeners = bind(&layers, host).await;
-        let options = ClusterOptions {
-            settings: Arc::new(layers),
-            storage: StorageConfig::tiny("/data"),
-            limits: Default::default(),
-            peering,
-            endpoints: registration(&listeners, is_direct),
-        };
-        let cluster = node::start(options).await.unwrap();
-        let groups = Groups::start(cluster).await;
-        listeners.iter().flat_map(|bound| &bound.sockets).for_each(|socket| socket.listen().unwrap());
-        let transactions = Transactions::start(groups).await;
-        let services = KafkaServices { groups, transactions, audit: AuditLog::start(cluster).await };
-        let shards = KafkaServer::start(cluster, services, listeners, is_direct).await.shards();
+        let advertised = |listener: Endpoint| Endpoint { host: host.into(), ..listener }.to_string();
+        let advertised: Vec<String> = layers.config().listeners.into_iter().map(advertised).collect();
+        layers.set(Layer::Profile, "advertised.listeners", &advertised.join(",")).unwrap();
+        layers.set(Layer::Profile, "log.dirs", DATA_DIR).unwrap();
+        let options = BrokerOptions::simulated(layers, move |options| {
+            options.storage = StorageConfig::tiny(DATA_DIR);
+            options.limits = Default::default();
+            options.peering = peering.clone();
+        });
+        let broker = ailurus_broker::Broker::start(options).await.unwrap();
+        let (cluster, services, shards) = (broker.cluster(), broker.services(), broker.kafka().shards());
+        rt::spawn(rt::TaskClass::Admin, async move {
+            let _serves_until_the_machine_ends = broker;
+            std::future::pending::<()>().await;
+        })
+        .detach();
         Broker { cluster, services, shards, clients: Sharded::start(|_| Clients::default()).await }
     }
 

@@ -1,11 +1,10 @@
 //! Clients with a principal and with rights. They call the handlers of shard 0 without a socket, so
 //! they need not authenticate.
 
-use std::net::Ipv4Addr;
-use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_cluster::command::{Command, Reply};
+use ailurus_kafka::testing::InProcessClient;
 use ailurus_rt as rt;
 use ailurus_security::acl::{self, Acl, Operation, ResourceType};
 use ailurus_security::{self as security, Principal};
@@ -13,9 +12,6 @@ use ailurus_wire::{LENGTH_BYTES, Request, decode_response, encode_request};
 use bytes::Bytes;
 
 use super::{Broker, on_shards_with};
-use crate::in_process::answer_for;
-use crate::listener::ClientListener;
-use crate::origin::Origin;
 
 /// Runs `test` on a broker with an authorizer. The broker's own clients have all rights.
 pub(super) fn with_authorizer<F: Future<Output = ()>>(test: impl Fn(Broker) -> F + Copy + 'static) {
@@ -32,15 +28,13 @@ pub(super) fn with_authorizer<F: Future<Output = ()>>(test: impl Fn(Broker) -> F
 #[derive(Clone)]
 pub(super) struct User {
     broker: Broker,
-    origin: Rc<Origin>,
+    client: InProcessClient,
 }
 
 impl User {
     /// Returns a client that has only these rights.
     pub(super) async fn with(broker: Broker, name: &str, rights: &[(Operation, ResourceType, &str)]) -> User {
-        let origin = Origin::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into());
-        origin.set_principal(Principal::user(name));
-        let user = User { broker, origin: Rc::new(origin) };
+        let user = User { broker, client: InProcessClient::new(Principal::user(name)) };
         for (operation, resource_type, name) in rights {
             user.grant(*operation, *resource_type, name).await;
         }
@@ -57,7 +51,7 @@ impl User {
 
     pub(super) async fn call<R: Request>(&self, version: i16, request: &R) -> R::Response {
         let frame = encode_request(1, None, version, request).unwrap().concat();
-        let parts = answer_for(self.origin.clone(), self.broker.shards.local(), frame.into()).await.unwrap();
+        let parts = self.client.answer(self.broker.shards.local(), frame.into()).await.unwrap();
         decode_response(&mut Bytes::from(parts.concat()).slice(LENGTH_BYTES..), version).unwrap().1
     }
 
@@ -79,7 +73,7 @@ impl User {
     }
 
     fn acl(&self, operation: Operation, resource_type: ResourceType, name: &str) -> Acl {
-        let principal = self.origin.principal().to_string();
+        let principal = self.client.principal();
         Acl { resource_type, name: name.into(), is_prefix: false, principal, host: "*".into(), operation, allows: true }
     }
 

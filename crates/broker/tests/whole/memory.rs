@@ -42,7 +42,7 @@ fn a_decoded_request_holds_its_memory_until_the_response() {
         };
         let request =
             CreateTopicsRequest { topics: (0..20).map(topic).collect(), timeout_ms: 60_000, ..Default::default() };
-        let memory = broker.shards.local().admission().for_decoded(0).clone();
+        let memory = ailurus_kafka::testing::memory_for_decoding(&broker.shards.local());
         let all = memory.free();
         let asked = rt::spawn(rt::TaskClass::Kafka, async move { broker.call(5, &request).await });
         // The request is waiting for the disk.

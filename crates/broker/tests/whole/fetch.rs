@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ailurus_kafka::testing::MISFITS_MAX;
 use ailurus_model::Offset;
 use ailurus_partition::append::Origin;
 use ailurus_partition::{AppendOutcome, Marker, Outcome, Verified};
@@ -13,7 +14,6 @@ use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopi
 use ailurus_wire::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 
 use super::{Broker, on_shards};
-use crate::api::fetch::owner::MISFITS_MAX;
 
 /// The longest wait of a fetch. It is long enough that no fetch takes as long by accident.
 const WAIT: Duration = Duration::from_secs(30);

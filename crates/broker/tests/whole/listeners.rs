@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ailurus_client::{Client, ClientConfig, Security, Target};
+use ailurus_kafka::stats::Handshake;
 use ailurus_rt::{self as rt, Conn, Lane};
 use ailurus_security::sasl::{Login, Mechanism};
 use ailurus_wire::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
@@ -16,7 +17,6 @@ use ailurus_wire::{ErrorCode, Request};
 use super::produce::record;
 use super::trio::on_three;
 use super::{Broker, PORT, on_shards_with};
-use crate::stats::Handshake;
 
 /// The port of the second listener.
 const OUTSIDE: u16 = 9192;
@@ -131,7 +131,7 @@ fn a_listener_has_its_own_limit_of_connections() {
 
 /// Returns the number of handshakes of the second listener with this outcome.
 async fn handshakes(broker: Broker, outcome: Handshake) -> u64 {
-    let count = move |shard: &std::rc::Rc<crate::KafkaShard>| shard.stats().handshakes(1, outcome);
+    let count = move |shard: &std::rc::Rc<ailurus_kafka::KafkaShard>| shard.stats().handshakes(1, outcome);
     broker.shards.map(Lane::Kafka, count).await.iter().sum()
 }
 

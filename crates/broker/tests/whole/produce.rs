@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_client::ClientError;
+use ailurus_kafka::{KafkaShard, testing};
 use ailurus_record::BatchBuilder;
 use ailurus_rt::sim::{DiskFaults, SimConfig};
 use ailurus_rt::{self as rt, Lane};
@@ -13,7 +14,6 @@ use ailurus_wire::produce::{
 };
 
 use super::{Broker, on_machine};
-use crate::shard::KafkaShard;
 
 /// Long enough for all appended records to reach segments.
 const AFTERWARDS: Duration = Duration::from_secs(10);
@@ -99,8 +99,7 @@ async fn memory(broker: Broker) -> u64 {
 
 /// Closes all connections, as the sweeper does with those of clients that are gone.
 async fn close_connections(broker: Broker) {
-    let close = |shard: &Rc<KafkaShard>| shard.connections().open().iter().for_each(|client| client.shut_down());
-    broker.shards.map(Lane::Kafka, close).await;
+    broker.shards.map(Lane::Kafka, |shard| testing::close_connections(shard)).await;
 }
 
 #[test]

@@ -4,6 +4,9 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use ailurus_kafka::sasl::Counted;
+use ailurus_kafka::sasl::verify::listener_without_keys;
+use ailurus_rt::sim::{Sim, SimConfig};
 use ailurus_rt::{self as rt, Conn, ConnRx, ConnTx};
 use ailurus_security::sasl::{ClientExchange, Login, Mechanism};
 use ailurus_security::users::ScramHash;
@@ -21,9 +24,7 @@ use ailurus_wire::{ApiKey, ErrorCode, Request, decode_response, encode_request};
 use bytes::Bytes;
 
 use super::share_member::{Member, shown};
-use super::{Broker, PORT, on_shards_with};
-use crate::sasl::verify::listener_without_keys;
-use crate::sasl::{Counted, refresh};
+use super::{Broker, DATA_DIR, PORT, on_shards_with};
 
 const KEYS: &str = include_str!("../../../security/testdata/jwks.json");
 /// A token for the user alice.
@@ -43,6 +44,36 @@ const SETTINGS: &[(&str, &str)] = &[
     ("sasl.oauthbearer.jwks.endpoint.refresh.ms", "20000"),
     ("sasl.oauthbearer.expected.audience", "kafka"),
 ];
+
+async fn publish(keys: &str) {
+    rt::fs::write("/keys".as_ref(), keys.as_bytes()).await.unwrap();
+}
+
+/// Runs `test` on a broker with [`SETTINGS`] that has not loaded any keys for tokens.
+fn without_keys<F: Future<Output = ()>>(shards: u16, test: impl Fn(Broker) -> F + Copy + 'static) {
+    with_empty_keys(shards, true, test);
+}
+
+/// Runs `test` on a broker with [`SETTINGS`], whose start needs a file of keys. If the file
+/// `is_lost`, it disappears between the check of the settings and the first load.
+fn with_empty_keys<F: Future<Output = ()>>(shards: u16, is_lost: bool, test: impl Fn(Broker) -> F + Copy + 'static) {
+    let lose = async || {
+        while !rt::fs::exists(DATA_DIR.as_ref()).await.unwrap() {
+            rt::yield_now().await;
+        }
+        rt::fs::remove_file("/keys".as_ref()).await.unwrap();
+    };
+    for seed in 0..5 {
+        let main = move || async move {
+            publish(r#"{"keys":[]}"#).await;
+            let loss = is_lost.then(|| rt::spawn(rt::TaskClass::Admin, async move { lose().await }));
+            let broker = Broker::start(SETTINGS).await;
+            assert!(loss.is_none_or(|loss| loss.is_finished()));
+            test(broker).await;
+        };
+        Sim::new(seed, SimConfig { shards, ..SimConfig::default() }).run(main).finished();
+    }
+}
 
 const FAILED: ErrorCode = ErrorCode::SaslAuthenticationFailed;
 
@@ -117,14 +148,14 @@ pub(super) async fn attempt(login: Login) -> Result<i64, ErrorCode> {
 
 impl Broker {
     async fn sasl_count(self, event: Counted) -> u64 {
-        let count = move |shard: &std::rc::Rc<crate::KafkaShard>| shard.sasl_counts().get(&(1, event)).copied();
+        let count = move |shard: &std::rc::Rc<ailurus_kafka::KafkaShard>| shard.sasl_counts().get(&(1, event)).copied();
         self.shards.map(rt::Lane::Kafka, count).await.into_iter().flatten().sum()
     }
 }
 
 #[test]
 fn right_passwords_are_accepted_and_wrong_ones_are_refused_late() {
-    on_shards_with(2, SETTINGS, |broker| async move {
+    without_keys(2, |broker| async move {
         for mechanism in [Mechanism::Plain, Mechanism::ScramSha256, Mechanism::ScramSha512] {
             let mut wire = Wire::open().await;
             assert_eq!(wire.call(0, &ApiVersionsRequest::default()).await.unwrap().error_code, ErrorCode::None);
@@ -169,7 +200,7 @@ fn listed_users_exclude_stored_ones_on_a_listener_without_scram() {
 
 #[test]
 fn nothing_else_is_served_before_authentication() {
-    on_shards_with(1, SETTINGS, |broker| async move {
+    without_keys(1, |broker| async move {
         let is_allowed = |api| matches!(api, ApiKey::ApiVersions | ApiKey::SaslHandshake | ApiKey::SaslAuthenticate);
         for api in ApiKey::ALL.iter().filter(|api| !is_allowed(**api)) {
             let header = [&api.code().to_be_bytes()[..], &api.versions().start().to_be_bytes(), &[0; 32]].concat();
@@ -194,7 +225,7 @@ fn nothing_else_is_served_before_authentication() {
 
 #[test]
 fn requests_that_are_sent_ahead_wait_for_the_outcome() {
-    on_shards_with(1, SETTINGS, |_| async move {
+    without_keys(1, |_| async move {
         for (is_repeated, password, answers) in [(false, "word", 3), (false, "x", 2), (true, "word", 3), (true, "x", 2)]
         {
             let mut wire = Wire::open().await;
@@ -216,7 +247,7 @@ fn requests_that_are_sent_ahead_wait_for_the_outcome() {
 
 #[test]
 fn version_0_of_the_handshake_is_followed_by_bare_messages() {
-    on_shards_with(1, SETTINGS, |_| async move {
+    without_keys(1, |_| async move {
         for (mechanism, password) in
             [(Mechanism::Plain, "secret"), (Mechanism::ScramSha256, "secret"), (Mechanism::Plain, "x")]
         {
@@ -234,7 +265,7 @@ fn version_0_of_the_handshake_is_followed_by_bare_messages() {
 
 #[test]
 fn a_session_ends_unless_the_same_user_authenticates_again() {
-    on_shards_with(2, SETTINGS, |broker| async move {
+    without_keys(2, |broker| async move {
         let login = plain("listed", "word");
         let mut wires = Vec::new();
         for _ in 0..4 {
@@ -253,7 +284,7 @@ fn a_session_ends_unless_the_same_user_authenticates_again() {
 
 #[test]
 fn fetches_deliver_nothing_that_is_produced_after_their_session() {
-    on_shards_with(1, SETTINGS, |broker| async move {
+    without_keys(1, |broker| async move {
         broker.create("t", 1, &[]).await;
         let mut member = Member::at("localhost", "a").await;
         member.join().await;
@@ -284,11 +315,13 @@ fn fetches_deliver_nothing_that_is_produced_after_their_session() {
 
 #[test]
 fn a_session_moves_with_its_connection() {
-    on_shards_with(2, SETTINGS, |broker| async move {
+    without_keys(2, |broker| async move {
         let mut wires = Vec::new();
         for _ in 0..4 {
             wires.push(Wire::open().await);
             wires.last_mut().unwrap().log_in(&plain("listed", "word")).await.unwrap();
+            // A connection is counted some time after its login, but before its first response.
+            assert!(wires.last_mut().unwrap().is_served().await);
         }
         let on_second = async || broker.shards.map(rt::Lane::Kafka, |shard| shard.connection_count()).await[1];
         assert!(on_second().await > 0);
@@ -308,11 +341,8 @@ fn a_session_moves_with_its_connection() {
 
 #[test]
 fn an_unknown_key_causes_a_load_at_a_limited_rate() {
-    on_shards_with(2, SETTINGS, |broker| async move {
-        let publish = async |keys: &str| rt::fs::write("/keys".as_ref(), keys.as_bytes()).await.unwrap();
+    with_empty_keys(2, false, |broker| async move {
         let loads = async || broker.sasl_count(Counted::KeyLoad { succeeded: true }).await;
-        publish(r#"{"keys":[]}"#).await;
-        refresh::start(&broker.shards.local(), |_| unreachable!("the keys are in a file"));
         rt::sleep(Duration::from_secs(1)).await;
         for _ in 0..5 {
             assert_eq!(attempt(Login::token(TOKEN)).await, Err(FAILED));
@@ -336,10 +366,8 @@ fn an_unknown_key_causes_a_load_at_a_limited_rate() {
 
 #[test]
 fn a_broker_without_keys_lets_clients_try_again() {
-    on_shards_with(2, SETTINGS, |broker| async move {
-        let publish = async |keys: &str| rt::fs::write("/keys".as_ref(), keys.as_bytes()).await.unwrap();
+    without_keys(2, |broker| async move {
         let is_unready = || listener_without_keys(&broker.shards.local()).is_some();
-        refresh::start(&broker.shards.local(), |_| unreachable!("the keys are in a file"));
         for version in [0, 1] {
             let (mut wire, message) = (Wire::open().await, ClientExchange::start(&Login::token(TOKEN), [0; 24]).1);
             assert_eq!(wire.handshake(version, "OAUTHBEARER").await, ErrorCode::None);
@@ -364,7 +392,7 @@ fn a_broker_without_keys_lets_clients_try_again() {
 #[test]
 fn users_are_altered_and_described_with_the_errors_of_kafka() {
     use ErrorCode::{DuplicateResource, ResourceNotFound, UnacceptableCredential, UnsupportedSaslMechanism};
-    on_shards_with(2, SETTINGS, |broker| async move {
+    without_keys(2, |broker| async move {
         let salted = Bytes::from(ScramHash::Sha256.salt_password("new", b"salt", 4096).to_vec());
         let set = |(name, mechanism, iterations): (&str, i8, i32)| ScramCredentialUpsertion {
             name: name.into(),
@@ -411,7 +439,7 @@ fn users_are_altered_and_described_with_the_errors_of_kafka() {
 
 #[test]
 fn unfinished_frames_delay_only_their_own_principal() {
-    on_shards_with(1, SETTINGS, |broker| async move {
+    without_keys(1, |broker| async move {
         let free = broker.shards.local().request_memory_free();
         let (_, ordinary) = free.into_iter().find(|(purpose, _)| *purpose == "ordinary frames").unwrap();
         let mut wires = Vec::new();

@@ -7,7 +7,7 @@ use ailurus_coordinator::transaction::Producer;
 use ailurus_wire::{ErrorCode, Request, Str, TopicId};
 
 use super::table::{all_errors, named};
-use crate::tests::user::User;
+use crate::user::User;
 
 /// The values by which requests refer to a scene.
 #[derive(Clone)]

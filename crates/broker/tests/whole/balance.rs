@@ -223,6 +223,8 @@ fn a_filling_disk_gives_a_partition_up_before_records_are_refused() {
         create("t", &[1]).await;
         command("release", -1).await;
         fill(1).await;
+        // The journal shrinks once it is drained, which must not lower the usage afterwards.
+        rt::sleep(Duration::from_secs(1)).await;
         trio.on_machine(1, |world, machine| {
             let space = Some(world.disk(machine).used() * 6 / 5);
             world.disk(machine).set_faults(DiskFaults { space, ..DiskFaults::default() });
@@ -299,7 +301,7 @@ fn relocations_refuse_no_request_and_keep_the_order_and_the_epoch() {
         assert!(local.relocations() >= 6 && local.partitions().len() == 3);
         assert_eq!(broker.at_owner("t", 2, |partition| partition.leader_epoch().0).await, 1);
         admin.describe_balance(None, false).await.unwrap();
-        let spare: usize = broker.shards.map(Lane::Kafka, |shard| shard.connections().count()).await[1..].iter().sum();
+        let spare: usize = broker.shards.map(Lane::Kafka, |shard| shard.connection_count()).await[1..].iter().sum();
         assert!(spare <= 1, "only an idle connection stays on a spare shard");
     });
 }

@@ -299,7 +299,9 @@ fn a_change_cannot_hide_among_many_and_files_are_bounded() {
         assert_eq!(count(&log, &json!({ "resource": "t", "outcome": "succeeded" })), 1);
         assert_eq!(log.last().unwrap()["type"], "stopped");
         let files = rt::fs::read_dir("/audit".as_ref()).await.unwrap();
-        assert_eq!(files.len(), 3);
+        let names: Vec<_> = files.iter().map(|file| file.name.to_string_lossy()).collect();
+        // The start has created the file for refusals, to check that it can be written.
+        assert!(names.len() == 4 && names[3] == "refused.jsonl" && files[3].len == 0, "{names:?}");
         let newest = String::from_utf8(rt::fs::read("/audit/audit.jsonl".as_ref()).await.unwrap()).unwrap();
         let lines: Vec<Value> = newest.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         assert!(newest.len() <= 100_000 && lines.last().unwrap()["type"] == "stopped");

@@ -4,6 +4,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_client::{Client, ClientConfig};
+use ailurus_kafka::KafkaShard;
+use ailurus_kafka::testing::waiting_fetches;
 use ailurus_record::BatchBuilder;
 use ailurus_rt::{self as rt, Lane};
 use ailurus_wire::ErrorCode;
@@ -24,7 +26,6 @@ use super::groups::join_as;
 use super::produce::record;
 use super::share_member::{ACCEPT, Member, REJECT, RELEASE, RENEW, shown};
 use super::{Broker, PORT, on_shards_with};
-use crate::shard::KafkaShard;
 
 const OK: ErrorCode = ErrorCode::None;
 const SECOND: Duration = Duration::from_secs(1);
@@ -118,7 +119,7 @@ fn a_fetch_waits_at_all_owners_and_keeps_its_limit_across_them() {
         let forgotten_topics_data = vec![ForgottenTopic { topic_id: a.topic, partitions: vec![0] }];
         let request = ShareFetchRequest { forgotten_topics_data, max_bytes: 1, ..a.request(10) };
         assert_eq!(shown(&a.call(2, &request).await), "2:3-3#1");
-        assert_eq!(broker.shards.map(Lane::Kafka, |shard| shard.waits().len()).await, [0; 3]);
+        assert_eq!(broker.shards.map(Lane::Kafka, |shard| waiting_fetches(shard).len()).await, [0; 3]);
     });
 }
 

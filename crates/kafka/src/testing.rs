@@ -1,0 +1,69 @@
+//! The private facts that the tests of whole brokers need. Only the feature `testing` builds it.
+
+use std::net::Ipv4Addr;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_rt as rt;
+use ailurus_security::Principal;
+use ailurus_settings::SubscriptionConfig;
+use bytes::Bytes;
+
+use crate::in_process::answer_for;
+use crate::listener::ClientListener;
+use crate::origin::Origin;
+use crate::shard::KafkaShard;
+use crate::telemetry::terms::Terms;
+use crate::telemetry::{Report, Unreadable, otlp};
+
+/// The number of requests after which the shard of a connection is reviewed.
+pub const REVIEW_REQUESTS: u32 = crate::affinity::REVIEW_REQUESTS;
+/// The longest time that the call of a fetch to another shard lasts between two fetches.
+pub const UNUSED_MAX: Duration = crate::api::fetch::lasting::UNUSED_MAX;
+/// The number of batches that do not fit, after which a small fetch response ends.
+pub const MISFITS_MAX: u32 = crate::api::fetch::owner::MISFITS_MAX;
+
+/// A client that has a principal without authenticating, and calls handlers without a socket.
+#[derive(Clone)]
+pub struct InProcessClient(Rc<Origin>);
+
+impl InProcessClient {
+    /// Creates a client on the loopback address.
+    pub fn new(principal: Principal) -> Self {
+        let origin = Origin::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into());
+        origin.set_principal(principal);
+        InProcessClient(Rc::new(origin))
+    }
+
+    /// Returns the principal as ACLs name it.
+    pub fn principal(&self) -> String {
+        self.0.principal().to_string()
+    }
+
+    /// See [`crate::in_process::answer`].
+    pub async fn answer(&self, shard: Rc<KafkaShard>, frame: Bytes) -> Option<Vec<Bytes>> {
+        answer_for(self.0.clone(), shard, frame).await
+    }
+}
+
+/// Returns the numbers of the fetches that wait at a shard, in any order.
+pub fn waiting_fetches(shard: &KafkaShard) -> Vec<u64> {
+    shard.waits().numbers()
+}
+
+/// Closes all connections of a shard, as the sweeper does with those of clients that are gone.
+pub fn close_connections(shard: &KafkaShard) {
+    shard.connections().open().iter().for_each(|client| client.shut_down());
+}
+
+/// Returns the memory from which small requests are decoded.
+pub fn memory_for_decoding(shard: &KafkaShard) -> Rc<rt::Memory> {
+    shard.admission().for_decoded(0).clone()
+}
+
+/// Decodes the metrics that a client pushes, under a subscription to all metrics.
+pub fn decode_metrics(instance: u128, client_id: &str, data: &[u8]) -> Result<Report, Unreadable> {
+    let all = SubscriptionConfig { metrics: vec!["*".into()], interval_ms: 100, conditions: vec![] };
+    let mut report = Report::new(instance, client_id.into());
+    otlp::decode(data, &Terms::of(&[&all]), &mut report).map(|()| report)
+}

@@ -7,7 +7,7 @@ use ailurus_model::{TopicId, TopicIdPartition};
 use ailurus_security::Principal;
 
 use crate::error::CoordinatorError;
-use crate::request::{GroupState, Refuse};
+use crate::request::GroupState;
 
 /// The member epoch with which a member joins.
 pub const JOIN_EPOCH: i32 = 0;
@@ -78,12 +78,6 @@ impl GroupRefusal {
 impl From<CoordinatorError> for GroupRefusal {
     fn from(error: CoordinatorError) -> Self {
         GroupRefusal { error, message: None }
-    }
-}
-
-impl<T> Refuse for Result<T, GroupRefusal> {
-    fn refuse(&mut self, error: CoordinatorError) {
-        *self = Err(error.into());
     }
 }
 

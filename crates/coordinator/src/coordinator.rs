@@ -14,7 +14,7 @@ use ailurus_settings::BrokerConfig;
 
 use crate::assignor::Assignor;
 use crate::config::GroupConfig;
-use crate::driver::{SliceDriver, is_there};
+use crate::driver::{self, SliceDriver, is_there};
 use crate::error::CoordinatorError;
 use crate::group_log::GroupLog;
 use crate::request::CommitRequest;
@@ -106,7 +106,7 @@ impl Coordinator {
         let group_bytes_max = self.cluster.limits().group_bytes;
         let config = Rc::new(GroupConfig { group_bytes_max, ..GroupConfig::from(&*self.cluster.settings()) });
         let (held, events, attention) = (self.held.clone(), self.events.clone(), self.slices.attention());
-        SliceDriver::start(partition, config, held, events, attention, self.cluster.clone())
+        driver::start(partition, config, held, events, attention, self.cluster.clone())
     }
 
     /// Waits until this shard has applied the cluster's state up to `revision`, and so knows all
@@ -157,7 +157,7 @@ impl Coordinator {
         let names: BTreeSet<Rc<str>> = gone.values().cloned().collect();
         let end = |slice: Rc<SliceDriver>| {
             // A slice that is loading removes these offsets itself once it is loaded.
-            slice.note_deleted(names.iter().cloned());
+            driver::note_deleted(&slice, names.iter().cloned());
             Some((slice.look(Slice::offsets_end).ok()?, slice))
         };
         let slices: Vec<_> = self.slices().into_iter().filter_map(end).collect();
@@ -165,7 +165,7 @@ impl Coordinator {
             let _inside = pass;
             let gone = |name: &str, id| if id == TopicId::NONE { names.contains(name) } else { gone.contains_key(&id) };
             for (end, slice) in slices {
-                slice.forget_topics(gone, end).await;
+                driver::forget_topics(&slice, gone, end).await;
             }
         };
         rt::spawn(rt::TaskClass::Compaction, forget).detach();

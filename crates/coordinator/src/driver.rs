@@ -23,10 +23,11 @@ use crate::error::CoordinatorError;
 use crate::format::{FormatError, Record};
 use crate::group::{Answer, Effects};
 use crate::group_log::GroupLog;
-use crate::request::{Refuse, Token};
+use crate::request::Token;
 use crate::runtime::{Runtime, Stm};
 use crate::slice::Slice;
 use crate::slice_log::{Loaded, LogRecord};
+use crate::stm_error::Refuse;
 
 /// Delay before a slice asks again for a controller that confirms the deletion of topics.
 const CATCH_UP_RETRY: Duration = Duration::from_millis(100);
@@ -68,6 +69,8 @@ impl GroupOutlet {
 }
 
 impl LogRecord for Record {
+    type Error = FormatError;
+
     fn encode(&self) -> (Bytes, Option<Bytes>) {
         Record::encode(self)
     }
@@ -81,6 +84,7 @@ impl Stm for Slice {
     type Record = Record;
     type Effects = Effects;
     type Outlet = GroupOutlet;
+    type Error = CoordinatorError;
 
     fn load(&mut self, now: Now, loaded: Loaded<Record>) {
         match loaded {
@@ -125,121 +129,118 @@ impl Stm for Slice {
     }
 }
 
-impl SliceDriver {
-    /// Starts to load the slice. Afterwards, the offsets of deleted topics are removed; see
-    /// [`Slice::forget_topics`]. For `held`, see [`Slice::with_held`].
-    pub(crate) fn start(
-        partition: Rc<Partition>,
-        config: Rc<GroupConfig>,
-        held: Rc<Cell<u64>>,
-        events: Rc<GroupLog>,
-        attention: Rc<Notify>,
-        cluster: Rc<Cluster>,
-    ) -> Rc<Self> {
-        let outlet = GroupOutlet {
-            config,
-            events,
-            parked: RefCell::default(),
-            next_token: Cell::new(0),
-            deleted_meanwhile: RefCell::default(),
-            connections: RefCell::default(),
-        };
-        let driver = Runtime::new(partition, outlet, attention);
-        driver.spawn(rt::TaskClass::Recovery, driver.clone().load(held, cluster));
-        driver
-    }
+/// Starts to load the slice. Afterwards, the offsets of deleted topics are removed; see
+/// [`Slice::forget_topics`]. For `held`, see [`Slice::with_held`].
+pub(crate) fn start(
+    partition: Rc<Partition>,
+    config: Rc<GroupConfig>,
+    held: Rc<Cell<u64>>,
+    events: Rc<GroupLog>,
+    attention: Rc<Notify>,
+    cluster: Rc<Cluster>,
+) -> Rc<SliceDriver> {
+    let outlet = GroupOutlet {
+        config,
+        events,
+        parked: RefCell::default(),
+        next_token: Cell::new(0),
+        deleted_meanwhile: RefCell::default(),
+        connections: RefCell::default(),
+    };
+    let runtime = Runtime::new(partition, outlet, attention);
+    runtime.spawn(rt::TaskClass::Recovery, load(runtime.clone(), held, cluster));
+    runtime
+}
 
-    async fn load(self: Rc<Self>, held: Rc<Cell<u64>>, cluster: Rc<Cluster>) {
-        let empty = || Slice::with_held(self.outlet.config.clone(), held.clone()).with_catalog(cluster.clone());
-        let Some(mut slice) = self.read_log(empty).await else { return };
-        self.abort_orphans(&mut slice);
-        // The previous coordinator may have known topics that this broker has not heard of yet.
-        // They must not be taken for deleted topics, whose offsets and assignments are removed.
-        let gone = |name: &str, id| !is_there(&cluster, name, id);
-        if has_unknown_topics(&slice, gone).await {
-            while !cluster.catch_up().await {
-                rt::sleep(CATCH_UP_RETRY).await;
-            }
-        }
-        let loaded_end = slice.offsets_end();
-        self.serve(slice);
-        let _closed = self.carry_out(|slice, now, effects| slice.loaded(now, effects));
-        // A new topic with the same name may exist. Offsets without a topic id can only be matched
-        // by the name of the deleted topic.
-        let deleted = self.outlet.deleted_meanwhile.take();
-        let gone = |name: &str, id| gone(name, id) || (id == TopicId::NONE && deleted.contains(name));
-        self.forget_topics(gone, loaded_end).await;
-        self.spawn(rt::TaskClass::Compaction, self.clone().sweep());
-    }
-
-    /// Drops the pending offsets of transactions that are not open in the partition. Their markers
-    /// were lost to damage, so nothing else would end them.
-    fn abort_orphans(&self, slice: &mut Slice) {
-        let mut orphans = slice.pending_producers();
-        for open in self.log().partition().describe_producers().iter().filter(|it| it.transaction_start.is_some()) {
-            orphans.remove(&open.producer_id);
-        }
-        for producer_id in orphans {
-            let partition = self.log().partition().id();
-            tracing::error!(%partition, producer_id, "the marker of a transaction is missing: its offsets are dropped");
-            slice.end_transaction(producer_id, Outcome::Abort);
+async fn load(runtime: Rc<SliceDriver>, held: Rc<Cell<u64>>, cluster: Rc<Cluster>) {
+    let empty = || Slice::with_held(runtime.outlet.config.clone(), held.clone()).with_catalog(cluster.clone());
+    let Some(mut slice) = runtime.read_log(empty).await else { return };
+    abort_orphans(&runtime, &mut slice);
+    // The previous coordinator may have known topics that this broker has not heard of yet.
+    // They must not be taken for deleted topics, whose offsets and assignments are removed.
+    let gone = |name: &str, id| !is_there(&cluster, name, id);
+    if has_unknown_topics(&slice, gone).await {
+        while !cluster.catch_up().await {
+            rt::sleep(CATCH_UP_RETRY).await;
         }
     }
+    let loaded_end = slice.offsets_end();
+    runtime.serve(slice);
+    let _closed = runtime.carry_out(|slice, now, effects| slice.loaded(now, effects));
+    // A new topic with the same name may exist. Offsets without a topic id can only be matched
+    // by the name of the deleted topic.
+    let deleted = runtime.outlet.deleted_meanwhile.take();
+    let gone = |name: &str, id| gone(name, id) || (id == TopicId::NONE && deleted.contains(name));
+    forget_topics(&runtime, gone, loaded_end).await;
+    runtime.spawn(rt::TaskClass::Compaction, sweep(runtime.clone()));
+}
 
-    /// Runs an operation whose reply is sent under a token, possibly by a later operation. Waits
-    /// for that reply.
-    pub(crate) async fn ask_parked(
-        &self,
-        verb: impl FnOnce(&mut Slice, Now, Token, &mut Effects),
-    ) -> Result<Answer, CoordinatorError> {
-        let token = Token(self.outlet.next_token.get());
-        self.outlet.next_token.set(token.0 + 1);
-        let (sender, receiver) = oneshot::channel();
-        self.outlet.parked.borrow_mut().insert(token, sender);
-        if let Err(error) = self.carry_out(|slice, now, effects| verb(slice, now, token, effects)) {
-            self.outlet.parked.borrow_mut().remove(&token);
-            return Err(error);
-        }
-        let (mut answer, last) = receiver.await.map_err(|oneshot::Dropped| CoordinatorError::NotCoordinator)?;
-        self.until_acked_at(&mut answer, last).await;
-        Ok(answer)
+/// Drops the pending offsets of transactions that are not open in the partition. Their markers
+/// were lost to damage, so nothing else would end them.
+fn abort_orphans(runtime: &SliceDriver, slice: &mut Slice) {
+    let mut orphans = slice.pending_producers();
+    for open in runtime.log().partition().describe_producers().iter().filter(|it| it.transaction_start.is_some()) {
+        orphans.remove(&open.producer_id);
     }
-
-    /// Periodically removes expired offsets.
-    async fn sweep(self: Rc<Self>) {
-        let interval = Duration::from_millis(self.outlet.config.offsets_retention_check_interval_ms);
-        loop {
-            rt::sleep_coarse(interval).await;
-            let Ok(groups) = self.look(Slice::group_ids) else { return };
-            for group in groups {
-                if self.carry_out(|slice, now, effects| slice.expire(now, &group, effects)).is_err() {
-                    return;
-                }
-                rt::yield_if_needed().await;
-            }
-        }
+    for producer_id in orphans {
+        let partition = runtime.log().partition().id();
+        tracing::error!(%partition, producer_id, "the marker of a transaction is missing: its offsets are dropped");
+        slice.end_transaction(producer_id, Outcome::Abort);
     }
+}
 
-    /// Records the names of deleted topics while the slice is loading. Their offsets are removed
-    /// after the load.
-    pub(crate) fn note_deleted(&self, names: impl Iterator<Item = Rc<str>>) {
-        if self.is_loading() {
-            self.outlet.deleted_meanwhile.borrow_mut().extend(names);
-        }
+/// Runs an operation whose reply is sent under a token, possibly by a later operation. Waits
+/// for that reply.
+pub(crate) async fn ask_parked(
+    runtime: &SliceDriver,
+    verb: impl FnOnce(&mut Slice, Now, Token, &mut Effects),
+) -> Result<Answer, CoordinatorError> {
+    let token = Token(runtime.outlet.next_token.get());
+    runtime.outlet.next_token.set(token.0 + 1);
+    let (sender, receiver) = oneshot::channel();
+    runtime.outlet.parked.borrow_mut().insert(token, sender);
+    if let Err(error) = runtime.carry_out(|slice, now, effects| verb(slice, now, token, effects)) {
+        runtime.outlet.parked.borrow_mut().remove(&token);
+        return Err(error);
     }
+    let (mut answer, last) = receiver.await.map_err(|oneshot::Dropped| CoordinatorError::NotCoordinator)?;
+    runtime.until_acked_at(&mut answer, last).await;
+    Ok(answer)
+}
 
-    /// Removes the offsets of deleted topics; see [`Slice::forget_topics`].
-    pub(crate) async fn forget_topics(&self, gone: impl Fn(&str, TopicId) -> bool, before: u64) {
-        let Ok(groups) = self.look(Slice::group_ids) else { return };
+/// Periodically removes expired offsets.
+async fn sweep(runtime: Rc<SliceDriver>) {
+    let interval = Duration::from_millis(runtime.outlet.config.offsets_retention_check_interval_ms);
+    loop {
+        rt::sleep_coarse(interval).await;
+        let Ok(groups) = runtime.look(Slice::group_ids) else { return };
         for group in groups {
-            let forget = |slice: &mut Slice, now, effects: &mut Effects| {
-                slice.forget_topics(now, &group, &gone, before, effects)
-            };
-            if self.carry_out(forget).is_err() {
+            if runtime.carry_out(|slice, now, effects| slice.expire(now, &group, effects)).is_err() {
                 return;
             }
             rt::yield_if_needed().await;
         }
+    }
+}
+
+/// Records the names of deleted topics while the slice is loading. Their offsets are removed
+/// after the load.
+pub(crate) fn note_deleted(runtime: &SliceDriver, names: impl Iterator<Item = Rc<str>>) {
+    if runtime.is_loading() {
+        runtime.outlet.deleted_meanwhile.borrow_mut().extend(names);
+    }
+}
+
+/// Removes the offsets of deleted topics; see [`Slice::forget_topics`].
+pub(crate) async fn forget_topics(runtime: &SliceDriver, gone: impl Fn(&str, TopicId) -> bool, before: u64) {
+    let Ok(groups) = runtime.look(Slice::group_ids) else { return };
+    for group in groups {
+        let forget =
+            |slice: &mut Slice, now, effects: &mut Effects| slice.forget_topics(now, &group, &gone, before, effects);
+        if runtime.carry_out(forget).is_err() {
+            return;
+        }
+        rt::yield_if_needed().await;
     }
 }
 

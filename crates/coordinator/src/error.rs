@@ -4,6 +4,8 @@ use std::fmt;
 
 use ailurus_wire::ErrorCode;
 
+use crate::stm_error::StmError;
+
 /// Declares the enum and its conversion to [`ErrorCode`] from one list. The names are those of
 /// [`ErrorCode`].
 macro_rules! errors {
@@ -95,6 +97,18 @@ impl CoordinatorError {
     /// Returns Kafka's name of the error, such as `UNKNOWN_MEMBER_ID`.
     pub fn name(self) -> &'static str {
         ErrorCode::from(self).name()
+    }
+}
+
+impl From<StmError> for CoordinatorError {
+    fn from(error: StmError) -> Self {
+        match error {
+            StmError::Loading => CoordinatorError::CoordinatorLoadInProgress,
+            StmError::NotLeader => CoordinatorError::NotCoordinator,
+            StmError::Unavailable => CoordinatorError::CoordinatorNotAvailable,
+            StmError::ProducerFenced => CoordinatorError::InvalidProducerEpoch,
+            StmError::Rejected => CoordinatorError::UnknownServerError,
+        }
     }
 }
 

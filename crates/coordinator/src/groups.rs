@@ -15,16 +15,17 @@ use ailurus_rt::{Lane, Sharded};
 use crate::clock::Now;
 use crate::consumer_request::{ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal};
 use crate::coordinator::Coordinator;
-use crate::driver::SliceDriver;
+use crate::driver::{SliceDriver, ask_parked};
 use crate::error::CoordinatorError;
 use crate::group::{Answer, Effects};
 use crate::lag::{GroupLag, Readable};
 use crate::request::{
     CommitRequest, DescribedGroup, FetchRequest, FetchedTopics, HeartbeatRequest, JoinReply, JoinRequest, LeaveReply,
-    LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest, PartitionErrors, Refuse, SyncReply, SyncRequest,
+    LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest, PartitionErrors, SyncReply, SyncRequest,
 };
 use crate::routing;
 use crate::slice::Slice;
+use crate::stm_error::Refuse;
 
 /// A handle to the groups of the whole broker. It can be copied freely and used on any shard.
 #[derive(Clone, Copy)]
@@ -74,7 +75,7 @@ impl Groups {
         let group_id = request.group_id.clone();
         let answer = self.on_slice(&group_id, move |slice| async move {
             let uuid = ailurus_rt::random_u128();
-            slice.ask_parked(|slice, now, token, effects| slice.join(now, token, uuid, request, effects)).await
+            ask_parked(&slice, |slice, now, token, effects| slice.join(now, token, uuid, request, effects)).await
         });
         match answer.await {
             Ok(Answer::Join(reply)) => reply,
@@ -87,7 +88,7 @@ impl Groups {
     pub async fn sync(&self, request: SyncRequest) -> SyncReply {
         let group_id = request.group_id.clone();
         let answer = self.on_slice(&group_id, move |slice| async move {
-            slice.ask_parked(|slice, now, token, effects| slice.sync(now, token, request, effects)).await
+            ask_parked(&slice, |slice, now, token, effects| slice.sync(now, token, request, effects)).await
         });
         match answer.await {
             Ok(Answer::Sync(reply)) => reply,

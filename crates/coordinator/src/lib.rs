@@ -59,6 +59,7 @@ pub mod share;
 mod slice;
 mod slice_log;
 mod slices;
+mod stm_error;
 mod subscription;
 pub mod transaction;
 
@@ -74,4 +75,6 @@ pub use groups::{Groups, ListReply};
 pub use lag::{GroupLag, Readable, TopicLag};
 pub use pattern::Pattern;
 pub use request::*;
-pub use slice::{Slice, slice_of};
+pub use slice::Slice;
+pub use slices::slice_of;
+pub use stm_error::Refuse;

@@ -11,6 +11,7 @@ use ailurus_model::TopicId;
 use bytes::Bytes;
 
 use crate::error::CoordinatorError;
+use crate::stm_error::Refuse;
 use crate::subscription;
 
 /// Identifies a parked request. The driver chooses the token and waits for its answer.
@@ -244,32 +245,14 @@ pub struct CommitRequest {
 /// means success.
 pub type PartitionErrors = Vec<(String, Vec<(i32, Option<CoordinatorError>)>)>;
 
-/// A reply that can be turned into a refusal, in case the records on which it depends cannot be
-/// made durable.
-pub trait Refuse {
-    /// Replaces the content of the reply with `error`.
-    fn refuse(&mut self, error: CoordinatorError);
-}
-
-/// For operations that send all replies under tokens.
-impl Refuse for () {
-    fn refuse(&mut self, _: CoordinatorError) {}
-}
-
-impl<T> Refuse for Result<T, CoordinatorError> {
-    fn refuse(&mut self, error: CoordinatorError) {
-        *self = Err(error);
-    }
-}
-
-impl Refuse for LeaveReply {
+impl Refuse<CoordinatorError> for LeaveReply {
     fn refuse(&mut self, error: CoordinatorError) {
         *self = LeaveReply { error: Some(error), members: Vec::new() };
     }
 }
 
 /// Partitions that already have an error keep it.
-impl Refuse for PartitionErrors {
+impl Refuse<CoordinatorError> for PartitionErrors {
     fn refuse(&mut self, error: CoordinatorError) {
         for (_, result) in self.iter_mut().flat_map(|(_, partitions)| partitions) {
             result.get_or_insert(error);

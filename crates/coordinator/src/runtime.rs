@@ -19,9 +19,8 @@ use ailurus_replica::Receipt;
 use ailurus_rt as rt;
 
 use crate::clock::{Now, Tick};
-use crate::error::CoordinatorError;
-use crate::request::Refuse;
 use crate::slice_log::{Loaded, LogRecord, SliceLog};
+use crate::stm_error::{Refuse, StmError};
 
 /// Delay between a failed load and the next attempt.
 const LOAD_RETRY: Duration = Duration::from_secs(1);
@@ -38,6 +37,8 @@ pub(crate) trait Stm: Sized + 'static {
     type Effects: Default;
     /// The impure state that receives the effects.
     type Outlet;
+    /// The error in replies.
+    type Error: From<StmError> + Copy;
 
     /// Applies an entry of the log that was read while the slice loads.
     fn load(&mut self, now: Now, loaded: Loaded<Self::Record>);
@@ -49,13 +50,7 @@ pub(crate) trait Stm: Sized + 'static {
     fn appended(&mut self, now: Now, records: &[Self::Record], effects: &mut Self::Effects);
 
     /// Handles the records of a decision that the log has refused.
-    fn append_failed(
-        &mut self,
-        now: Now,
-        records: &[Self::Record],
-        error: CoordinatorError,
-        effects: &mut Self::Effects,
-    );
+    fn append_failed(&mut self, now: Now, records: &[Self::Record], error: Self::Error, effects: &mut Self::Effects);
 
     /// Returns the time at which [`Stm::on_time`] must be called next.
     fn next_deadline(&self) -> Option<Tick>;
@@ -64,7 +59,7 @@ pub(crate) trait Stm: Sized + 'static {
     fn on_time(&mut self, now: Now, effects: &mut Self::Effects);
 
     /// Drops the state. Waiting requests are refused with `error`.
-    fn close(self, error: CoordinatorError) -> Self::Effects;
+    fn close(self, error: Self::Error) -> Self::Effects;
 
     /// Carries out the effects other than records. They depend on the records up to `last`.
     fn deliver(outlet: &Self::Outlet, effects: Self::Effects, last: Option<Receipt>);
@@ -177,53 +172,53 @@ impl<S: Stm> Runtime<S> {
         self.loaded_bytes.get()
     }
 
-    /// Closes the slice. Waiting requests are answered with `NOT_COORDINATOR`.
+    /// Closes the slice. Waiting requests are refused with [`StmError::NotLeader`].
     pub(crate) fn close(&self) {
-        self.drop_state(CoordinatorError::NotCoordinator);
+        self.drop_state(StmError::NotLeader);
         drop(self.tasks.take());
     }
 
-    fn drop_state(&self, error: CoordinatorError) {
+    fn drop_state(&self, error: StmError) {
         if let State::Ready(stm) = self.state.replace(State::Closed) {
-            S::deliver(&self.outlet, stm.close(error), None);
+            S::deliver(&self.outlet, stm.close(error.into()), None);
         }
     }
 
     /// Runs an operation and returns its reply once everything appended so far is committed.
-    pub(crate) async fn ask<R: Refuse>(
+    pub(crate) async fn ask<R: Refuse<S::Error>>(
         &self,
         verb: impl FnOnce(&mut S, Now, &mut S::Effects) -> R,
-    ) -> Result<R, CoordinatorError> {
+    ) -> Result<R, S::Error> {
         let mut result = self.carry_out(verb)?;
         self.until_acked(&mut result).await;
         Ok(result)
     }
 
     /// Checks that the slice is loaded and that its partition still leads.
-    pub(crate) fn check_serving(&self) -> Result<(), CoordinatorError> {
+    pub(crate) fn check_serving(&self) -> Result<(), S::Error> {
         self.look(|_| ())
     }
 
     /// Reads the state of the slice without waiting for commits.
-    pub(crate) fn look<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, CoordinatorError> {
+    pub(crate) fn look<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, S::Error> {
         match &*self.state.borrow() {
             State::Ready(stm) if self.log.leads() => Ok(look(stm)),
-            State::Loading => Err(CoordinatorError::CoordinatorLoadInProgress),
+            State::Loading => Err(StmError::Loading.into()),
             State::Ready(_) => {
                 // The partition lost its leadership, and may have regained it in a later term. Then
                 // the slice must be loaded again.
                 self.attention.notify_all();
-                Err(CoordinatorError::NotCoordinator)
+                Err(StmError::NotLeader.into())
             }
-            State::Closed => Err(CoordinatorError::NotCoordinator),
+            State::Closed => Err(StmError::NotLeader.into()),
         }
     }
 
     /// Runs an operation, appends its records and replays them in one atomic step.
-    pub(crate) fn carry_out<R: Refuse>(
+    pub(crate) fn carry_out<R: Refuse<S::Error>>(
         &self,
         verb: impl FnOnce(&mut S, Now, &mut S::Effects) -> R,
-    ) -> Result<R, CoordinatorError> {
+    ) -> Result<R, S::Error> {
         self.step(|stm, now, effects| {
             let mut result = verb(stm, now, effects);
             if let Some(error) = self.store(stm, now, effects) {
@@ -234,26 +229,27 @@ impl<S: Stm> Runtime<S> {
     }
 
     /// Appends and replays the records of a decision. Returns the error if the log refuses some.
-    fn store(&self, stm: &mut S, now: Now, effects: &mut S::Effects) -> Option<CoordinatorError> {
+    fn store(&self, stm: &mut S, now: Now, effects: &mut S::Effects) -> Option<S::Error> {
         let records = S::take_records(effects);
         if records.is_empty() {
             return None;
         }
         let appended = self.log.append(&records, now.unix_ms);
         let (kept, lost) = records.split_at(appended.count);
-        if let Some(error) = appended.refused {
+        let refused = appended.refused.map(S::Error::from);
+        if let Some(error) = refused {
             stm.append_failed(now, lost, error, effects);
         }
         stm.appended(now, kept, effects);
-        appended.refused
+        refused
     }
 
     /// Runs one atomic step that appends and replays its records itself. Then sets the timer and
     /// delivers the other effects.
-    pub(crate) fn step<R>(&self, step: impl FnOnce(&mut S, Now, &mut S::Effects) -> R) -> Result<R, CoordinatorError> {
+    pub(crate) fn step<R>(&self, step: impl FnOnce(&mut S, Now, &mut S::Effects) -> R) -> Result<R, S::Error> {
         self.check_serving()?;
         let mut state = self.state.borrow_mut();
-        let State::Ready(stm) = &mut *state else { return Err(CoordinatorError::NotCoordinator) };
+        let State::Ready(stm) = &mut *state else { return Err(StmError::NotLeader.into()) };
         let mut effects = S::Effects::default();
         let result = step(stm, now(), &mut effects);
         let deadline = stm.next_deadline();
@@ -266,20 +262,20 @@ impl<S: Stm> Runtime<S> {
     }
 
     /// Waits until everything appended so far is committed; see [`Runtime::until_acked_at`].
-    pub(crate) async fn until_acked(&self, answer: &mut impl Refuse) {
+    pub(crate) async fn until_acked(&self, answer: &mut impl Refuse<S::Error>) {
         self.until_acked_at(answer, self.log.last()).await;
     }
 
     /// Waits until the records up to `last` are committed. If that fails, the answer becomes a
     /// refusal and the state is dropped: it may differ from the log, so the slice must be loaded
     /// again.
-    pub(crate) async fn until_acked_at(&self, answer: &mut impl Refuse, last: Option<Receipt>) {
+    pub(crate) async fn until_acked_at(&self, answer: &mut impl Refuse<S::Error>, last: Option<Receipt>) {
         let Some(receipt) = last else { return };
         if rt::planted!("confirm offsets before they are stored") {
             return;
         }
         if let Err(error) = self.log.until_acked(receipt).await {
-            answer.refuse(error);
+            answer.refuse(error.into());
             self.drop_state(error);
             self.attention.notify_all();
         }
@@ -309,10 +305,8 @@ impl<S: Stm> Runtime<S> {
 }
 
 /// Waits until this shard has memory for more appends.
-pub(crate) async fn until_space(cluster: &Cluster) -> Result<(), CoordinatorError> {
-    rt::timeout(SPACE_WAIT_MAX, cluster.until_space())
-        .await
-        .map_err(|rt::Elapsed| CoordinatorError::CoordinatorNotAvailable)
+pub(crate) async fn until_space(cluster: &Cluster) -> Result<(), StmError> {
+    rt::timeout(SPACE_WAIT_MAX, cluster.until_space()).await.map_err(|rt::Elapsed| StmError::Unavailable)
 }
 
 const NANOS_PER_MS: u64 = 1_000_000;

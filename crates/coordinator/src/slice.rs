@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use ailurus_base::HashMap;
-use ailurus_model::{PartitionId, TopicId};
+use ailurus_model::TopicId;
 use ailurus_partition::Outcome;
 use ailurus_rt::Limit;
 
@@ -43,16 +43,6 @@ use crate::request::{
 };
 use crate::share::budget::Budget;
 use crate::share::groups::{Decision, ShareGroups, records};
-
-/// Returns the partition of `__consumer_offsets` that stores this group, out of `partitions`. The
-/// result must equal Kafka's, because tools compute it too: it uses Java's string hash over UTF-16
-/// units.
-pub fn slice_of(group_id: &str, partitions: i32) -> PartitionId {
-    assert!(partitions > 0, "a topic has partitions");
-    let hash = group_id.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
-    // The lowest negative number has no absolute value. Kafka uses 0 instead.
-    PartitionId(hash.checked_abs().unwrap_or(0) % partitions)
-}
 
 /// Maximum number of groups whose deadlines are processed in one step. A consumer group may need
 /// milliseconds to assign partitions or to match topics, and other work must get its turn.

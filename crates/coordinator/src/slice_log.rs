@@ -1,6 +1,7 @@
 //! The log of a slice: reads and appends records in a partition of an internal topic.
 
 use std::cell::Cell;
+use std::fmt;
 use std::rc::Rc;
 
 use ailurus_model::{Acks, Offset, Term};
@@ -10,8 +11,7 @@ use ailurus_record::{BatchBuilder, BatchHeader, Limits, RecordError, read_record
 use ailurus_replica::{AckOutcome, Receipt};
 use bytes::Bytes;
 
-use crate::error::CoordinatorError;
-use crate::format::FormatError;
+use crate::stm_error::StmError;
 
 /// A batch is closed once its records have this many bytes. A decision may have any number of
 /// records, for example tombstones of a large group, and each batch must stay well below the size
@@ -27,11 +27,14 @@ const RECORD_BYTES_MAX: usize = 1 << 20;
 
 /// A record of an internal topic.
 pub(crate) trait LogRecord: Sized {
+    /// The reason why a record cannot be decoded. Such a record is logged and skipped.
+    type Error: fmt::Display;
+
     /// Encodes the record as key and value. A tombstone has no value.
     fn encode(&self) -> (Bytes, Option<Bytes>);
 
     /// Decodes a record. Returns `Ok(None)` if its kind is unknown.
-    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, FormatError>;
+    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, Self::Error>;
 }
 
 /// An entry of the log that is read while a slice loads.
@@ -69,7 +72,7 @@ pub(crate) struct Appended {
     /// Number of records that were appended. These are always the first ones.
     pub(crate) count: usize,
     /// The reason why the remaining records were refused.
-    pub(crate) refused: Option<CoordinatorError>,
+    pub(crate) refused: Option<StmError>,
 }
 
 /// The reason why a slice could not be loaded.
@@ -161,7 +164,7 @@ impl SliceLog {
                     if refusal != Refusal::NotLeader {
                         tracing::warn!(partition = %self.partition.id(), ?refusal, "coordinator state could not be stored");
                     }
-                    done.refused = Some(error(&refusal));
+                    done.refused = Some(refusal.into());
                     break;
                 }
             }
@@ -170,11 +173,11 @@ impl SliceLog {
     }
 
     /// Waits until the records up to `receipt` are committed.
-    pub(crate) async fn until_acked(&self, receipt: Receipt) -> Result<(), CoordinatorError> {
+    pub(crate) async fn until_acked(&self, receipt: Receipt) -> Result<(), StmError> {
         match self.partition.until_acked(receipt, Acks::All).await {
             AckOutcome::Acked => Ok(()),
-            AckOutcome::Truncated => Err(CoordinatorError::NotCoordinator),
-            AckOutcome::Unknown => Err(CoordinatorError::CoordinatorNotAvailable),
+            AckOutcome::Truncated => Err(StmError::NotLeader),
+            AckOutcome::Unknown => Err(StmError::Unavailable),
         }
     }
 
@@ -246,7 +249,7 @@ impl SliceLog {
     }
 }
 
-fn decode<R: LogRecord>(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<R>, FormatError> {
+fn decode<R: LogRecord>(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<R>, R::Error> {
     key.map_or(Ok(None), |key| R::decode(key, value))
 }
 
@@ -271,25 +274,6 @@ fn batches(writer: Writer, records: &[impl LogRecord], unix_ms: i64) -> impl Ite
         rest = &rest[count..];
         (count > 0).then(|| (count, batch.build()))
     })
-}
-
-fn error(refusal: &Refusal) -> CoordinatorError {
-    match refusal {
-        Refusal::NotLeader | Refusal::MayOvertake => CoordinatorError::NotCoordinator,
-        Refusal::DiskFull
-        | Refusal::Offline
-        | Refusal::Stalled
-        | Refusal::Unverified(_)
-        | Refusal::TooManyTransactions => CoordinatorError::CoordinatorNotAvailable,
-        Refusal::ProducerFenced { .. } => CoordinatorError::InvalidProducerEpoch,
-        Refusal::TooLarge { .. }
-        | Refusal::InvalidRecord(_)
-        | Refusal::TransactionOpen
-        | Refusal::CoordinatorFenced { .. }
-        | Refusal::KeyMissing { .. }
-        | Refusal::InvalidTimestamp { .. }
-        | Refusal::OutOfOrderSequence { .. } => CoordinatorError::UnknownServerError,
-    }
 }
 
 #[cfg(test)]
@@ -371,7 +355,7 @@ mod tests {
             let other = append(&log_now, &[tombstone(2), tombstone(3)]);
             log_now.until_acked(other).await.unwrap();
             assert!(partition.high_watermark().unwrap() > lost.last);
-            assert_eq!(log.until_acked(lost).await, Err(CoordinatorError::NotCoordinator));
+            assert_eq!(log.until_acked(lost).await, Err(StmError::NotLeader));
             assert_eq!(log.until_acked(kept).await, Ok(()));
         })
         .finished();

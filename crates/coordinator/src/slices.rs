@@ -14,7 +14,6 @@ use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_partition::Partition;
 
 use crate::runtime::{Runtime, Stm};
-use crate::slice::slice_of;
 
 /// The slices of one internal topic on this shard.
 pub(crate) struct Slices<S: Stm> {
@@ -93,5 +92,31 @@ impl<S: Stm> Slices<S> {
         let Some(topic) = state.topic(self.topic) else { return BTreeMap::new() };
         let open = topic.iter().filter_map(|(id, _)| Some((id.partition, self.cluster.partition(id)?)));
         open.filter(|(_, partition)| partition.is_leader()).collect()
+    }
+}
+
+/// Returns the partition that stores `key`, out of `partitions`. The result must equal Kafka's,
+/// because tools compute it too: it uses Java's string hash over UTF-16 units.
+pub fn slice_of(key: &str, partitions: i32) -> PartitionId {
+    assert!(partitions > 0, "a topic has partitions");
+    let hash = key.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
+    // The lowest negative number has no absolute value. Kafka uses 0 instead.
+    PartitionId(hash.checked_abs().unwrap_or(0) % partitions)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_belongs_to_the_same_partition_as_in_kafka() {
+        // In Java, "hello".hashCode() is 99162322, "polygenelubricants".hashCode() is
+        // Integer.MIN_VALUE, and the next one is negative.
+        assert_eq!(slice_of("", 50), PartitionId(0));
+        assert_eq!(slice_of("hello", 50), PartitionId(22));
+        assert_eq!(slice_of("polygenelubricants", 50), PartitionId(0));
+        assert_eq!(slice_of("my-group", 50), PartitionId((-1906497762i32).abs() % 50));
+        // This character has two UTF-16 units.
+        assert_eq!(slice_of("𝄞", i32::MAX), PartitionId(0xd834 * 31 + 0xdd1e));
     }
 }

@@ -6,7 +6,8 @@ use crate::config::GroupConfig;
 use crate::error::CoordinatorError;
 use crate::format::Record;
 use crate::group::event::GroupEvent;
-use crate::request::{JoinReply, Refuse, SyncReply, Token};
+use crate::request::{JoinReply, SyncReply, Token};
+use crate::stm_error::Refuse;
 
 /// The answer to a request that can be parked.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -17,7 +18,7 @@ pub enum Answer {
     Sync(SyncReply),
 }
 
-impl Refuse for Answer {
+impl Refuse<CoordinatorError> for Answer {
     fn refuse(&mut self, error: CoordinatorError) {
         match self {
             Answer::Join(reply) => *reply = JoinReply::refused(std::mem::take(&mut reply.member_id), error),

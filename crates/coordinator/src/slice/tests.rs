@@ -4,18 +4,6 @@
 use super::*;
 
 #[test]
-fn a_group_belongs_to_the_same_partition_as_in_kafka() {
-    // In Java, "hello".hashCode() is 99162322, "polygenelubricants".hashCode() is
-    // Integer.MIN_VALUE, and the next one is negative.
-    assert_eq!(slice_of("", 50), PartitionId(0));
-    assert_eq!(slice_of("hello", 50), PartitionId(22));
-    assert_eq!(slice_of("polygenelubricants", 50), PartitionId(0));
-    assert_eq!(slice_of("my-group", 50), PartitionId((-1906497762i32).abs() % 50));
-    // This character has two UTF-16 units.
-    assert_eq!(slice_of("𝄞", i32::MAX), PartitionId(0xd834 * 31 + 0xdd1e));
-}
-
-#[test]
 fn random_numbers_become_valid_uuids() {
     assert_eq!(uuid_text(0), "00000000-0000-4000-8000-000000000000");
     assert_eq!(uuid_text(u128::MAX), "ffffffff-ffff-4fff-bfff-ffffffffffff");

@@ -50,6 +50,8 @@ impl TransactionOutlet {
 }
 
 impl LogRecord for TransactionRecord {
+    type Error = FormatError;
+
     fn encode(&self) -> (Bytes, Option<Bytes>) {
         TransactionRecord::encode(self)
     }
@@ -63,6 +65,7 @@ impl Stm for TransactionStm {
     type Record = TransactionRecord;
     type Effects = Effects;
     type Outlet = TransactionOutlet;
+    type Error = CoordinatorError;
 
     fn load(&mut self, now: Now, loaded: Loaded<TransactionRecord>) {
         // The coordinator writes no transactions to its own log.
@@ -109,47 +112,44 @@ impl Stm for TransactionStm {
     }
 }
 
-impl TransactionDriver {
-    /// Decides a request about `id`. If the previous transaction is still ending, waits for that
-    /// and decides again. Returns when the answer is known to be that of the current coordinator.
-    pub(super) async fn decide<R>(
-        &self,
-        id: &str,
-        mut verb: impl FnMut(&mut TransactionStm, Now, &mut Effects) -> Result<R, TransactionError>,
-    ) -> Result<R, TransactionError> {
-        let deadline = rt::now() + MARKERS_WAIT_MAX;
-        loop {
-            let end = self.log().end();
-            let mut result = self.carry_out(&mut verb)?;
-            let has_appended = self.log().end() != end;
-            if matches!(result, Err(TransactionError::Ending)) && self.until_complete(id, deadline).await {
-                continue;
-            }
-            self.until_acked(&mut result).await;
-            // A coordinator that was replaced without knowing it would fence the current producer,
-            // or verify a transaction that has ended. The commit of a new record rules that out.
-            if !has_appended && !self.confirm_leadership().await {
-                return Err(CoordinatorError::NotCoordinator.into());
-            }
-            return result;
+/// Decides a request about `id`. If the previous transaction is still ending, waits for that
+/// and decides again. Returns when the answer is known to be that of the current coordinator.
+pub(super) async fn decide<R>(
+    runtime: &TransactionDriver,
+    id: &str,
+    mut verb: impl FnMut(&mut TransactionStm, Now, &mut Effects) -> Result<R, TransactionError>,
+) -> Result<R, TransactionError> {
+    let deadline = rt::now() + MARKERS_WAIT_MAX;
+    loop {
+        let end = runtime.log().end();
+        let mut result = runtime.carry_out(&mut verb)?;
+        let has_appended = runtime.log().end() != end;
+        if matches!(result, Err(TransactionError::Ending)) && until_complete(runtime, id, deadline).await {
+            continue;
         }
-    }
-
-    /// Waits until the transaction of `id` is not ending. Returns false if `deadline` comes first.
-    async fn until_complete(&self, id: &str, deadline: rt::Instant) -> bool {
-        let is_ending = |stm: &TransactionStm| stm.get(id).is_some_and(|transaction| transaction.state.is_ending());
-        let complete = self.outlet.completed.until(|| (self.look(is_ending) != Ok(true)).then_some(()));
-        rt::now() < deadline && rt::timeout(deadline - rt::now(), complete).await.is_ok()
-    }
-
-    /// Removes expired ids at this interval, for as long as the slice is served.
-    pub(super) async fn sweep(self: Rc<Self>, interval: Duration) {
-        loop {
-            rt::sleep_coarse(interval).await;
-            let expire = |stm: &mut TransactionStm, now, effects: &mut Effects| {
-                Ok::<_, CoordinatorError>(stm.expire(now, effects))
-            };
-            while self.ask(expire).await.flatten().is_ok_and(|removed| removed > 0) {}
+        runtime.until_acked(&mut result).await;
+        // A coordinator that was replaced without knowing it would fence the current producer,
+        // or verify a transaction that has ended. The commit of a new record rules that out.
+        if !has_appended && !runtime.confirm_leadership().await {
+            return Err(CoordinatorError::NotCoordinator.into());
         }
+        return result;
+    }
+}
+
+/// Waits until the transaction of `id` is not ending. Returns false if `deadline` comes first.
+async fn until_complete(runtime: &TransactionDriver, id: &str, deadline: rt::Instant) -> bool {
+    let is_ending = |stm: &TransactionStm| stm.get(id).is_some_and(|transaction| transaction.state.is_ending());
+    let complete = runtime.outlet.completed.until(|| (runtime.look(is_ending) != Ok(true)).then_some(()));
+    rt::now() < deadline && rt::timeout(deadline - rt::now(), complete).await.is_ok()
+}
+
+/// Removes expired ids at this interval, for as long as the slice is served.
+pub(super) async fn sweep(runtime: Rc<TransactionDriver>, interval: Duration) {
+    loop {
+        rt::sleep_coarse(interval).await;
+        let expire =
+            |stm: &mut TransactionStm, now, effects: &mut Effects| Ok::<_, CoordinatorError>(stm.expire(now, effects));
+        while runtime.ask(expire).await.flatten().is_ok_and(|removed| removed > 0) {}
     }
 }

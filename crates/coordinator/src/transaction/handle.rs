@@ -9,7 +9,7 @@ use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_partition::Outcome;
 use ailurus_rt::{self as rt, Instant, Lane, Sharded};
 
-use super::driver::TransactionDriver;
+use super::driver::{self, TransactionDriver};
 use super::messages::{MarkerError, MarkerRequest, Request, Response};
 use super::offsets::{self, TransactionalCommit};
 use super::request::{Enlistment, TransactionError, TransactionFilter};
@@ -160,7 +160,8 @@ impl Transactions {
     pub async fn describe(&self, id: String) -> Result<Transaction, TransactionError> {
         self.on_owner(self.partition_of(&id), async move |part| {
             let slice = part.shard.slice_of(&id)?;
-            slice.decide(&id, |stm, _, _| stm.get(&id).cloned().ok_or(TransactionError::UnknownProducer)).await
+            driver::decide(&slice, &id, |stm, _, _| stm.get(&id).cloned().ok_or(TransactionError::UnknownProducer))
+                .await
         })
         .await
     }

@@ -12,8 +12,9 @@ use super::state::{Partitions, Producer};
 use crate::clock::Tick;
 use crate::driver::SliceDriver;
 use crate::error::CoordinatorError;
-use crate::request::{CommitRequest, PartitionErrors, Refuse};
+use crate::request::{CommitRequest, PartitionErrors};
 use crate::slice_log::Writer;
+use crate::stm_error::Refuse;
 
 /// A TxnOffsetCommit request.
 pub struct TransactionalCommit {
@@ -55,7 +56,7 @@ pub(super) async fn commit(
         let mut answer = slice.commit(now, CommitRequest { transactional: true, ..offsets }, effects);
         let records = std::mem::take(&mut effects.records);
         let appended = driver.log().append_as(writer, &records, now.unix_ms);
-        appended.refused.into_iter().for_each(|error| answer.refuse(error));
+        appended.refused.into_iter().for_each(|error| answer.refuse(CoordinatorError::from(error)));
         records.into_iter().take(appended.count).for_each(|record| slice.replay_pending(producer.id, record));
         answer
     })?;

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use super::state::{Partitions, Producer, Transaction, TransactionVersion};
 use crate::error::CoordinatorError;
 use crate::pattern::Pattern;
-use crate::request::Refuse;
 
 /// Number of times that a write is verified. The marker of the previous transaction may arrive
 /// during the first verification, which must then be repeated.
@@ -42,12 +41,6 @@ pub enum TransactionError {
 impl From<CoordinatorError> for TransactionError {
     fn from(error: CoordinatorError) -> Self {
         TransactionError::Coordinator(error)
-    }
-}
-
-impl<T> Refuse for Result<T, TransactionError> {
-    fn refuse(&mut self, error: CoordinatorError) {
-        *self = Err(error.into());
     }
 }
 

@@ -11,7 +11,7 @@ use ailurus_partition::{Outcome, Partition};
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
 
-use super::driver::{TransactionDriver, TransactionOutlet};
+use super::driver::{self, TransactionDriver, TransactionOutlet};
 use super::markers;
 use super::messages::{MarkerError, MarkerRequest, Request, Response};
 use super::request::{Enlistment, TransactionError};
@@ -151,7 +151,7 @@ impl TransactionService {
         stm.after("").for_each(|(_, transaction)| mark_loaded(transaction.state));
         slice.serve(stm);
         let interval = self.cluster().settings().transaction_remove_expired_transaction_cleanup_interval_ms;
-        slice.spawn(rt::TaskClass::Compaction, slice.clone().sweep(Duration::from_millis(interval as u64)));
+        slice.spawn(rt::TaskClass::Compaction, driver::sweep(slice.clone(), Duration::from_millis(interval as u64)));
         loop {
             for id in ending {
                 slice.spawn(rt::TaskClass::Kafka, self.clone().finish(slice.clone(), id));

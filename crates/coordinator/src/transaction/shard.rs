@@ -12,7 +12,7 @@ use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::{Cluster, TRANSACTIONS_TOPIC};
 use ailurus_model::{Offset, PartitionId};
 
-use super::driver::TransactionDriver;
+use super::driver::{self, TransactionDriver};
 use super::request::{Enlistment, TransactionError};
 use super::stm::{Effects, Held, TransactionConfig, TransactionStm};
 use crate::clock::{Now, Tick};
@@ -64,7 +64,7 @@ impl TransactionShard {
         self.slices.get(partition.partition).ok_or(CoordinatorError::NotCoordinator)
     }
 
-    /// Decides a request about `id`; see [`TransactionDriver::decide`]. `verb` gets unused producer
+    /// Decides a request about `id`; see [`driver::decide`]. `verb` gets unused producer
     /// ids, and is called again with more if it needs them.
     pub(super) async fn decide<R>(
         &self,
@@ -72,10 +72,11 @@ impl TransactionShard {
         verb: impl Fn(&mut TransactionStm, Now, &mut Range<i64>, &mut Effects) -> Result<R, TransactionError>,
     ) -> Result<R, TransactionError> {
         let slice = self.slice_of(id)?;
-        until_space(&self.cluster).await?;
+        until_space(&self.cluster).await.map_err(CoordinatorError::from)?;
         loop {
-            let decided =
-                slice.decide(id, |stm, now, effects| verb(stm, now, &mut self.producer_ids.borrow_mut(), effects));
+            let decided = driver::decide(&slice, id, |stm, now, effects| {
+                verb(stm, now, &mut self.producer_ids.borrow_mut(), effects)
+            });
             match decided.await {
                 Err(TransactionError::NoProducerId) if self.reserve_producer_ids().await => {}
                 result => return result,

@@ -174,7 +174,7 @@ impl World {
     }
 
     /// Runs an operation like the driver.
-    fn carry_out<R: Refuse>(&mut self, verb: impl FnOnce(&mut Slice, Now, &mut Effects) -> R) -> R {
+    fn carry_out<R: Refuse<CoordinatorError>>(&mut self, verb: impl FnOnce(&mut Slice, Now, &mut Effects) -> R) -> R {
         let (now, mut effects) = (self.now(), Effects::default());
         let mut result = verb(&mut self.slice, now, &mut effects);
         let mut records = std::mem::take(&mut effects.records);

@@ -108,7 +108,7 @@ impl World {
     }
 
     /// Runs an operation like the driver.
-    fn carry_out<R: Refuse>(&mut self, verb: impl FnOnce(&mut Slice, Now, &mut Effects) -> R) -> R {
+    fn carry_out<R: Refuse<CoordinatorError>>(&mut self, verb: impl FnOnce(&mut Slice, Now, &mut Effects) -> R) -> R {
         let now = self.now();
         let mut effects = Effects::default();
         let mut result = verb(&mut self.slice, now, &mut effects);

@@ -239,7 +239,10 @@ impl World {
     }
 
     /// Runs an operation, appends its records (or lets the append fail), and shows the results.
-    fn with_effects<R: Refuse>(&mut self, verb: impl FnOnce(&mut Slice, Now, &mut Effects) -> R) -> R {
+    fn with_effects<R: Refuse<CoordinatorError>>(
+        &mut self,
+        verb: impl FnOnce(&mut Slice, Now, &mut Effects) -> R,
+    ) -> R {
         let now = self.now();
         let mut effects = Effects::default();
         let mut result = verb(&mut self.slice, now, &mut effects);

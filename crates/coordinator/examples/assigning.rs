@@ -10,10 +10,9 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use ailurus_coordinator::format::consumer::Partitions;
-use ailurus_coordinator::{
-    ConsumerHeartbeat, Effects, GroupState, JOIN_EPOCH, LEAVE_EPOCH, MemoryCatalog, Now, Slice, Tick,
-};
+use ailurus_coordinator::{ConsumerHeartbeat, Effects, GroupState, JOIN_EPOCH, LEAVE_EPOCH, MemoryCatalog, Slice};
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
+use ailurus_stm::{Now, Tick};
 
 const MEMBERS: usize = 1_000;
 const PARTITIONS: usize = 10_000;

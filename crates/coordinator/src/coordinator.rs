@@ -11,6 +11,7 @@ use ailurus_model::{PartitionId, Revision, TopicId, TopicIdPartition};
 use ailurus_partition::Partition;
 use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
+use ailurus_stm::{Slices, until_space};
 
 use crate::assignor::Assignor;
 use crate::config::GroupConfig;
@@ -18,10 +19,8 @@ use crate::driver::{self, SliceDriver, is_there};
 use crate::error::CoordinatorError;
 use crate::group_log::GroupLog;
 use crate::request::CommitRequest;
-use crate::runtime::until_space;
 use crate::share::budget::Budget;
 use crate::slice::Slice;
-use crate::slices::Slices;
 
 /// Limit for the time that a commit waits for this shard to apply the cluster state that another
 /// shard has already applied. This normally takes one or two messages between shards. A longer wait

@@ -15,19 +15,16 @@ use ailurus_model::TopicId;
 use ailurus_partition::{Outcome, Partition};
 use ailurus_replica::Receipt;
 use ailurus_rt as rt;
+use ailurus_stm::{Loaded, LogRecord, Now, Refuse, Runtime, Stm, Tick};
 use bytes::Bytes;
 
-use crate::clock::{Now, Tick};
 use crate::config::GroupConfig;
 use crate::error::CoordinatorError;
 use crate::format::{FormatError, Record};
 use crate::group::{Answer, Effects};
 use crate::group_log::GroupLog;
 use crate::request::Token;
-use crate::runtime::{Runtime, Stm};
 use crate::slice::Slice;
-use crate::slice_log::{Loaded, LogRecord};
-use crate::stm_error::Refuse;
 
 /// Delay before a slice asks again for a controller that confirms the deletion of topics.
 const CATCH_UP_RETRY: Duration = Duration::from_millis(100);
@@ -41,7 +38,7 @@ type Parked = oneshot::Sender<(Answer, Option<Receipt>)>;
 pub(crate) type SliceDriver = Runtime<Slice>;
 
 /// The state that the driver keeps beside its slice.
-pub(crate) struct GroupOutlet {
+pub struct GroupOutlet {
     config: Rc<GroupConfig>,
     events: Rc<GroupLog>,
     parked: RefCell<HashMap<Token, Parked>>,

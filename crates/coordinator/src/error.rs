@@ -2,9 +2,8 @@
 
 use std::fmt;
 
+use ailurus_stm::StmError;
 use ailurus_wire::ErrorCode;
-
-use crate::stm_error::StmError;
 
 /// Declares the enum and its conversion to [`ErrorCode`] from one list. The names are those of
 /// [`ErrorCode`].

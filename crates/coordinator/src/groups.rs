@@ -11,8 +11,9 @@ use std::rc::Rc;
 use ailurus_cluster::Cluster;
 use ailurus_model::{PartitionId, Revision, ShardId, TopicIdPartition};
 use ailurus_rt::{Lane, Sharded};
+use ailurus_stm::routing;
+use ailurus_stm::{Now, Refuse};
 
-use crate::clock::Now;
 use crate::consumer_request::{ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal};
 use crate::coordinator::Coordinator;
 use crate::driver::{SliceDriver, ask_parked};
@@ -23,9 +24,7 @@ use crate::request::{
     CommitRequest, DescribedGroup, FetchRequest, FetchedTopics, HeartbeatRequest, JoinReply, JoinRequest, LeaveReply,
     LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest, PartitionErrors, SyncReply, SyncRequest,
 };
-use crate::routing;
 use crate::slice::Slice;
-use crate::stm_error::Refuse;
 
 /// A handle to the groups of the whole broker. It can be copied freely and used on any shard.
 #[derive(Clone, Copy)]

@@ -39,7 +39,6 @@
 
 mod assignor;
 mod catalog;
-mod clock;
 mod config;
 mod consumer_request;
 mod coordinator;
@@ -53,19 +52,13 @@ mod lag;
 mod pattern;
 mod pending;
 mod request;
-pub mod routing;
-mod runtime;
 pub mod share;
 mod slice;
-mod slice_log;
-mod slices;
-mod stm_error;
 mod subscription;
 pub mod transaction;
 
 pub use assignor::Assignor;
 pub use catalog::{Catalog, MemoryCatalog, TopicFacts};
-pub use clock::{Now, Tick};
 pub use config::GroupConfig;
 pub use consumer_request::*;
 pub use coordinator::Coordinator;
@@ -76,5 +69,3 @@ pub use lag::{GroupLag, Readable, TopicLag};
 pub use pattern::Pattern;
 pub use request::*;
 pub use slice::Slice;
-pub use slices::slice_of;
-pub use stm_error::Refuse;

@@ -8,10 +8,10 @@
 use std::collections::BTreeMap;
 
 use ailurus_model::TopicId;
+use ailurus_stm::Refuse;
 use bytes::Bytes;
 
 use crate::error::CoordinatorError;
-use crate::stm_error::Refuse;
 use crate::subscription;
 
 /// Identifies a parked request. The driver chooses the token and waits for its answer.

@@ -24,9 +24,9 @@ use ailurus_base::HashMap;
 use ailurus_model::TopicId;
 use ailurus_partition::Outcome;
 use ailurus_rt::Limit;
+use ailurus_stm::{Now, Tick};
 
 use crate::catalog::{Catalog, MemoryCatalog};
-use crate::clock::{Now, Tick};
 use crate::config::{GroupConfig, admits_memory, admits_subscription, admits_write};
 use crate::consumer_request::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,

@@ -114,7 +114,7 @@ impl Broker {
 /// Returns the id of a group that belongs to `slice`.
 fn group_in(slice: i32) -> String {
     let mut names = (0..).map(|number| format!("group-{number}"));
-    names.find(|name| ailurus_coordinator::slice_of(name, SLICES).0 == slice).unwrap()
+    names.find(|name| ailurus_stm::slice_of(name, SLICES).0 == slice).unwrap()
 }
 
 fn all_of(group: &str) -> FetchRequest {
@@ -541,7 +541,7 @@ async fn place_of(text: &[u8]) -> (String, u64) {
 #[test]
 fn damaged_group_state_does_not_affect_other_groups() {
     let names = (0..).map(|number| format!("group-{number:04}"));
-    let groups: Vec<String> = names.filter(|name| ailurus_coordinator::slice_of(name, SLICES).0 == 2).take(3).collect();
+    let groups: Vec<String> = names.filter(|name| ailurus_stm::slice_of(name, SLICES).0 == 2).take(3).collect();
     let mut machine = machine(1);
     let committing = groups.clone();
     let before = machine.run(move || async move {

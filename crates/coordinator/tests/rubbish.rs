@@ -11,10 +11,11 @@ use ailurus_coordinator::format::consumer::{
 };
 use ailurus_coordinator::format::{CommittedOffset, FormatError, GroupMetadata, MemberMetadata, Record};
 use ailurus_coordinator::{
-    ConsumerHeartbeat, Effects, GroupConfig, JoinRequest, LeaveRequest, LeavingMember, MemoryCatalog, Now, Protocol,
-    Slice, SyncRequest, Tick, Token,
+    ConsumerHeartbeat, Effects, GroupConfig, JoinRequest, LeaveRequest, LeavingMember, MemoryCatalog, Protocol, Slice,
+    SyncRequest, Token,
 };
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
+use ailurus_stm::{Now, Tick};
 use bytes::Bytes;
 use proptest::collection::{btree_map, vec};
 use proptest::option;

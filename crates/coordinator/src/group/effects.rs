@@ -1,13 +1,13 @@
 //! The context of a decision, and its results: records, answers and events.
 
+use ailurus_stm::{Now, Refuse};
+
 use crate::catalog::Catalog;
-use crate::clock::Now;
 use crate::config::GroupConfig;
 use crate::error::CoordinatorError;
 use crate::format::Record;
 use crate::group::event::GroupEvent;
 use crate::request::{JoinReply, SyncReply, Token};
-use crate::stm_error::Refuse;
 
 /// The answer to a request that can be parked.
 #[derive(Clone, PartialEq, Eq, Debug)]

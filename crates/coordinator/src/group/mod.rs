@@ -15,8 +15,9 @@ mod offsets;
 
 use std::rc::Rc;
 
+use ailurus_stm::Tick;
+
 use crate::catalog::Catalog;
-use crate::clock::Tick;
 use crate::config::GroupConfig;
 use crate::consumer_request::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,

@@ -9,6 +9,7 @@ use std::rc::Rc;
 
 use ailurus_base::crc::crc32c_append;
 use ailurus_model::{Offset, Revision, TopicIdPartition};
+use ailurus_stm::Tick;
 
 use super::assignor::partitions_of;
 use super::budget::Charge;
@@ -18,7 +19,6 @@ use super::request::{
     ShareHeartbeatReply,
 };
 use crate::catalog::Catalog;
-use crate::clock::Tick;
 use crate::error::CoordinatorError;
 use crate::format::share::{ShareChange, ShareMember, SharePartitionState};
 use crate::lag::{GroupLag, Readable, TopicLag};

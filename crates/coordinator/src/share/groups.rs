@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use ailurus_model::{Offset, PartitionId, Term, TopicId, TopicIdPartition};
+use ailurus_stm::Tick;
 
 use super::budget::Budget;
 use super::group::{ShareGroup, group_bytes};
@@ -14,7 +15,6 @@ use super::request::{
     ShareHeartbeatReply,
 };
 use crate::catalog::Catalog;
-use crate::clock::Tick;
 use crate::config::admits_write;
 use crate::error::CoordinatorError;
 use crate::format::Record;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ailurus_model::{Term, TopicIdPartition};
 use ailurus_rt::{self as rt, Sharded};
+use ailurus_stm::routing;
 
 use super::error::ShareError;
 use super::progress::Progress;
@@ -11,7 +12,6 @@ use super::request::{Claimed, LeaderRequest, LeaderVerb};
 use crate::coordinator::Coordinator;
 use crate::error::CoordinatorError;
 use crate::format::share::Claim;
-use crate::routing;
 
 /// Time for which a call is repeated. It covers a failover of the coordinator. Two calls in a row,
 /// each with a last attempt of 3 s, take 26 s. Clients give up a request after 30 s.

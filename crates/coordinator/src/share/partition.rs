@@ -23,6 +23,7 @@ use ailurus_model::{Offset, Term};
 use ailurus_partition::{Partition, Waiter};
 use ailurus_rt::{self as rt, Instant};
 use ailurus_settings::{GroupConfig, IsolationLevel, OffsetReset};
+use ailurus_stm::{Tick, now};
 
 use super::budget::Charge;
 use super::delivery::{Acknowledgement, Acquired, Holder};
@@ -30,8 +31,6 @@ use super::error::ShareError;
 use super::link::Link;
 use super::progress::Progress;
 use super::window::{NotHeld, Rules, SPAN_BYTES, Window};
-use crate::clock::Tick;
-use crate::runtime::now;
 
 /// Memory of a share-partition and its task, without the window's spans and the group's id.
 const FIXED_BYTES: u64 = 4096;

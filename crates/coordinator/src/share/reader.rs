@@ -11,13 +11,13 @@ use ailurus_partition::{AbortedTransaction, Partition, ReadError};
 use ailurus_record::BatchHeader;
 use ailurus_rt as rt;
 use ailurus_settings::IsolationLevel;
+use ailurus_stm::Tick;
 use bytes::Bytes;
 
 use super::delivery::{Acquired, Demand};
 use super::error::ShareError;
 use super::partition::SharePartition;
 use super::window::{Rules, Window};
-use crate::clock::Tick;
 
 /// Size of the smallest read, in bytes. It covers a few control batches before the wanted record.
 const READ_BYTES_MIN: u64 = 4096;

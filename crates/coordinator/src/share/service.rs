@@ -6,13 +6,13 @@ use ailurus_cluster::Cluster;
 use ailurus_model::{Revision, TopicIdPartition};
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture};
+use ailurus_stm::routing::Service;
 
 use super::progress::PROGRESS_BYTES_MAX;
 use super::request::{Claimed, LeaderRequest, LeaderVerb};
 use crate::coordinator::Coordinator;
 use crate::error::CoordinatorError;
 use crate::group::Effects;
-use crate::routing::Service;
 use crate::slice::Slice;
 
 /// Maximum size of a response without its progress: three tags and a state epoch.

@@ -21,10 +21,10 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use ailurus_model::Offset;
+use ailurus_stm::Tick;
 
 use super::delivery::{Acknowledgement, AcquireMode, Acquired, Demand, Holder, Verdict};
 use super::progress::{Mark, OFFSETS_MAX, Progress, Run};
-use crate::clock::Tick;
 
 /// Memory of one span with its part of the map, in bytes.
 pub(super) const SPAN_BYTES: u64 = 80;

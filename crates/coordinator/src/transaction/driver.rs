@@ -8,16 +8,14 @@ use std::time::Duration;
 use ailurus_base::sync::Notify;
 use ailurus_replica::Receipt;
 use ailurus_rt as rt;
+use ailurus_stm::{Loaded, LogRecord, Now, Runtime, Stm, Tick};
 use bytes::Bytes;
 
 use super::format::TransactionRecord;
 use super::request::TransactionError;
 use super::stm::{Effects, TransactionStm};
-use crate::clock::{Now, Tick};
 use crate::error::CoordinatorError;
 use crate::format::FormatError;
-use crate::runtime::{Runtime, Stm};
-use crate::slice_log::{Loaded, LogRecord};
 
 /// Limit for the time that a request waits for the markers of the previous transaction. Markers
 /// take longer only while a partition has no leader. The client is then told to ask again.

@@ -8,6 +8,8 @@ use std::rc::Rc;
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_partition::Outcome;
 use ailurus_rt::{self as rt, Instant, Lane, Sharded};
+use ailurus_stm::routing;
+use ailurus_stm::tick_of;
 
 use super::driver::{self, TransactionDriver};
 use super::messages::{MarkerError, MarkerRequest, Request, Response};
@@ -20,8 +22,6 @@ use super::stm::{TransactionCounts, TransactionStm};
 use crate::error::CoordinatorError;
 use crate::groups::Groups;
 use crate::request::PartitionErrors;
-use crate::routing;
-use crate::runtime::tick_of;
 
 /// A handle to the transaction coordinator of the whole broker. It can be copied freely and used on
 /// any shard.

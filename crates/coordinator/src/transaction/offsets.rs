@@ -5,16 +5,14 @@ use std::collections::BTreeSet;
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_model::Revision;
 use ailurus_partition::Verified;
+use ailurus_stm::{Refuse, Tick, Writer};
 
 use super::request::{Enlist, Enlistment, TransactionError, VERIFICATIONS_MAX};
 use super::service::TransactionService;
 use super::state::{Partitions, Producer};
-use crate::clock::Tick;
 use crate::driver::SliceDriver;
 use crate::error::CoordinatorError;
 use crate::request::{CommitRequest, PartitionErrors};
-use crate::slice_log::Writer;
-use crate::stm_error::Refuse;
 
 /// A TxnOffsetCommit request.
 pub struct TransactionalCommit {

@@ -10,6 +10,8 @@ use ailurus_model::{Offset, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::{Outcome, Partition};
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
+use ailurus_stm::routing::{self, Service};
+use ailurus_stm::{Runtime, Tick, tick_of};
 
 use super::driver::{self, TransactionDriver, TransactionOutlet};
 use super::markers;
@@ -18,11 +20,8 @@ use super::request::{Enlistment, TransactionError};
 use super::shard::TransactionShard;
 use super::state::{Transaction, TransactionState};
 use super::stm::{Effects, TransactionStm};
-use crate::clock::Tick;
 use crate::coordinator::Coordinator;
 use crate::error::CoordinatorError;
-use crate::routing::{self, Service};
-use crate::runtime::{Runtime, tick_of};
 
 /// The first pause before markers are sent again. Each further pause is twice as long.
 const RETRY_MIN: Duration = Duration::from_millis(2);

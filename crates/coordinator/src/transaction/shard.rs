@@ -11,14 +11,12 @@ use std::rc::Rc;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::{Cluster, TRANSACTIONS_TOPIC};
 use ailurus_model::{Offset, PartitionId};
+use ailurus_stm::{Now, Slices, Tick, until_space};
 
 use super::driver::{self, TransactionDriver};
 use super::request::{Enlistment, TransactionError};
 use super::stm::{Effects, Held, TransactionConfig, TransactionStm};
-use crate::clock::{Now, Tick};
 use crate::error::CoordinatorError;
-use crate::runtime::until_space;
-use crate::slices::Slices;
 
 /// Number of producer ids that a shard reserves at once. A Kafka broker reserves as many.
 const BLOCK: i64 = 1000;

@@ -16,12 +16,12 @@ use std::ops::{Bound, Range};
 use std::rc::Rc;
 
 use ailurus_rt::Limit;
+use ailurus_stm::{Now, Tick};
 
 use super::format::TransactionRecord;
 use super::request::{Enlistment, TransactionError};
 use super::rules::{End, Init, new_producer};
 use super::state::{Producer, Transaction, TransactionState, TransactionVersion};
-use crate::clock::{Now, Tick};
 use crate::format::codec::string_fits;
 
 /// Delay before a timeout is decided again if the log has refused its record, in milliseconds.

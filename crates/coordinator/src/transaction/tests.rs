@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use ailurus_partition::Outcome;
+use ailurus_stm::{Now, Tick};
 use bytes::Bytes;
 use proptest::prelude::*;
 
@@ -14,7 +15,6 @@ use super::rules::{End, Init};
 use super::stm::{Effects, Held, TransactionConfig, TransactionStm};
 use super::{Enlist, Enlistment, Partitions, Producer, Transaction, TransactionError, TransactionRecord};
 use super::{TransactionState, TransactionVersion};
-use crate::clock::{Now, Tick};
 
 const CONFIG: TransactionConfig =
     TransactionConfig { timeout_ms_max: 9000, expiration_ms: 100_000, bytes_max: 1800, old_before: Tick(0) };

@@ -11,9 +11,10 @@ use ailurus_coordinator::format::consumer::Partitions;
 use ailurus_coordinator::{
     AWAY_EPOCH, Answer, Catalog, ConsumerHeartbeat, CoordinatorError, Effects, GroupConfig, GroupState,
     HeartbeatRequest, JoinReply, JoinRequest, JoinedMember, LEAVE_EPOCH, LeaveRequest, LeavingMember, MemoryCatalog,
-    Now, Protocol, Refuse, Slice, SyncReply, SyncRequest, Tick, Token,
+    Protocol, Slice, SyncReply, SyncRequest, Token,
 };
 use ailurus_model::{PartitionId, Revision, TopicId, TopicIdPartition};
+use ailurus_stm::{Now, Refuse, Tick};
 use bytes::{Buf, BufMut, Bytes};
 use proptest::prelude::*;
 

@@ -10,9 +10,10 @@ use std::rc::Rc;
 use ailurus_coordinator::format::Record;
 use ailurus_coordinator::{
     Answer, CommitPartition, CommitRequest, CoordinatorError, Effects, FetchRequest, GroupConfig, GroupState,
-    HeartbeatRequest, JoinRequest, LeaveRequest, LeavingMember, ListFilter, Now, OffsetDeleteRequest, Protocol, Refuse,
-    Slice, SyncRequest, Tick, Token,
+    HeartbeatRequest, JoinRequest, LeaveRequest, LeavingMember, ListFilter, OffsetDeleteRequest, Protocol, Slice,
+    SyncRequest, Token,
 };
+use ailurus_stm::{Now, Refuse, Tick};
 use bytes::Bytes;
 use proptest::prelude::*;
 

@@ -46,10 +46,10 @@ use ailurus_coordinator::format::{MemberMetadata, Record};
 use ailurus_coordinator::{
     Answer, Catalog, Cause, CommitPartition, CommitRequest, CoordinatorError, Effects, EventKind, FetchRequest,
     GroupConfig, GroupEvent, GroupState, HeartbeatRequest, JoinReply, JoinRequest, LeaveRequest, LeavingMember,
-    ListFilter, Now, OffsetDeleteRequest, PartitionErrors, Protocol, Refuse, Slice, SyncReply, SyncRequest, Tick,
-    Token,
+    ListFilter, OffsetDeleteRequest, PartitionErrors, Protocol, Slice, SyncReply, SyncRequest, Token,
 };
 use ailurus_settings::MigrationPolicy;
+use ailurus_stm::{Now, Refuse, Tick};
 use bytes::Bytes;
 
 use crate::consumer::{Consumers, encode_partitions, show_assignment};

@@ -5,7 +5,6 @@ use std::rc::Rc;
 use ailurus_cluster::Cluster;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::{NewTopic, TopicRefusal};
-use ailurus_coordinator::routing::{self, Service};
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_partition::AppendOutcome;
 use ailurus_partition::append::Origin;
@@ -14,6 +13,7 @@ use ailurus_replica::AckOutcome;
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
 use ailurus_security::audit::{Record, TOPIC};
+use ailurus_stm::routing::{self, Service};
 
 use crate::errors;
 

@@ -1,8 +1,8 @@
 //! The rules of a classic group for its offsets: who may commit, and which offsets are in use.
 
+use ailurus_stm::Now;
 use bytes::Bytes;
 
-use crate::clock::Now;
 use crate::error::CoordinatorError;
 use crate::format::Record;
 use crate::group::classic::{ClassicGroup, Phase};

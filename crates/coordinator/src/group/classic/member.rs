@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use ailurus_base::HashMap;
+use ailurus_stm::Tick;
 use bytes::Bytes;
 
-use crate::clock::Tick;
 use crate::format::MemberMetadata;
 use crate::group::event::{Cause, Why};
 use crate::request::{JoinRequest, Protocol, Token};

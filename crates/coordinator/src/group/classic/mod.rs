@@ -38,7 +38,8 @@ mod sync;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use crate::clock::{Now, Tick};
+use ailurus_stm::{Now, Tick};
+
 use crate::error::CoordinatorError;
 use crate::format::{GroupMetadata, MemberMetadata};
 pub(crate) use crate::group::classic::join::Joining;

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use crate::clock::Tick;
+use ailurus_stm::Tick;
+
 use crate::group::event::Why;
 
 /// The kinds of deadlines, each named by the reason for the removal.

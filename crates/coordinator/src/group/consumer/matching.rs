@@ -7,9 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_model::Revision;
+use ailurus_stm::{Now, Tick};
 
 use crate::catalog::Catalog;
-use crate::clock::{Now, Tick};
 use crate::format::consumer::{ConsumerRecord, Matches};
 use crate::group::consumer::stored::Stored;
 use crate::pattern::Pattern;

@@ -37,8 +37,8 @@ mod target;
 use std::rc::Rc;
 
 use ailurus_model::Revision;
+use ailurus_stm::Tick;
 
-use crate::clock::Tick;
 use crate::format::Record;
 use crate::format::consumer::{ConsumerRecord, Partitions};
 use crate::group::consumer::deadlines::Deadlines;

@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use ailurus_model::Offset;
+use ailurus_stm::Tick;
 
-use crate::clock::Tick;
 use crate::share::delivery::{Acknowledgement, AcquireMode, Demand, Holder, Verdict};
 use crate::share::progress::{Mark, Progress};
 use crate::share::window::{Rules, Window};

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use ailurus_model::{Offset, PartitionId, Term, TopicId, TopicIdPartition};
+use ailurus_stm::Tick;
 use bytes::Bytes;
 
 use crate::catalog::MemoryCatalog;
-use crate::clock::Tick;
 use crate::error::CoordinatorError;
 use crate::format::Record;
 use crate::format::share::Claim;

@@ -1,10 +1,10 @@
 //! Compares the window with a model that keeps one plain value for each offset.
 
 use ailurus_model::Offset;
+use ailurus_stm::Tick;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 
-use crate::clock::Tick;
 use crate::share::delivery::{Acknowledgement, AcquireMode, Acquired, Demand, Holder, Verdict};
 use crate::share::progress::{Mark, Progress};
 use crate::share::window::{Rules, Window};

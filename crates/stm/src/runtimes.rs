@@ -16,7 +16,7 @@ use ailurus_partition::Partition;
 use crate::runtime::{Runtime, Stm};
 
 /// The slices of one internal topic on this shard.
-pub(crate) struct Slices<S: Stm> {
+pub struct Slices<S: Stm> {
     cluster: Rc<Cluster>,
     topic: &'static str,
     served: RefCell<BTreeMap<PartitionId, Rc<Runtime<S>>>>,
@@ -25,12 +25,13 @@ pub(crate) struct Slices<S: Stm> {
 }
 
 impl<S: Stm> Slices<S> {
-    pub(crate) fn new(cluster: Rc<Cluster>, topic: &'static str) -> Self {
+    /// Creates a set without runtimes for the internal topic with this name.
+    pub fn new(cluster: Rc<Cluster>, topic: &'static str) -> Self {
         Slices { cluster, topic, served: RefCell::default(), attention: Rc::default() }
     }
 
     /// Returns the partition that stores this key, or `None` if the topic does not exist.
-    pub(crate) fn partition_of(&self, key: &str) -> Option<TopicIdPartition> {
+    pub fn partition_of(&self, key: &str) -> Option<TopicIdPartition> {
         let state = self.cluster.state();
         let topic = state.topic(self.topic)?;
         let partitions = i32::try_from(topic.partitions.len()).expect("a topic has at most i32::MAX partitions");
@@ -38,22 +39,22 @@ impl<S: Stm> Slices<S> {
     }
 
     /// Returns the slice if this shard serves it.
-    pub(crate) fn get(&self, id: PartitionId) -> Option<Rc<Runtime<S>>> {
+    pub fn get(&self, id: PartitionId) -> Option<Rc<Runtime<S>>> {
         self.served.borrow().get(&id).cloned()
     }
 
     /// Returns all slices that this shard serves.
-    pub(crate) fn all(&self) -> Vec<Rc<Runtime<S>>> {
+    pub fn all(&self) -> Vec<Rc<Runtime<S>>> {
         self.served.borrow().values().cloned().collect()
     }
 
     /// Returns the signal with which a runtime asks for the next [`Slices::reconcile`].
-    pub(crate) fn attention(&self) -> Rc<Notify> {
+    pub fn attention(&self) -> Rc<Notify> {
         self.attention.clone()
     }
 
     /// Returns a future that completes if there is a reason to reconcile after this call.
-    pub(crate) fn changed(&self) -> impl Future<Output = ()> {
+    pub fn changed(&self) -> impl Future<Output = ()> {
         let (changed, attention) = (self.cluster.changed().notified(), self.attention.notified());
         async move {
             let (mut changed, mut attention) = (pin!(changed), pin!(attention));
@@ -67,7 +68,7 @@ impl<S: Stm> Slices<S> {
 
     /// Closes the slices that this shard no longer leads, and calls `begin` for those that it newly
     /// leads.
-    pub(crate) fn reconcile(&self, begin: impl Fn(Rc<Partition>) -> Rc<Runtime<S>>) {
+    pub fn reconcile(&self, begin: impl Fn(Rc<Partition>) -> Rc<Runtime<S>>) {
         let led = self.led_here();
         let mut served = self.served.borrow_mut();
         served.retain(|id, slice| {
@@ -83,7 +84,7 @@ impl<S: Stm> Slices<S> {
     }
 
     /// Closes all slices.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         self.served.take().into_values().for_each(|slice| slice.close());
     }
 

@@ -11,7 +11,7 @@ use ailurus_record::{BatchBuilder, BatchHeader, Limits, RecordError, read_record
 use ailurus_replica::{AckOutcome, Receipt};
 use bytes::Bytes;
 
-use crate::stm_error::StmError;
+use crate::error::StmError;
 
 /// A batch is closed once its records have this many bytes. A decision may have any number of
 /// records, for example tombstones of a large group, and each batch must stay well below the size
@@ -26,7 +26,7 @@ const LOAD_BYTES: usize = 1 << 20;
 const RECORD_BYTES_MAX: usize = 1 << 20;
 
 /// A record of an internal topic.
-pub(crate) trait LogRecord: Sized {
+pub trait LogRecord: Sized {
     /// The reason why a record cannot be decoded. Such a record is logged and skipped.
     type Error: fmt::Display;
 
@@ -38,7 +38,7 @@ pub(crate) trait LogRecord: Sized {
 }
 
 /// An entry of the log that is read while a slice loads.
-pub(crate) enum Loaded<R> {
+pub enum Loaded<R> {
     /// A record outside of transactions.
     Record(R),
     /// A record in the open transaction of the producer with this id.
@@ -49,18 +49,25 @@ pub(crate) enum Loaded<R> {
 
 /// The writer in whose name records are appended.
 #[derive(Clone, Copy)]
-pub(crate) enum Writer {
+pub enum Writer {
     /// The coordinator itself.
     Coordinator,
     /// A producer's transaction. It needs a permission unless it is open in this partition.
-    Transaction { producer_id: i64, producer_epoch: i16, verified: Option<Verified> },
+    Transaction {
+        /// The id of the producer.
+        producer_id: i64,
+        /// The epoch of the producer.
+        producer_epoch: i16,
+        /// The permission to open the transaction.
+        verified: Option<Verified>,
+    },
 }
 
 /// The log of a slice, as long as its partition leads in one term.
 ///
 /// In another term, the log may have lost records that were appended here, and may have others that
 /// another broker appended. The state of the slice must then be loaded again.
-pub(crate) struct SliceLog {
+pub struct SliceLog {
     partition: Rc<Partition>,
     term: Term,
     /// Receipt of the last append.
@@ -68,11 +75,11 @@ pub(crate) struct SliceLog {
 }
 
 /// The result of appending the records of a decision.
-pub(crate) struct Appended {
+pub struct Appended {
     /// Number of records that were appended. These are always the first ones.
-    pub(crate) count: usize,
+    pub count: usize,
     /// The reason why the remaining records were refused.
-    pub(crate) refused: Option<StmError>,
+    pub refused: Option<StmError>,
 }
 
 /// The reason why a slice could not be loaded.
@@ -93,17 +100,17 @@ impl SliceLog {
     }
 
     /// Returns the partition.
-    pub(crate) fn partition(&self) -> &Rc<Partition> {
+    pub fn partition(&self) -> &Rc<Partition> {
         &self.partition
     }
 
     /// Returns the term in which the partition leads for this log.
-    pub(crate) fn term(&self) -> Term {
+    pub fn term(&self) -> Term {
         self.term
     }
 
     /// Returns the offset of the next record.
-    pub(crate) fn end(&self) -> Offset {
+    pub fn end(&self) -> Offset {
         self.partition.replica().next_offset()
     }
 
@@ -135,7 +142,7 @@ impl SliceLog {
     }
 
     /// Appends a marker, without waiting for its commit.
-    pub(crate) fn append_marker(&self, marker: &Marker, unix_ms: i64) -> AppendOutcome {
+    pub fn append_marker(&self, marker: &Marker, unix_ms: i64) -> AppendOutcome {
         let outcome = self.partition.append_marker(marker, unix_ms);
         if let AppendOutcome::Appended(appended) = &outcome {
             self.last.set(Some(appended.receipt));
@@ -143,8 +150,8 @@ impl SliceLog {
         outcome
     }
 
-    /// Like [`SliceLog::append`], in the name of `writer`.
-    pub(crate) fn append_as(&self, writer: Writer, records: &[impl LogRecord], unix_ms: i64) -> Appended {
+    /// Appends the records in order in the name of `writer`, without waiting for their commit.
+    pub fn append_as(&self, writer: Writer, records: &[impl LogRecord], unix_ms: i64) -> Appended {
         let mut done = Appended { count: 0, refused: None };
         for (count, batch) in batches(writer, records, unix_ms) {
             let batch = verify(batch, &Limits::default()).expect("a batch that was just built is right");
@@ -279,16 +286,13 @@ fn batches(writer: Writer, records: &[impl LogRecord], unix_ms: i64) -> impl Ite
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::format::Record;
-    use ailurus_model::{NodeId, OwnerEpoch, PartitionId, ReplicaId, ShardId, TopicId, TopicIdPartition};
+    use crate::tests::{Put, partition};
     use ailurus_record::records;
     use ailurus_rt as rt;
     use ailurus_rt::sim::{Sim, SimConfig};
-    use ailurus_settings::{BrokerSettings, TopicOverrides};
-    use ailurus_storage::{DataDir, LogConfig, LogId, Storage, StorageConfig};
 
-    fn tombstone(partition: i32) -> Record {
-        Record::Offset { group: "g".to_owned(), topic: "t".repeat(200), partition, value: None }
+    fn tombstone(number: i32) -> Put {
+        Put { key: format!("{number:0200}"), value: None }
     }
 
     #[test]
@@ -303,7 +307,7 @@ mod tests {
             for record in records(&batch, &Limits::default()).unwrap() {
                 let record = record.unwrap();
                 assert_eq!(record.timestamp, 7);
-                read.push(decode::<Record>(record.key.as_deref(), record.value.as_deref()).unwrap().unwrap());
+                read.push(decode::<Put>(record.key.as_deref(), record.value.as_deref()).unwrap().unwrap());
             }
         }
         assert_eq!(read, all);
@@ -311,25 +315,10 @@ mod tests {
 
     #[test]
     fn no_batch_is_built_without_records() {
-        assert_eq!(batches(Writer::Coordinator, &[] as &[Record], 7).count(), 0);
+        assert_eq!(batches(Writer::Coordinator, &[] as &[Put], 7).count(), 0);
     }
 
-    /// Opens a partition that leads, as long as its storage exists.
-    async fn partition() -> (DataDir, Rc<Storage>, Rc<Partition>) {
-        let config = StorageConfig::tiny("/data");
-        rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
-        let dir = DataDir::open(&config, 1).await.unwrap();
-        let (storage, _) = Storage::open(config, ShardId(0)).await.unwrap();
-        let topic = TopicIdPartition { topic: TopicId(99), partition: PartitionId(0) };
-        let id = LogId { replica: ReplicaId(50), topic, owner_epoch: OwnerEpoch(1) };
-        let log = storage.create_log(id, LogConfig { internal: true, ..LogConfig::keeping() }).await.unwrap();
-        let settings = Rc::new(TopicOverrides::default().config(&BrokerSettings::default()));
-        let partition = Partition::open_alone(log, NodeId(1), settings).await.unwrap();
-        partition.lead().await.unwrap();
-        (dir, storage, partition)
-    }
-
-    fn append(log: &SliceLog, records: &[Record]) -> Receipt {
+    fn append(log: &SliceLog, records: &[Put]) -> Receipt {
         assert_eq!(log.append(records, rt::unix_ms()).count, records.len());
         log.last().unwrap()
     }

@@ -19,8 +19,8 @@ use ailurus_replica::Receipt;
 use ailurus_rt as rt;
 
 use crate::clock::{Now, Tick};
-use crate::slice_log::{Loaded, LogRecord, SliceLog};
-use crate::stm_error::{Refuse, StmError};
+use crate::error::{Refuse, StmError};
+use crate::log::{Loaded, LogRecord, SliceLog};
 
 /// Delay between a failed load and the next attempt.
 const LOAD_RETRY: Duration = Duration::from_secs(1);
@@ -30,7 +30,7 @@ const LOAD_RETRY: Duration = Duration::from_secs(1);
 const SPACE_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// A state machine that is fed from the log of a slice.
-pub(crate) trait Stm: Sized + 'static {
+pub trait Stm: Sized + 'static {
     /// The records of the log.
     type Record: LogRecord;
     /// The results of a decision: records, and anything for [`Stm::deliver`].
@@ -66,8 +66,9 @@ pub(crate) trait Stm: Sized + 'static {
 }
 
 /// A state machine with its log and its timer.
-pub(crate) struct Runtime<S: Stm> {
-    pub(crate) outlet: S::Outlet,
+pub struct Runtime<S: Stm> {
+    /// The impure state that receives the effects of decisions.
+    pub outlet: S::Outlet,
     log: SliceLog,
     state: RefCell<State<S>>,
     /// Bytes that were read to load the slice.
@@ -89,7 +90,7 @@ enum State<S> {
 impl<S: Stm> Runtime<S> {
     /// Creates the runtime for the term in which `partition` leads now. It refuses requests until
     /// [`Runtime::serve`] is called.
-    pub(crate) fn new(partition: Rc<Partition>, outlet: S::Outlet, attention: Rc<Notify>) -> Rc<Self> {
+    pub fn new(partition: Rc<Partition>, outlet: S::Outlet, attention: Rc<Notify>) -> Rc<Self> {
         Rc::new(Runtime {
             outlet,
             log: SliceLog::new(partition),
@@ -103,7 +104,7 @@ impl<S: Stm> Runtime<S> {
     }
 
     /// Runs a task until the runtime is closed.
-    pub(crate) fn spawn(&self, class: rt::TaskClass, task: impl Future<Output = ()> + 'static) {
+    pub fn spawn(&self, class: rt::TaskClass, task: impl Future<Output = ()> + 'static) {
         let task = rt::spawn(class, task);
         let mut tasks = self.tasks.borrow_mut();
         if tasks.len() == tasks.capacity() {
@@ -117,7 +118,7 @@ impl<S: Stm> Runtime<S> {
 
     /// Replays the whole log into the state machine that `empty` returns. Tries again after errors.
     /// Returns `None` if the term ends first.
-    pub(crate) async fn read_log(&self, empty: impl Fn() -> S) -> Option<S> {
+    pub async fn read_log(&self, empty: impl Fn() -> S) -> Option<S> {
         let (partition, began) = (self.log.partition().id(), rt::now());
         loop {
             let mut stm = empty();
@@ -140,18 +141,18 @@ impl<S: Stm> Runtime<S> {
     }
 
     /// Begins to serve requests and deadlines with the loaded state machine.
-    pub(crate) fn serve(self: &Rc<Self>, stm: S) {
+    pub fn serve(self: &Rc<Self>, stm: S) {
         *self.state.borrow_mut() = State::Ready(stm);
         self.spawn(rt::TaskClass::Kafka, self.clone().keep_time());
     }
 
     /// Returns the log.
-    pub(crate) fn log(&self) -> &SliceLog {
+    pub fn log(&self) -> &SliceLog {
         &self.log
     }
 
     /// Returns whether the state is still being read from the log.
-    pub(crate) fn is_loading(&self) -> bool {
+    pub fn is_loading(&self) -> bool {
         matches!(*self.state.borrow(), State::Loading)
     }
 
@@ -163,12 +164,12 @@ impl<S: Stm> Runtime<S> {
 
     /// Returns whether this broker still coordinates the slice, as a majority has confirmed since
     /// this call.
-    pub(crate) async fn confirm_leadership(&self) -> bool {
+    pub async fn confirm_leadership(&self) -> bool {
         self.log.confirm_leadership().await
     }
 
     /// Returns the number of bytes that were read from the log to load the slice.
-    pub(crate) fn loaded_bytes(&self) -> u64 {
+    pub fn loaded_bytes(&self) -> u64 {
         self.loaded_bytes.get()
     }
 
@@ -185,7 +186,7 @@ impl<S: Stm> Runtime<S> {
     }
 
     /// Runs an operation and returns its reply once everything appended so far is committed.
-    pub(crate) async fn ask<R: Refuse<S::Error>>(
+    pub async fn ask<R: Refuse<S::Error>>(
         &self,
         verb: impl FnOnce(&mut S, Now, &mut S::Effects) -> R,
     ) -> Result<R, S::Error> {
@@ -195,12 +196,12 @@ impl<S: Stm> Runtime<S> {
     }
 
     /// Checks that the slice is loaded and that its partition still leads.
-    pub(crate) fn check_serving(&self) -> Result<(), S::Error> {
+    pub fn check_serving(&self) -> Result<(), S::Error> {
         self.look(|_| ())
     }
 
     /// Reads the state of the slice without waiting for commits.
-    pub(crate) fn look<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, S::Error> {
+    pub fn look<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, S::Error> {
         match &*self.state.borrow() {
             State::Ready(stm) if self.log.leads() => Ok(look(stm)),
             State::Loading => Err(StmError::Loading.into()),
@@ -215,7 +216,7 @@ impl<S: Stm> Runtime<S> {
     }
 
     /// Runs an operation, appends its records and replays them in one atomic step.
-    pub(crate) fn carry_out<R: Refuse<S::Error>>(
+    pub fn carry_out<R: Refuse<S::Error>>(
         &self,
         verb: impl FnOnce(&mut S, Now, &mut S::Effects) -> R,
     ) -> Result<R, S::Error> {
@@ -246,7 +247,7 @@ impl<S: Stm> Runtime<S> {
 
     /// Runs one atomic step that appends and replays its records itself. Then sets the timer and
     /// delivers the other effects.
-    pub(crate) fn step<R>(&self, step: impl FnOnce(&mut S, Now, &mut S::Effects) -> R) -> Result<R, S::Error> {
+    pub fn step<R>(&self, step: impl FnOnce(&mut S, Now, &mut S::Effects) -> R) -> Result<R, S::Error> {
         self.check_serving()?;
         let mut state = self.state.borrow_mut();
         let State::Ready(stm) = &mut *state else { return Err(StmError::NotLeader.into()) };
@@ -262,14 +263,14 @@ impl<S: Stm> Runtime<S> {
     }
 
     /// Waits until everything appended so far is committed; see [`Runtime::until_acked_at`].
-    pub(crate) async fn until_acked(&self, answer: &mut impl Refuse<S::Error>) {
+    pub async fn until_acked(&self, answer: &mut impl Refuse<S::Error>) {
         self.until_acked_at(answer, self.log.last()).await;
     }
 
     /// Waits until the records up to `last` are committed. If that fails, the answer becomes a
     /// refusal and the state is dropped: it may differ from the log, so the slice must be loaded
     /// again.
-    pub(crate) async fn until_acked_at(&self, answer: &mut impl Refuse<S::Error>, last: Option<Receipt>) {
+    pub async fn until_acked_at(&self, answer: &mut impl Refuse<S::Error>, last: Option<Receipt>) {
         let Some(receipt) = last else { return };
         if rt::planted!("confirm offsets before they are stored") {
             return;
@@ -305,18 +306,18 @@ impl<S: Stm> Runtime<S> {
 }
 
 /// Waits until this shard has memory for more appends.
-pub(crate) async fn until_space(cluster: &Cluster) -> Result<(), StmError> {
+pub async fn until_space(cluster: &Cluster) -> Result<(), StmError> {
     rt::timeout(SPACE_WAIT_MAX, cluster.until_space()).await.map_err(|rt::Elapsed| StmError::Unavailable)
 }
 
 const NANOS_PER_MS: u64 = 1_000_000;
 
 /// Reads both clocks.
-pub(crate) fn now() -> Now {
+pub fn now() -> Now {
     Now { tick: tick_of(rt::now()), unix_ms: rt::unix_ms() }
 }
 
 /// Converts a point in time for the decisions.
-pub(crate) fn tick_of(instant: rt::Instant) -> Tick {
+pub fn tick_of(instant: rt::Instant) -> Tick {
     Tick(instant.as_nanos() / NANOS_PER_MS)
 }

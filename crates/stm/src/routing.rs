@@ -86,7 +86,7 @@ pub async fn ask_leader<S: Service>(
 
 /// Sends each request to the broker that this shard knows as the leader of its partition. Does not
 /// try again.
-pub(crate) async fn ask_leaders<S: Service>(parts: Sharded<S>, requests: Requests<S>) -> Responses<S> {
+pub async fn ask_leaders<S: Service>(parts: Sharded<S>, requests: Requests<S>) -> Responses<S> {
     let cluster = parts.local().cluster().clone();
     let mut responses: Responses<S> = requests.iter().map(|_| None).collect();
     let mut by_leader: BTreeMap<_, (Vec<usize>, Requests<S>)> = BTreeMap::new();
@@ -133,7 +133,7 @@ fn make_later<S: Service>(
 }
 
 /// Sends each request to the shard of this broker that has a replica of its partition.
-pub(crate) async fn ask_here<S: Service>(parts: Sharded<S>, requests: Requests<S>) -> Responses<S> {
+pub async fn ask_here<S: Service>(parts: Sharded<S>, requests: Requests<S>) -> Responses<S> {
     let cluster = parts.local().cluster().clone();
     cluster.until_relocated(|paused| requests.iter().any(|(partition, _)| *partition == paused)).await;
     let mut responses: Responses<S> = requests.iter().map(|_| None).collect();

@@ -6,7 +6,7 @@ pub struct Tick(pub u64);
 
 impl Tick {
     /// Returns the point in time `ms` milliseconds later.
-    pub(crate) fn plus_ms(self, ms: u64) -> Tick {
+    pub fn plus_ms(self, ms: u64) -> Tick {
         Tick(self.0.saturating_add(ms))
     }
 }

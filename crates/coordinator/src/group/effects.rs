@@ -2,12 +2,12 @@
 
 use ailurus_stm::{Now, Refuse};
 
-use crate::catalog::Catalog;
-use crate::config::GroupConfig;
 use crate::error::CoordinatorError;
-use crate::format::Record;
+use crate::group::catalog::Catalog;
+use crate::group::config::GroupConfig;
 use crate::group::event::GroupEvent;
-use crate::request::{JoinReply, SyncReply, Token};
+use crate::group::format::Record;
+use crate::group::request::{JoinReply, SyncReply, Token};
 
 /// The answer to a request that can be parked.
 #[derive(Clone, PartialEq, Eq, Debug)]

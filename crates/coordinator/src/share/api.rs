@@ -9,13 +9,13 @@ use ailurus_model::{Offset, TopicId, TopicIdPartition};
 use super::groups::GroupProgress;
 use super::partitions::SharePartitions;
 use super::request::{DescribedShareGroup, MembershipRules, ShareHeartbeat, ShareHeartbeatReply};
-use crate::catalog::Catalog;
-use crate::coordinator::Coordinator;
-use crate::driver::SliceDriver;
 use crate::error::CoordinatorError;
-use crate::group::Effects;
-use crate::groups::Groups;
-use crate::slice::Slice;
+use crate::group::catalog::Catalog;
+use crate::group::coordinator::Coordinator;
+use crate::group::driver::SliceDriver;
+use crate::group::effects::Effects;
+use crate::group::handle::Groups;
+use crate::group::stm::Slice;
 
 impl Groups {
     /// Creates the set of this shard's share-partitions. A shard must have only one.

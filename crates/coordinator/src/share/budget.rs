@@ -24,7 +24,7 @@ impl Budget {
 
     /// Returns whether `more` bytes fit within the limit.
     pub fn has_space(&self, more: u64) -> bool {
-        more == 0 || crate::config::admits_memory(self.held.get().saturating_add(more) <= self.bytes_max)
+        more == 0 || crate::group::config::admits_memory(self.held.get().saturating_add(more) <= self.bytes_max)
     }
 
     /// Takes `bytes` bytes, even beyond the limit.

@@ -18,10 +18,10 @@ use super::request::{
     AssignedTopic, DescribedShareGroup, DescribedShareMember, JOIN, MembershipRules, ShareHeartbeat,
     ShareHeartbeatReply,
 };
-use crate::catalog::Catalog;
 use crate::error::CoordinatorError;
-use crate::format::share::{ShareChange, ShareMember, SharePartitionState};
-use crate::lag::{GroupLag, Readable, TopicLag};
+use crate::group::catalog::Catalog;
+use crate::group::format::share::{ShareChange, ShareMember, SharePartitionState};
+use crate::group::offsets::lag::{GroupLag, Readable, TopicLag};
 
 /// Memory of a group, a member, a subscription and a share-partition without their strings and
 /// lists, in bytes.

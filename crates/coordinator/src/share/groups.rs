@@ -14,14 +14,14 @@ use super::request::{
     Claimed, DescribedShareGroup, JOIN, LEAVE, LeaderRequest, LeaderVerb, MembershipRules, ShareHeartbeat,
     ShareHeartbeatReply,
 };
-use crate::catalog::Catalog;
-use crate::config::admits_write;
+use crate::codec::string_fits;
 use crate::error::CoordinatorError;
-use crate::format::Record;
-use crate::format::codec::string_fits;
-use crate::format::share::{Claim, ShareChange, SharePartitionState};
-use crate::lag::{GroupLag, Readable};
-use crate::request::{GroupState, GroupType, ListedGroup};
+use crate::group::catalog::Catalog;
+use crate::group::config::admits_write;
+use crate::group::format::Record;
+use crate::group::format::share::{Claim, ShareChange, SharePartitionState};
+use crate::group::offsets::lag::{GroupLag, Readable};
+use crate::group::request::{GroupState, GroupType, ListedGroup};
 
 /// The changes of one group, or the reason why a request is refused.
 pub(crate) type Decision = Result<Vec<ShareChange>, CoordinatorError>;

@@ -9,9 +9,9 @@ use ailurus_stm::routing;
 use super::error::ShareError;
 use super::progress::Progress;
 use super::request::{Claimed, LeaderRequest, LeaderVerb};
-use crate::coordinator::Coordinator;
 use crate::error::CoordinatorError;
-use crate::format::share::Claim;
+use crate::group::coordinator::Coordinator;
+use crate::group::format::share::Claim;
 
 /// Time for which a call is repeated. It covers a failover of the coordinator. Two calls in a row,
 /// each with a last attempt of 3 s, take 26 s. Clients give up a request after 30 s.

@@ -16,7 +16,7 @@ use super::delivery::{Acknowledgement, Holder};
 use super::error::ShareError;
 use super::link::Link;
 use super::partition::{SharePartition, fixed_bytes};
-use crate::coordinator::Coordinator;
+use crate::group::coordinator::Coordinator;
 
 /// Interval between two searches for share-partitions that can be dropped.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);

@@ -6,9 +6,9 @@ use ailurus_model::{Term, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 
 use super::progress::Progress;
-use crate::config::admits_subscription;
-use crate::format::codec::string_fits;
-use crate::format::share::{Claim, ShareMember};
+use crate::codec::string_fits;
+use crate::group::config::admits_subscription;
+use crate::group::format::share::{Claim, ShareMember};
 
 /// The member epoch with which a member joins.
 pub(super) const JOIN: i32 = 0;

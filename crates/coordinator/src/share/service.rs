@@ -10,10 +10,10 @@ use ailurus_stm::routing::Service;
 
 use super::progress::PROGRESS_BYTES_MAX;
 use super::request::{Claimed, LeaderRequest, LeaderVerb};
-use crate::coordinator::Coordinator;
 use crate::error::CoordinatorError;
-use crate::group::Effects;
-use crate::slice::Slice;
+use crate::group::coordinator::Coordinator;
+use crate::group::effects::Effects;
+use crate::group::stm::Slice;
 
 /// Maximum size of a response without its progress: three tags and a state epoch.
 const ENVELOPE_BYTES_MAX: u32 = 8;

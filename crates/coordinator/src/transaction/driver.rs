@@ -14,8 +14,8 @@ use bytes::Bytes;
 use super::format::TransactionRecord;
 use super::request::TransactionError;
 use super::stm::{Effects, TransactionStm};
+use crate::codec::FormatError;
 use crate::error::CoordinatorError;
-use crate::format::FormatError;
 
 /// Limit for the time that a request waits for the markers of the previous transaction. Markers
 /// take longer only while a partition has no leader. The client is then told to ask again.

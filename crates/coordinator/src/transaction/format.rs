@@ -5,8 +5,7 @@ use ailurus_partition::Outcome;
 use bytes::{BufMut, Bytes};
 
 use super::state::{Partitions, Producer, Transaction, TransactionState, TransactionVersion};
-use crate::format::FormatError;
-use crate::format::codec::{Reader, put_compact_list, put_compact_string, put_string, put_uvarint};
+use crate::codec::{FormatError, Reader, put_compact_list, put_compact_string, put_string, put_uvarint};
 
 const KEY: i16 = 0;
 /// The version of values that is written. It is the first flexible one, and the highest known.

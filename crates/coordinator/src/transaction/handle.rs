@@ -20,8 +20,8 @@ use super::service::TransactionService;
 use super::state::{Producer, Transaction, TransactionState, TransactionVersion};
 use super::stm::{TransactionCounts, TransactionStm};
 use crate::error::CoordinatorError;
-use crate::groups::Groups;
-use crate::request::PartitionErrors;
+use crate::group::handle::Groups;
+use crate::group::request::PartitionErrors;
 
 /// A handle to the transaction coordinator of the whole broker. It can be copied freely and used on
 /// any shard.

@@ -9,8 +9,8 @@ use ailurus_replica::{AckOutcome, Receipt};
 use ailurus_rt as rt;
 
 use super::messages::{MarkerError, MarkerRequest};
-use crate::coordinator::Coordinator;
-use crate::driver::SliceDriver;
+use crate::group::coordinator::Coordinator;
+use crate::group::driver::SliceDriver;
 
 /// Appends a marker to a partition of this shard, and waits until it is committed.
 pub(super) async fn write(

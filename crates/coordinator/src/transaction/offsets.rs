@@ -10,9 +10,9 @@ use ailurus_stm::{Refuse, Tick, Writer};
 use super::request::{Enlist, Enlistment, TransactionError, VERIFICATIONS_MAX};
 use super::service::TransactionService;
 use super::state::{Partitions, Producer};
-use crate::driver::SliceDriver;
 use crate::error::CoordinatorError;
-use crate::request::{CommitRequest, PartitionErrors};
+use crate::group::driver::SliceDriver;
+use crate::group::request::{CommitRequest, PartitionErrors};
 
 /// A TxnOffsetCommit request.
 pub struct TransactionalCommit {

@@ -20,8 +20,8 @@ use super::request::{Enlistment, TransactionError};
 use super::shard::TransactionShard;
 use super::state::{Transaction, TransactionState};
 use super::stm::{Effects, TransactionStm};
-use crate::coordinator::Coordinator;
 use crate::error::CoordinatorError;
+use crate::group::coordinator::Coordinator;
 
 /// The first pause before markers are sent again. Each further pause is twice as long.
 const RETRY_MIN: Duration = Duration::from_millis(2);

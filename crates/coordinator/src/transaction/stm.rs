@@ -22,7 +22,7 @@ use super::format::TransactionRecord;
 use super::request::{Enlistment, TransactionError};
 use super::rules::{End, Init, new_producer};
 use super::state::{Producer, Transaction, TransactionState, TransactionVersion};
-use crate::format::codec::string_fits;
+use crate::codec::string_fits;
 
 /// Delay before a timeout is decided again if the log has refused its record, in milliseconds.
 const TIMEOUT_RETRY_MS: u64 = 1000;

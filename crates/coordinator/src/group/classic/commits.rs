@@ -4,11 +4,11 @@ use ailurus_stm::Now;
 use bytes::Bytes;
 
 use crate::error::CoordinatorError;
-use crate::format::Record;
 use crate::group::classic::{ClassicGroup, Phase};
+use crate::group::format::Record;
 use crate::group::offsets::InUse;
-use crate::request::CommitRequest;
-use crate::subscription;
+use crate::group::request::CommitRequest;
+use crate::group::subscription;
 
 impl ClassicGroup {
     /// Checks the commit of a member.

@@ -1,13 +1,13 @@
 //! JoinGroup: admits members, gives them ids, and decides whether a rebalance starts.
 
 use crate::error::CoordinatorError;
-use crate::format::Record;
 use crate::group::classic::member::{MEMBER_BYTES, Member, protocol_bytes};
 use crate::group::classic::{ClassicGroup, Phase};
 use crate::group::effects::Cx;
 use crate::group::event::{Cause, Why};
-use crate::request::{JoinReply, JoinRequest, JoinedMember, Token};
-use crate::subscription;
+use crate::group::format::Record;
+use crate::group::request::{JoinReply, JoinRequest, JoinedMember, Token};
+use crate::group::subscription;
 
 /// A JoinGroup request with additions of the driver.
 pub(crate) struct Joining {

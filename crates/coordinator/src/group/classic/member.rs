@@ -7,9 +7,9 @@ use ailurus_base::HashMap;
 use ailurus_stm::Tick;
 use bytes::Bytes;
 
-use crate::format::MemberMetadata;
 use crate::group::event::{Cause, Why};
-use crate::request::{JoinRequest, Protocol, Token};
+use crate::group::format::MemberMetadata;
+use crate::group::request::{JoinRequest, Protocol, Token};
 
 /// A member of a group, with its metadata, its assignment and its parked requests.
 #[derive(Debug)]

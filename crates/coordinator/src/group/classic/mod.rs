@@ -41,14 +41,14 @@ use std::rc::Rc;
 use ailurus_stm::{Now, Tick};
 
 use crate::error::CoordinatorError;
-use crate::format::{GroupMetadata, MemberMetadata};
 pub(crate) use crate::group::classic::join::Joining;
 use crate::group::classic::member::{Member, Members};
 pub(crate) use crate::group::classic::sync::fits_record;
 use crate::group::effects::{Cx, Effects};
 use crate::group::event::{EventKind, GroupEvent};
-use crate::request::{DescribedGroup, DescribedMember, GroupState, JoinReply, JoinRequest, SyncReply};
-use crate::subscription;
+use crate::group::format::{GroupMetadata, MemberMetadata};
+use crate::group::request::{DescribedGroup, DescribedMember, GroupState, JoinReply, JoinRequest, SyncReply};
+use crate::group::subscription;
 
 /// The state of the group, with its deadline.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -5,7 +5,7 @@ use crate::group::classic::member::Member;
 use crate::group::classic::{ClassicGroup, Phase};
 use crate::group::effects::Cx;
 use crate::group::event::{Cause, EventKind, Why};
-use crate::request::{HeartbeatRequest, JoinReply, LeavingMember, SyncReply};
+use crate::group::request::{HeartbeatRequest, JoinReply, LeavingMember, SyncReply};
 
 impl ClassicGroup {
     pub(crate) fn heartbeat(&mut self, cx: &mut Cx<'_>, request: &HeartbeatRequest) -> Result<(), CoordinatorError> {

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use crate::error::CoordinatorError;
-use crate::format::{GroupMetadata, Record};
 use crate::group::classic::{ClassicGroup, Initial, Phase};
 use crate::group::effects::Cx;
 use crate::group::event::{Cause, EventKind, Why};
-use crate::request::{JoinReply, SyncReply};
+use crate::group::format::{GroupMetadata, Record};
+use crate::group::request::{JoinReply, SyncReply};
 
 impl ClassicGroup {
     /// Starts a rebalance unless one is in progress, and completes the join phase if no member is

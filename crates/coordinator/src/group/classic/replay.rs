@@ -1,11 +1,11 @@
 //! Replay: the only code that changes the stored state of a group, always from a record in the log.
 
 use crate::error::CoordinatorError;
-use crate::format::GroupMetadata;
 use crate::group::classic::member::Member;
 use crate::group::classic::{ClassicGroup, Phase};
 use crate::group::effects::Cx;
 use crate::group::event::{Cause, EventKind, Why};
+use crate::group::format::GroupMetadata;
 
 impl ClassicGroup {
     /// Applies the record of a new generation, or the removal of the group (`None`).
@@ -39,7 +39,7 @@ impl ClassicGroup {
 
     fn replay_members(&mut self, cx: &mut Cx<'_>, stored: &GroupMetadata) {
         let gone = self.members.ids(|member| {
-            let same = |stored: &&crate::format::MemberMetadata| {
+            let same = |stored: &&crate::group::format::MemberMetadata| {
                 stored.instance_id == member.instance_id && (stored.member_id == member.id || member.is_static())
             };
             !stored.members.iter().any(|stored| same(&stored))

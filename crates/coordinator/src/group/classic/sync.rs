@@ -2,12 +2,12 @@
 
 use ailurus_base::HashMap;
 
-use crate::config::{GroupConfig, admits_write};
 use crate::error::CoordinatorError;
-use crate::format::{GroupMetadata, Record};
 use crate::group::classic::{ClassicGroup, Phase};
+use crate::group::config::{GroupConfig, admits_write};
 use crate::group::effects::Cx;
-use crate::request::{SyncReply, SyncRequest, Token};
+use crate::group::format::{GroupMetadata, Record};
+use crate::group::request::{SyncReply, SyncRequest, Token};
 
 impl ClassicGroup {
     pub(crate) fn sync(&mut self, cx: &mut Cx<'_>, token: Token, request: SyncRequest) {

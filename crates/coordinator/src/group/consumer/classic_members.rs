@@ -8,17 +8,17 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 
-use crate::catalog::Catalog;
 use crate::error::CoordinatorError;
-use crate::format::consumer::{ClassicProfile, Partitions, Profile, Progress, Subscription};
+use crate::group::catalog::Catalog;
 use crate::group::classic::Joining;
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::queries::named;
 use crate::group::consumer::stored::Member;
 use crate::group::effects::Cx;
 use crate::group::event::Why;
-use crate::request::{HeartbeatRequest, JoinReply, JoinRequest, LeavingMember, SyncReply, SyncRequest};
-use crate::subscription::{self, ByTopic, ClassicSubscription};
+use crate::group::format::consumer::{ClassicProfile, Partitions, Profile, Progress, Subscription};
+use crate::group::request::{HeartbeatRequest, JoinReply, JoinRequest, LeavingMember, SyncReply, SyncRequest};
+use crate::group::subscription::{self, ByTopic, ClassicSubscription};
 
 impl ConsumerGroup {
     /// Handles JoinGroup.

@@ -12,11 +12,11 @@ use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use ailurus_security::acl::Caller;
 use siphasher::sip::SipHasher13;
 
-use crate::assignor::{Assignor, Place, Problem};
-use crate::catalog::Catalog;
-use crate::config::GroupConfig;
-use crate::format::consumer::{ConsumerRecord, Profile};
+use crate::group::assignor::{Assignor, Place, Problem};
+use crate::group::catalog::Catalog;
+use crate::group::config::GroupConfig;
 use crate::group::consumer::stored::{Member, Stored};
+use crate::group::format::consumer::{ConsumerRecord, Profile};
 
 /// The demand, as described in the [module documentation](self).
 pub(super) struct Demand<'a> {

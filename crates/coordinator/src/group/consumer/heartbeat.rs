@@ -5,17 +5,17 @@ use std::rc::Rc;
 
 use ailurus_security::Principal;
 
-use crate::config::{GroupConfig, admits_subscription};
-use crate::consumer_request::{
-    AWAY_EPOCH, ConsumerHeartbeat, ConsumerHeartbeatReply, GroupRefusal, JOIN_EPOCH, LEAVE_EPOCH,
-};
+use crate::codec::string_fits;
 use crate::error::CoordinatorError;
-use crate::format::consumer::{ConsumerRecord, Current, Held, Profile, Progress, Subscription, by_topic};
-use crate::format::string_fits;
 use crate::group::classic::ClassicGroup;
+use crate::group::config::{GroupConfig, admits_subscription};
 use crate::group::consumer::ConsumerGroup;
 use crate::group::effects::Cx;
 use crate::group::event::{EventKind, Why};
+use crate::group::format::consumer::{ConsumerRecord, Current, Held, Profile, Progress, Subscription, by_topic};
+use crate::group::request::consumer::{
+    AWAY_EPOCH, ConsumerHeartbeat, ConsumerHeartbeatReply, GroupRefusal, JOIN_EPOCH, LEAVE_EPOCH,
+};
 use crate::pattern::Pattern;
 
 type Reply = Result<ConsumerHeartbeatReply, GroupRefusal>;

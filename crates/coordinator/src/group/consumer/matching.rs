@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use ailurus_model::Revision;
 use ailurus_stm::{Now, Tick};
 
-use crate::catalog::Catalog;
-use crate::format::consumer::{ConsumerRecord, Matches};
+use crate::group::catalog::Catalog;
 use crate::group::consumer::stored::Stored;
+use crate::group::format::consumer::{ConsumerRecord, Matches};
 use crate::pattern::Pattern;
 
 /// Work of one step, in the unit of [`Pattern::work`]. This takes a few milliseconds at worst.

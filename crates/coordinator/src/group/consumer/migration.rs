@@ -7,18 +7,18 @@ use std::rc::Rc;
 
 use ailurus_settings::MigrationPolicy;
 
-use crate::consumer_request::GroupRefusal;
 use crate::error::CoordinatorError;
-use crate::format::consumer::{ConsumerRecord, Current, GroupEpoch, Held, Progress, TargetEpoch};
-use crate::format::{GroupMetadata, MemberMetadata, Record};
 use crate::group::classic::{ClassicGroup, fits_record};
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::classic_members::{classic_assignment, classic_profile, existing};
 use crate::group::consumer::demand::Demand;
 use crate::group::consumer::stored::Member;
 use crate::group::effects::Cx;
-use crate::request::{GroupState, JoinRequest};
-use crate::subscription::{self, ClassicSubscription};
+use crate::group::format::consumer::{ConsumerRecord, Current, GroupEpoch, Held, Progress, TargetEpoch};
+use crate::group::format::{GroupMetadata, MemberMetadata, Record};
+use crate::group::request::consumer::GroupRefusal;
+use crate::group::request::{GroupState, JoinRequest};
+use crate::group::subscription::{self, ClassicSubscription};
 
 impl ConsumerGroup {
     /// Writes the records that replace `classic` by this group, which is blank.

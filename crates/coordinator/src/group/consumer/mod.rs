@@ -39,14 +39,14 @@ use std::rc::Rc;
 use ailurus_model::Revision;
 use ailurus_stm::Tick;
 
-use crate::format::Record;
-use crate::format::consumer::{ConsumerRecord, Partitions};
 use crate::group::consumer::deadlines::Deadlines;
 use crate::group::consumer::matching::Matcher;
 use crate::group::consumer::stored::{Member, Stored};
 use crate::group::effects::Cx;
 use crate::group::event::{Cause, EventKind, GroupEvent, Why};
-use crate::request::GroupState;
+use crate::group::format::Record;
+use crate::group::format::consumer::{ConsumerRecord, Partitions};
+use crate::group::request::GroupState;
 
 /// Memory used for a consumer group without members, in bytes: its structure and the first node of
 /// each of its maps.
@@ -145,7 +145,7 @@ impl ConsumerGroup {
 
     /// Returns whether the decision in progress may use this much more memory.
     fn has_space(&self, more: u64) -> bool {
-        crate::config::admits_memory(self.bytes() + more <= self.draft.bytes_max)
+        crate::group::config::admits_memory(self.bytes() + more <= self.draft.bytes_max)
     }
 
     /// Returns a member that the caller knows to exist.

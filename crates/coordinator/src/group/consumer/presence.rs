@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use crate::format::consumer::ConsumerRecord;
 use crate::group::consumer::ConsumerGroup;
 use crate::group::effects::Cx;
 use crate::group::event::{EventKind, Why};
+use crate::group::format::consumer::ConsumerRecord;
 
 /// Delay before the next attempt if the removal of a member could not be appended, in milliseconds.
 const RETRY_REMOVAL_MS: i32 = 1_000;

@@ -3,16 +3,16 @@
 
 use ailurus_model::{PartitionId, TopicIdPartition};
 
-use crate::catalog::Catalog;
-use crate::config::GroupConfig;
-use crate::consumer_request::{DescribedConsumer, DescribedConsumerGroup, NamedPartitions};
 use crate::error::CoordinatorError;
-use crate::format::consumer::{Current, by_topic};
+use crate::group::catalog::Catalog;
+use crate::group::config::GroupConfig;
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::demand::chosen_assignor;
 use crate::group::consumer::stored::Member;
+use crate::group::format::consumer::{Current, by_topic};
 use crate::group::offsets::InUse;
-use crate::request::{CommitRequest, FetchRequest};
+use crate::group::request::consumer::{DescribedConsumer, DescribedConsumerGroup, NamedPartitions};
+use crate::group::request::{CommitRequest, FetchRequest};
 
 impl ConsumerGroup {
     /// Checks the commit of a member.

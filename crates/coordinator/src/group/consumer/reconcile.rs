@@ -8,8 +8,8 @@
 //!   Waiting ◀──────────────────────────────── takes the target's epoch and all free partitions
 //! ```
 
-use crate::format::consumer::{Current, Held, Partitions, Progress};
 use crate::group::consumer::stored::{Member, Stored};
+use crate::group::format::consumer::{Current, Held, Partitions, Progress};
 
 /// Returns the next current assignment of a member, or `None` if it stays the same. `owned` has the
 /// partitions that the member reports, if it reports them.

@@ -2,11 +2,11 @@
 
 use std::rc::Rc;
 
-use crate::format::consumer::{ConsumerRecord, Progress};
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::matching::Matcher;
 use crate::group::effects::Cx;
 use crate::group::event::Why;
+use crate::group::format::consumer::{ConsumerRecord, Progress};
 
 impl ConsumerGroup {
     /// Applies a record that is in the log, both live and during recovery.

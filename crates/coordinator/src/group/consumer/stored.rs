@@ -10,10 +10,10 @@ use std::rc::Rc;
 use ailurus_base::HashMap;
 use ailurus_model::TopicIdPartition;
 
-use crate::format::consumer::{
+use crate::group::format::consumer::{
     ConsumerRecord, Current, GroupEpoch, Matches, Partitions, Profile, Progress, Subscription, TargetEpoch,
 };
-use crate::request::GroupState;
+use crate::group::request::GroupState;
 
 /// Memory used for any member, without its names and partitions, in bytes: its structures, the
 /// first node of its maps, and its deadlines.

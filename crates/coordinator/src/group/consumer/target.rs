@@ -2,12 +2,12 @@
 
 use ailurus_rt::Limit;
 
-use crate::format::consumer::{ConsumerRecord, GroupEpoch, TargetEpoch};
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::demand::Demand;
 use crate::group::consumer::stored::{PARTITION_BYTES, names_bytes};
 use crate::group::effects::Cx;
 use crate::group::event::EventKind;
+use crate::group::format::consumer::{ConsumerRecord, GroupEpoch, TargetEpoch};
 
 impl ConsumerGroup {
     /// Starts a new epoch with a new target assignment if the demand has changed. Returns false if

@@ -8,10 +8,10 @@ use ailurus_model::{Offset, PartitionId, Term, TopicId, TopicIdPartition};
 use ailurus_stm::Tick;
 use bytes::Bytes;
 
-use crate::catalog::MemoryCatalog;
 use crate::error::CoordinatorError;
-use crate::format::Record;
-use crate::format::share::Claim;
+use crate::group::catalog::MemoryCatalog;
+use crate::group::format::Record;
+use crate::group::format::share::Claim;
 use crate::share::budget::Budget;
 use crate::share::groups::{Decision, ShareGroups, records};
 use crate::share::progress::{Mark, Progress, Run};

@@ -24,7 +24,7 @@ fn members_of_all_slices_share_their_memory() {
             member_id: id.to_owned(),
             session_timeout_ms: 10_000,
             protocol_type: "consumer".to_owned(),
-            protocols: vec![crate::request::Protocol { name: "range".to_owned(), metadata }],
+            protocols: vec![crate::group::request::Protocol { name: "range".to_owned(), metadata }],
             ..JoinRequest::default()
         };
         let mut effects = Effects::default();
@@ -66,7 +66,7 @@ fn offsets_share_the_memory_of_groups() {
     let mut slice = Slice::with_held(config, held.clone());
     let commit = |slice: &mut Slice, group: &str, partition: i32, metadata: &str| {
         let metadata = metadata.to_owned();
-        let one = crate::request::CommitPartition { partition, offset: 1, leader_epoch: -1, metadata };
+        let one = crate::group::request::CommitPartition { partition, offset: 1, leader_epoch: -1, metadata };
         let topics = vec![("t".to_owned(), vec![one])];
         let request = CommitRequest { group_id: group.to_owned(), generation: -1, topics, ..Default::default() };
         let mut effects = Effects::default();
@@ -96,8 +96,12 @@ fn a_short_request_stores_no_large_state() {
     let (mut slice, mut effects) = (Slice::new(Rc::default()), Effects::default());
     let long = "x".repeat(i16::MAX as usize);
     let mut commit = |group: &str, count: usize| {
-        let partition =
-            |_| crate::request::CommitPartition { partition: 0, offset: 1, leader_epoch: -1, metadata: String::new() };
+        let partition = |_| crate::group::request::CommitPartition {
+            partition: 0,
+            offset: 1,
+            leader_epoch: -1,
+            metadata: String::new(),
+        };
         let topics = vec![("t".to_owned(), (0..count).map(partition).collect())];
         let request = CommitRequest { group_id: group.to_owned(), generation: -1, topics, ..Default::default() };
         slice.commit(now, request, &mut effects)[0].1[0].1
@@ -127,7 +131,7 @@ fn strings_that_are_too_long_for_a_record_are_refused() {
         client_id: client.to_owned(),
         session_timeout_ms: 10_000,
         protocol_type: "consumer".to_owned(),
-        protocols: vec![crate::request::Protocol { name: "range".to_owned(), metadata: Default::default() }],
+        protocols: vec![crate::group::request::Protocol { name: "range".to_owned(), metadata: Default::default() }],
         requires_known_member_id: true,
         ..JoinRequest::default()
     };
@@ -135,7 +139,7 @@ fn strings_that_are_too_long_for_a_record_are_refused() {
     slice.join(now, Token(1), 2, join("g", &(long + "x")), &mut effects);
     slice.join(now, Token(2), 3, join(&longer, "c"), &mut effects);
     for (token, protocols) in [(3, 100), (4, 101)] {
-        let name = |n| crate::request::Protocol { name: format!("{n}"), metadata: Default::default() };
+        let name = |n| crate::group::request::Protocol { name: format!("{n}"), metadata: Default::default() };
         let many = JoinRequest { protocols: (0..protocols).map(name).collect(), ..join("g", "c") };
         slice.join(now, Token(token), 4, many, &mut effects);
     }
@@ -149,7 +153,7 @@ fn strings_that_are_too_long_for_a_record_are_refused() {
     assert_eq!(errors, [asked, refused, refused, asked, refused]);
 
     let partition =
-        crate::request::CommitPartition { partition: 0, offset: 1, leader_epoch: -1, metadata: String::new() };
+        crate::group::request::CommitPartition { partition: 0, offset: 1, leader_epoch: -1, metadata: String::new() };
     let commit = |group: &str, topic: &str| CommitRequest {
         group_id: group.to_owned(),
         generation: -1,

@@ -1,17 +1,23 @@
 //! The committed offsets of a group: stores, returns, deletes and expires them. The members of the
 //! group decide who may commit, and which offsets are in use.
+//!
+//! Reading order: this file; `pending`: offsets in open transactions; `lag`: consumer lag.
+
+pub(crate) mod lag;
+pub(crate) mod pending;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use ailurus_model::TopicId;
 
+use crate::codec::string_fits;
 use crate::error::CoordinatorError;
-use crate::format::{CommittedOffset, Record, string_fits};
 use crate::group::effects::Cx;
-use crate::lag::{Readable, TopicLag};
-use crate::request::{CommitPartition, CommitRequest, FetchRequest, FetchedPartition, FetchedTopics};
-use crate::request::{OffsetDeleteRequest, PartitionErrors};
+use crate::group::format::{CommittedOffset, Record};
+use crate::group::offsets::lag::{Readable, TopicLag};
+use crate::group::request::{CommitPartition, CommitRequest, FetchRequest, FetchedPartition, FetchedTopics};
+use crate::group::request::{OffsetDeleteRequest, PartitionErrors};
 
 /// The committed offsets of a group.
 pub(crate) struct Offsets {

@@ -13,14 +13,14 @@ use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
 use ailurus_stm::{Slices, until_space};
 
-use crate::assignor::Assignor;
-use crate::config::GroupConfig;
-use crate::driver::{self, SliceDriver, is_there};
 use crate::error::CoordinatorError;
-use crate::group_log::GroupLog;
-use crate::request::CommitRequest;
+use crate::group::assignor::Assignor;
+use crate::group::config::GroupConfig;
+use crate::group::driver::{self, SliceDriver, is_there};
+use crate::group::event_log::GroupLog;
+use crate::group::request::CommitRequest;
+use crate::group::stm::Slice;
 use crate::share::budget::Budget;
-use crate::slice::Slice;
 
 /// Limit for the time that a commit waits for this shard to apply the cluster state that another
 /// shard has already applied. This normally takes one or two messages between shards. A longer wait

@@ -2,7 +2,7 @@
 
 use ailurus_rt::{LogLimit, log_excerpt};
 
-use crate::group::{Cause, EventKind, GroupEvent};
+use crate::group::event::{Cause, EventKind, GroupEvent};
 
 /// Maximum number of lines about one group per time window. Further events are only counted.
 const LINES_MAX: u64 = 20;

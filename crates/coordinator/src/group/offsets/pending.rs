@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use crate::format::CommittedOffset;
+use crate::group::format::CommittedOffset;
 
 /// The key of an offset.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -3,7 +3,7 @@
 //! The result depends only on the order of the members. Topics with the same subscribers and
 //! equally many partitions are therefore divided alike, as joins of these topics require.
 
-use crate::assignor::problem::{Place, Problem};
+use crate::group::assignor::problem::{Place, Problem};
 
 pub(super) fn assign(problem: &Problem) -> Vec<Vec<Place>> {
     let mut members_by_class = vec![Vec::new(); problem.classes.len()];

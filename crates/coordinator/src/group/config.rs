@@ -3,7 +3,7 @@
 use ailurus_rt::Limit;
 use ailurus_settings::MigrationPolicy;
 
-use crate::assignor::Assignor;
+use crate::group::assignor::Assignor;
 
 /// Settings of the group coordinator. Fields are named after Kafka's settings, and `Default` has
 /// Kafka's defaults.

@@ -14,17 +14,19 @@ use ailurus_rt::{Lane, Sharded};
 use ailurus_stm::routing;
 use ailurus_stm::{Now, Refuse};
 
-use crate::consumer_request::{ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal};
-use crate::coordinator::Coordinator;
-use crate::driver::{SliceDriver, ask_parked};
 use crate::error::CoordinatorError;
-use crate::group::{Answer, Effects};
-use crate::lag::{GroupLag, Readable};
-use crate::request::{
+use crate::group::coordinator::Coordinator;
+use crate::group::driver::{SliceDriver, ask_parked};
+use crate::group::effects::{Answer, Effects};
+use crate::group::offsets::lag::{GroupLag, Readable};
+use crate::group::request::consumer::{
+    ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal,
+};
+use crate::group::request::{
     CommitRequest, DescribedGroup, FetchRequest, FetchedTopics, HeartbeatRequest, JoinReply, JoinRequest, LeaveReply,
     LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest, PartitionErrors, SyncReply, SyncRequest,
 };
-use crate::slice::Slice;
+use crate::group::stm::Slice;
 
 /// A handle to the groups of the whole broker. It can be copied freely and used on any shard.
 #[derive(Clone, Copy)]

@@ -26,21 +26,24 @@ use ailurus_partition::Outcome;
 use ailurus_rt::Limit;
 use ailurus_stm::{Now, Tick};
 
-use crate::catalog::{Catalog, MemoryCatalog};
-use crate::config::{GroupConfig, admits_memory, admits_subscription, admits_write};
-use crate::consumer_request::{
+use crate::codec::string_fits;
+use crate::error::CoordinatorError;
+use crate::group::catalog::{Catalog, MemoryCatalog};
+use crate::group::classic::Joining;
+use crate::group::config::{GroupConfig, admits_memory, admits_subscription, admits_write};
+use crate::group::effects::{Cx, Effects};
+use crate::group::format::Record;
+use crate::group::offsets::lag::{GroupLag, Readable};
+use crate::group::offsets::pending::{OffsetKey, Pending, PendingOffset, pending_bytes};
+use crate::group::request::consumer::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,
 };
-use crate::error::CoordinatorError;
-use crate::format::{Record, string_fits};
-use crate::group::{Cx, Effects, Group, Joining, group_bytes};
-use crate::lag::{GroupLag, Readable};
-use crate::pending::{OffsetKey, Pending, PendingOffset, pending_bytes};
-use crate::request::{
+use crate::group::request::{
     CommitRequest, DescribedGroup, FetchRequest, FetchedPartition, FetchedTopics, GroupState, GroupType,
     HeartbeatRequest, JoinReply, JoinRequest, LeaveReply, LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest,
     PartitionErrors, SyncReply, SyncRequest, Token,
 };
+use crate::group::state::{Group, group_bytes};
 use crate::share::budget::Budget;
 use crate::share::groups::{Decision, ShareGroups, records};
 
@@ -297,7 +300,7 @@ impl Slice {
         let storable = is_storable(&self.config, &request.group_id, topics) && self.has_space(more);
         let checked = checked.and(if storable { Ok(()) } else { Err(CoordinatorError::InvalidCommitOffsetSize) });
         if let Err(error) = checked {
-            let refuse = |partition: crate::request::CommitPartition| (partition.partition, Some(error));
+            let refuse = |partition: crate::group::request::CommitPartition| (partition.partition, Some(error));
             let topics = request.topics.into_iter();
             return topics.map(|(topic, all)| (topic, all.into_iter().map(refuse).collect())).collect();
         }

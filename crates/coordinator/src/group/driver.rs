@@ -18,13 +18,14 @@ use ailurus_rt as rt;
 use ailurus_stm::{Loaded, LogRecord, Now, Refuse, Runtime, Stm, Tick};
 use bytes::Bytes;
 
-use crate::config::GroupConfig;
+use crate::codec::FormatError;
 use crate::error::CoordinatorError;
-use crate::format::{FormatError, Record};
-use crate::group::{Answer, Effects};
-use crate::group_log::GroupLog;
-use crate::request::Token;
-use crate::slice::Slice;
+use crate::group::config::GroupConfig;
+use crate::group::effects::{Answer, Effects};
+use crate::group::event_log::GroupLog;
+use crate::group::format::Record;
+use crate::group::request::Token;
+use crate::group::stm::Slice;
 
 /// Delay before a slice asks again for a controller that confirms the deletion of topics.
 const CATCH_UP_RETRY: Duration = Duration::from_millis(100);

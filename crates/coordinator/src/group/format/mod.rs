@@ -19,7 +19,6 @@
 //! Any client with write access to the topic can write such records. So records that this broker
 //! could not store or write again are errors.
 
-pub(crate) mod codec;
 pub mod consumer;
 pub mod share;
 
@@ -29,11 +28,10 @@ use std::rc::Rc;
 use ailurus_model::TopicId;
 use bytes::{BufMut, Bytes};
 
-pub use crate::format::codec::FormatError;
-pub(crate) use crate::format::codec::string_fits;
-use crate::format::codec::{Reader, put_bytes, put_compact_string, put_nullable, put_string, put_tags};
-use crate::format::consumer::ConsumerRecord;
-use crate::format::share::ShareChange;
+pub use crate::codec::FormatError;
+use crate::codec::{Reader, put_bytes, put_compact_string, put_nullable, put_string, put_tags};
+use crate::group::format::consumer::ConsumerRecord;
+use crate::group::format::share::ShareChange;
 
 /// A committed offset.
 #[derive(Clone, PartialEq, Eq, Debug)]

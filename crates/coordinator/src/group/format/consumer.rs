@@ -18,11 +18,11 @@ use std::rc::Rc;
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use bytes::{BufMut, Bytes};
 
-use crate::format::codec::{FormatError, Reader};
-use crate::format::codec::{
+use crate::codec::{FormatError, Reader};
+use crate::codec::{
     put_compact_list, put_compact_nullable, put_compact_string, put_string, put_tag, put_tags, put_uvarint,
 };
-use crate::request::Protocol;
+use crate::group::request::Protocol;
 
 /// A set of partitions.
 pub type Partitions = BTreeSet<TopicIdPartition>;

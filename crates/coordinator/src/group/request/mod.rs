@@ -4,6 +4,10 @@
 //! All types own their data, so that they can be sent to another shard and stored in group state
 //! without keeping a connection's buffer in memory. Code that creates a request must copy its bytes
 //! out of that buffer.
+//!
+//! [`consumer`] has those of the consumer protocol.
+
+pub(crate) mod consumer;
 
 use std::collections::BTreeMap;
 
@@ -12,7 +16,7 @@ use ailurus_stm::Refuse;
 use bytes::Bytes;
 
 use crate::error::CoordinatorError;
-use crate::subscription;
+use crate::group::subscription;
 
 /// Identifies a parked request. The driver chooses the token and waits for its answer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

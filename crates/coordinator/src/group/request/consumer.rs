@@ -7,7 +7,7 @@ use ailurus_model::{TopicId, TopicIdPartition};
 use ailurus_security::Principal;
 
 use crate::error::CoordinatorError;
-use crate::request::GroupState;
+use crate::group::request::GroupState;
 
 /// The member epoch with which a member joins.
 pub const JOIN_EPOCH: i32 = 0;

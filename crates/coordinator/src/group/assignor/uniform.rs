@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeSet, BinaryHeap};
 
-use crate::assignor::problem::{Place, Problem};
+use crate::group::assignor::problem::{Place, Problem};
 
 /// Maximum number of passes over all partitions in step 3. Equal subscriptions need one. A long
 /// chain of overlapping subscriptions may need many, and is evened out further by later

@@ -14,7 +14,7 @@ use bytes::{BufMut, Bytes};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::codec::{FormatError, Reader, put_string};
+use crate::codec::{FormatError, Reader, put_string};
 use crate::share::progress::Progress;
 
 const GROUP_KEY: i16 = 0x4000;

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use bytes::{BufMut, Bytes};
 
-use crate::format::codec::{FormatError, Reader, put_string};
+use crate::codec::{FormatError, Reader, put_string};
 
 /// The protocol type whose metadata follows Kafka's ConsumerProtocolSubscription.
 pub(crate) const CONSUMER: &str = "consumer";

@@ -7,7 +7,7 @@ mod problem;
 mod range;
 mod uniform;
 
-pub(crate) use crate::assignor::problem::{Place, Problem};
+pub(crate) use crate::group::assignor::problem::{Place, Problem};
 
 /// A strategy for assigning partitions, which members choose with `group.remote.assignor`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

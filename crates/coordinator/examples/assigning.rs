@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use ailurus_coordinator::format::consumer::Partitions;
-use ailurus_coordinator::{ConsumerHeartbeat, Effects, GroupState, JOIN_EPOCH, LEAVE_EPOCH, MemoryCatalog, Slice};
+use ailurus_coordinator::{ConsumerHeartbeat, Effects, GroupState, GroupStm, JOIN_EPOCH, LEAVE_EPOCH, MemoryCatalog};
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use ailurus_stm::{Now, Tick};
 
@@ -22,7 +22,7 @@ const NOW: Now = Now { tick: Tick(0), unix_ms: 0 };
 
 /// A group with its clients.
 struct Group {
-    slice: Slice,
+    stm: GroupStm,
     assignor: &'static str,
     topics: usize,
     /// Number of topics to which each member subscribes.
@@ -37,11 +37,12 @@ impl Group {
         for topic in 0..topics {
             catalog.set(&format!("topic-{topic}"), TopicId(topic as u128 + 1), (PARTITIONS / topics) as i32);
         }
-        let slice = Slice::new(Rc::default()).with_catalog(catalog);
-        Group { slice, assignor, topics, subscribed, members: vec![(JOIN_EPOCH, Partitions::new()); MEMBERS] }
+        let stm = GroupStm::new(Rc::default()).with_catalog(catalog);
+        Group { stm, assignor, topics, subscribed, members: vec![(JOIN_EPOCH, Partitions::new()); MEMBERS] }
     }
 
-    /// Sends a heartbeat. Returns the time that the slice took, and the number of its records.
+    /// Sends a heartbeat. Returns the time that the state machine took, and the number of its
+    /// records.
     fn beat(&mut self, member: usize, member_epoch: i32) -> (Duration, usize) {
         let joins = member_epoch == JOIN_EPOCH;
         let topic = |at: usize| format!("topic-{}", (member + at) % self.topics);
@@ -56,10 +57,10 @@ impl Group {
             ..ConsumerHeartbeat::default()
         };
         let (began, mut effects) = (Instant::now(), Effects::default());
-        let reply = self.slice.consumer_heartbeat(NOW, request, &mut effects).expect("the member follows the protocol");
+        let reply = self.stm.consumer_heartbeat(NOW, request, &mut effects).expect("the member follows the protocol");
         let records = std::mem::take(&mut effects.records);
         records.iter().for_each(|record| drop(std::hint::black_box(record.encode())));
-        self.slice.appended(NOW, &records, &mut effects);
+        self.stm.appended(NOW, &records, &mut effects);
         let took = began.elapsed();
         let partitions = |(topic, numbers): (TopicId, Vec<i32>)| {
             numbers.into_iter().map(move |number| TopicIdPartition { topic, partition: PartitionId(number) })
@@ -76,7 +77,7 @@ impl Group {
     /// number of members that had to give up a partition.
     fn settle(&mut self, absent: Option<usize>) -> usize {
         let mut revoked = BTreeSet::new();
-        while self.slice.state("group") != GroupState::Stable {
+        while self.stm.state("group") != GroupState::Stable {
             for member in (0..MEMBERS).filter(|member| Some(*member) != absent) {
                 let (epoch, before) = self.members[member].clone();
                 self.beat(member, epoch);

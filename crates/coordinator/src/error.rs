@@ -34,9 +34,9 @@ errors! {
     UnknownServerError,
     /// The metadata string of a committed offset is longer than `offset.metadata.max.bytes`.
     OffsetMetadataTooLarge,
-    /// The slice is being loaded from its log. Retriable.
+    /// The state is being loaded from its log. Retriable.
     CoordinatorLoadInProgress,
-    /// The decision could not be made durable, or the slice currently has no leader. Retriable.
+    /// The decision could not be made durable, or the partition currently has no leader. Retriable.
     CoordinatorNotAvailable,
     /// Another broker coordinates this group. Retriable after FindCoordinator.
     NotCoordinator,

@@ -28,7 +28,7 @@ use ailurus_settings::{BrokerSettings, Layer};
 use ailurus_storage::StorageConfig;
 use bytes::Bytes;
 
-const SLICES: i32 = 5;
+const PARTITIONS: i32 = 5;
 
 fn machine(seed: u64) -> Sim {
     Sim::new(seed, SimConfig { shards: 3, ..SimConfig::default() })
@@ -48,8 +48,8 @@ impl Broker {
 
     async fn start_on(storage: StorageConfig, settings: &[(&str, &str)]) -> Broker {
         let mut layers = BrokerSettings::default();
-        let slices = SLICES.to_string();
-        let own = [("offsets.topic.num.partitions", slices.as_str()), ("group.initial.rebalance.delay.ms", "0")];
+        let partitions = PARTITIONS.to_string();
+        let own = [("offsets.topic.num.partitions", partitions.as_str()), ("group.initial.rebalance.delay.ms", "0")];
         for (name, value) in own.iter().chain(settings) {
             layers.set(Layer::Flags, name, value).unwrap();
         }
@@ -67,7 +67,7 @@ impl Broker {
     }
 
     /// Starts a broker with `__consumer_offsets` and a topic `t`. All partitions have leaders, and
-    /// all slices are loaded.
+    /// all partitions are loaded.
     async fn start_ready(settings: &[(&str, &str)]) -> Broker {
         Broker::start(settings).await.ready().await
     }
@@ -77,8 +77,8 @@ impl Broker {
         broker.create_topic(broker.cluster.local().offsets_topic()).await;
         broker.create_topic(NewTopic { name: "t".to_owned(), partitions: Some(1), ..NewTopic::default() }).await;
         broker.until(async |groups| groups.list(ListFilter::default()).await.error.is_none()).await;
-        for slice in 0..SLICES {
-            let group = group_in(slice);
+        for number in 0..PARTITIONS {
+            let group = group_in(number);
             broker.until(async |groups| groups.fetch(vec![all_of(&group)]).await[0].is_ok()).await;
         }
         broker
@@ -111,10 +111,10 @@ impl Broker {
     }
 }
 
-/// Returns the id of a group that belongs to `slice`.
-fn group_in(slice: i32) -> String {
+/// Returns the id of a group that belongs to the partition with this `number`.
+fn group_in(number: i32) -> String {
     let mut names = (0..).map(|number| format!("group-{number}"));
-    names.find(|name| ailurus_stm::slice_of(name, SLICES).0 == slice).unwrap()
+    names.find(|name| ailurus_stm::partition_for(name, PARTITIONS).0 == number).unwrap()
 }
 
 fn all_of(group: &str) -> FetchRequest {
@@ -195,8 +195,8 @@ fn two_members_rebalance_on_any_shard() {
     for_seeds(|| async {
         let broker = Broker::start_ready(&[]).await;
         let groups = broker.groups;
-        for slice in 0..SLICES {
-            let group = group_in(slice);
+        for number in 0..PARTITIONS {
+            let group = group_in(number);
             let first = lone_member(groups, &group).await;
             let (other_group, other) = (group.clone(), rt::TaskClass::Kafka);
             let second = rt::spawn(other, async move { groups.join(join(&other_group, "")).await });
@@ -218,13 +218,13 @@ fn two_members_rebalance_on_any_shard() {
         }
         let listed = groups.list(ListFilter::default()).await;
         assert_eq!(listed.error, None);
-        assert_eq!(listed.groups.len(), SLICES as usize);
-        let ids: Vec<_> = (0..SLICES).map(group_in).chain(["nobody".to_owned()]).collect();
+        assert_eq!(listed.groups.len(), PARTITIONS as usize);
+        let ids: Vec<_> = (0..PARTITIONS).map(group_in).chain(["nobody".to_owned()]).collect();
         let described = groups.describe(ids.clone()).await;
-        for (group, id) in described.iter().zip(&ids).take(SLICES as usize) {
+        for (group, id) in described.iter().zip(&ids).take(PARTITIONS as usize) {
             assert_eq!((&group.group_id, group.state, group.members.len()), (id, GroupState::Stable, 2));
         }
-        assert_eq!(described[SLICES as usize].error, Some(CoordinatorError::GroupIdNotFound));
+        assert_eq!(described[PARTITIONS as usize].error, Some(CoordinatorError::GroupIdNotFound));
         broker.stop().await;
     });
 }
@@ -236,11 +236,11 @@ fn a_restarted_broker_keeps_groups_and_offsets() {
         let members = machine.run(|| async {
             let broker = Broker::start_ready(&[]).await;
             let mut members = Vec::new();
-            for slice in 0..SLICES {
-                let group = group_in(slice);
+            for number in 0..PARTITIONS {
+                let group = group_in(number);
                 members.push(lone_member(broker.groups, &group).await);
-                let mut request = commit(&group, 40 + i64::from(slice));
-                request.member_id = members[slice as usize].member_id.clone();
+                let mut request = commit(&group, 40 + i64::from(number));
+                request.member_id = members[number as usize].member_id.clone();
                 request.generation = 1;
                 assert_eq!(broker.groups.commit(request).await, vec![("t".to_owned(), vec![(0, None)])]);
             }
@@ -248,17 +248,20 @@ fn a_restarted_broker_keeps_groups_and_offsets() {
             members
         });
         let members = members.finished();
-        // Restart with another number of shards, so that slices move.
+        // Restart with another number of shards, so that partitions move.
         machine.set_shards(2);
         let after = machine.run(move || async move {
             let broker = Broker::start_ready(&[]).await;
-            for (slice, member) in members.iter().enumerate() {
-                let group = group_in(slice as i32);
+            for (number, member) in members.iter().enumerate() {
+                let group = group_in(number as i32);
                 assert_eq!(broker.groups.heartbeat(heartbeat(&group, member)).await, Ok(()));
                 is_ok(&broker.groups.sync(sync(&group, member, &[])).await, member);
                 let all = broker.groups.fetch(vec![all_of(&group)]).await.remove(0).unwrap();
                 let found = &all[0].1[0];
-                assert_eq!((found.offset, found.leader_epoch, found.metadata.as_str()), (40 + slice as i64, 3, "here"));
+                assert_eq!(
+                    (found.offset, found.leader_epoch, found.metadata.as_str()),
+                    (40 + number as i64, 3, "here")
+                );
             }
             broker.stop().await;
         });
@@ -271,16 +274,16 @@ fn acknowledged_commits_survive_a_crash() {
     let mut acknowledged_at_all = 0;
     for seed in seeds(24) {
         let mut machine = machine(seed);
-        let acknowledged = Rc::new(RefCell::new(vec![None; SLICES as usize]));
+        let acknowledged = Rc::new(RefCell::new(vec![None; PARTITIONS as usize]));
         machine.crash_after(3_000 + seed % 24 * 1_500);
         let told = acknowledged.clone();
         let outcome = machine.run(move || async move {
             let broker = Broker::start_ready(&[]).await;
             for offset in 0.. {
-                let slice = offset % i64::from(SLICES);
-                let reply = broker.groups.commit(commit(&group_in(slice as i32), offset)).await;
+                let number = offset % i64::from(PARTITIONS);
+                let reply = broker.groups.commit(commit(&group_in(number as i32), offset)).await;
                 assert_eq!(reply[0].1[0].1, None);
-                told.borrow_mut()[slice as usize] = Some(offset);
+                told.borrow_mut()[number as usize] = Some(offset);
             }
         });
         assert!(matches!(outcome, Outcome::Crashed), "only a crash ends it");
@@ -289,30 +292,30 @@ fn acknowledged_commits_survive_a_crash() {
         acknowledged_at_all += acknowledged.iter().flatten().count();
         let checked = machine.run(move || async move {
             let broker = Broker::start_ready(&[]).await;
-            for (slice, offset) in acknowledged.into_iter().enumerate() {
-                let found = committed(broker.groups, &group_in(slice as i32)).await;
+            for (number, offset) in acknowledged.into_iter().enumerate() {
+                let found = committed(broker.groups, &group_in(number as i32)).await;
                 // The unacknowledged commit may be present as well.
-                assert!(found >= offset, "slice {slice}: {offset:?} was acknowledged, {found:?} is there");
+                assert!(found >= offset, "partition {number}: {offset:?} was acknowledged, {found:?} is there");
             }
             broker.stop().await;
         });
         checked.finished();
     }
     let alone = seeds(24).count() == 1;
-    assert!(acknowledged_at_all > 40 || alone, "only {acknowledged_at_all} slices had something to lose");
+    assert!(acknowledged_at_all > 40 || alone, "only {acknowledged_at_all} partitions had something to lose");
 }
 
-/// Runs `act` with the partition that stores `slice`, on the shard that owns it. Then notifies the
+/// Runs `act` with the partition with this `number`, on the shard that owns it. Then notifies the
 /// shard, as the reconciler does when a partition begins to lead.
 async fn at_partition<F: Future<Output = ()>>(
     broker: Broker,
-    slice: i32,
+    number: i32,
     act: impl Fn(Rc<Partition>) -> F + Send + Clone + 'static,
 ) {
     let act_here = move |local: Rc<Cluster>| {
         let act = act.clone();
         async move {
-            let id = local.state().topic(OFFSETS_TOPIC).unwrap().partition(PartitionId(slice));
+            let id = local.state().topic(OFFSETS_TOPIC).unwrap().partition(PartitionId(number));
             if let Some(partition) = local.partition(id) {
                 act(partition).await;
                 local.changed().notify_all();
@@ -322,18 +325,18 @@ async fn at_partition<F: Future<Output = ()>>(
     broker.cluster.map_async(Lane::Cluster, act_here).await;
 }
 
-/// The partition of a slice loses its leadership, is truncated by a newer leader, and leads again.
-/// The truncated commit must fail, and the slice must not remember it.
+/// A partition of the topic loses its leadership, is truncated by a newer leader, and leads again.
+/// The truncated commit must fail, and the state machine must not remember it.
 #[test]
-fn a_slice_is_loaded_again_in_a_new_term() {
+fn the_state_is_loaded_again_in_a_new_term() {
     for_seeds(|| async {
         let broker = Broker::start_ready(&[]).await;
-        for slice in 0..SLICES {
-            let group = group_in(slice);
+        for number in 0..PARTITIONS {
+            let group = group_in(number);
             assert_eq!(broker.groups.commit(commit(&group, 5)).await[0].1[0].1, None);
             let lost = group.clone();
             let losing = rt::spawn(rt::TaskClass::Kafka, async move { broker.groups.commit(commit(&lost, 9)).await });
-            at_partition(broker, slice, |partition| async move {
+            at_partition(broker, number, |partition| async move {
                 let replica = partition.replica();
                 while replica.next_offset() == replica.committed_end() {
                     rt::yield_now().await;
@@ -345,7 +348,7 @@ fn a_slice_is_loaded_again_in_a_new_term() {
             })
             .await;
             assert!(losing.await[0].1[0].1.is_some(), "the commit was truncated, so it must fail");
-            broker.until(async |groups| groups.fetch(vec![all_of(&group_in(slice))]).await[0].is_ok()).await;
+            broker.until(async |groups| groups.fetch(vec![all_of(&group_in(number))]).await[0].is_ok()).await;
             assert_eq!(committed(broker.groups, &group).await, Some(5));
             assert_eq!(broker.groups.commit(commit(&group, 7)).await[0].1[0].1, None);
             assert_eq!(committed(broker.groups, &group).await, Some(7));
@@ -383,13 +386,13 @@ fn silent_members_and_old_offsets_expire() {
 fn offsets_of_a_deleted_topic_are_removed() {
     for_seeds(|| async {
         let broker = Broker::start_ready(&[]).await;
-        for slice in 0..SLICES {
-            broker.groups.commit(commit(&group_in(slice), 7)).await;
+        for number in 0..PARTITIONS {
+            broker.groups.commit(commit(&group_in(number), 7)).await;
         }
         let delete = Command::DeleteTopics(vec![TopicRef::Name("t".to_owned())]);
         broker.cluster.local().submit(delete).await.unwrap();
-        for slice in 0..SLICES {
-            let group = group_in(slice);
+        for number in 0..PARTITIONS {
+            let group = group_in(number);
             broker.until(async |groups| committed(groups, &group).await.is_none()).await;
         }
         broker.stop().await;
@@ -441,18 +444,20 @@ type Commits = Rc<RefCell<BTreeMap<TopicId, (i64, bool)>>>;
 async fn check_commits(broker: Broker, commits: &Commits) {
     let topic = broker.cluster.local().state().topic("t").unwrap().id;
     let known = commits.borrow().get(&topic).copied();
-    for slice in 0..SLICES {
-        let found = committed(broker.groups, &group_in(slice)).await;
+    for number in 0..PARTITIONS {
+        let found = committed(broker.groups, &group_in(number)).await;
         match known {
-            Some((offset, true)) => assert_eq!(found, Some(offset), "slice {slice}: it was acknowledged"),
-            Some((offset, false)) => assert!(found.is_none_or(|found| found == offset), "slice {slice}: {found:?}"),
-            None => assert_eq!(found, None, "slice {slice}: the offset of a deleted topic"),
+            Some((offset, true)) => assert_eq!(found, Some(offset), "partition {number}: it was acknowledged"),
+            Some((offset, false)) => {
+                assert!(found.is_none_or(|found| found == offset), "partition {number}: {found:?}")
+            }
+            None => assert_eq!(found, None, "partition {number}: the offset of a deleted topic"),
         }
     }
 }
 
 /// The crash may happen at any step: before the deletion, between the deletion and the creation of
-/// the new topic, while old offsets are removed, or while slices load.
+/// the new topic, while old offsets are removed, or while partitions load.
 #[test]
 fn a_new_topic_does_not_inherit_the_offsets_of_a_deleted_one() {
     for seed in seeds(30) {
@@ -466,7 +471,7 @@ fn a_new_topic_does_not_inherit_the_offsets_of_a_deleted_one() {
             let outcome = machine.run(move || async move {
                 let broker = Broker::start(&[]).await;
                 if broker.cluster.local().state().topic("t").is_some() && rt::random_below(2) == 0 {
-                    // The slices are still loading.
+                    // The partitions are still loading.
                     make_again(broker).await;
                 }
                 let broker = broker.ready().await;
@@ -475,8 +480,8 @@ fn a_new_topic_does_not_inherit_the_offsets_of_a_deleted_one() {
                     let topic = broker.cluster.local().state().topic("t").unwrap().id;
                     let fresh = told.borrow().len() as i64;
                     let (offset, _) = *told.borrow_mut().entry(topic).or_insert((fresh, false));
-                    for slice in 0..SLICES {
-                        assert_eq!(broker.groups.commit(commit(&group_in(slice), offset)).await[0].1, [(0, None)]);
+                    for number in 0..PARTITIONS {
+                        assert_eq!(broker.groups.commit(commit(&group_in(number), offset)).await[0].1, [(0, None)]);
                     }
                     told.borrow_mut().insert(topic, (offset, true));
                     if round < 3 {
@@ -499,8 +504,8 @@ fn offsets_without_a_topic_id_are_removed_if_the_topic_is_deleted_during_loading
         let mut machine = machine(seed);
         let before = machine.run(|| async {
             let broker = Broker::start_ready(&[]).await;
-            for slice in 0..SLICES {
-                let request = CommitRequest { retention_ms: Some(1 << 40), ..commit(&group_in(slice), 7) };
+            for number in 0..PARTITIONS {
+                let request = CommitRequest { retention_ms: Some(1 << 40), ..commit(&group_in(number), 7) };
                 assert_eq!(broker.groups.commit(request).await[0].1, [(0, None)]);
             }
             broker.stop().await;
@@ -510,8 +515,8 @@ fn offsets_without_a_topic_id_are_removed_if_the_topic_is_deleted_during_loading
             let broker = Broker::start(&[]).await;
             make_again(broker).await;
             let broker = broker.ready().await;
-            for slice in 0..SLICES {
-                broker.until(async |groups| committed(groups, &group_in(slice)).await.is_none()).await;
+            for number in 0..PARTITIONS {
+                broker.until(async |groups| committed(groups, &group_in(number)).await.is_none()).await;
             }
             broker.stop().await;
         });
@@ -541,7 +546,8 @@ async fn place_of(text: &[u8]) -> (String, u64) {
 #[test]
 fn damaged_group_state_does_not_affect_other_groups() {
     let names = (0..).map(|number| format!("group-{number:04}"));
-    let groups: Vec<String> = names.filter(|name| ailurus_stm::slice_of(name, SLICES).0 == 2).take(3).collect();
+    let groups: Vec<String> =
+        names.filter(|name| ailurus_stm::partition_for(name, PARTITIONS).0 == 2).take(3).collect();
     let mut machine = machine(1);
     let committing = groups.clone();
     let before = machine.run(move || async move {
@@ -569,9 +575,9 @@ fn damaged_group_state_does_not_affect_other_groups() {
 }
 
 /// An operator may remove damaged records from the end of the log. Nothing can be read there, and
-/// no further record comes before the slice is loaded.
+/// no further record comes before the state machine is loaded.
 #[test]
-fn a_slice_is_loaded_although_its_last_records_were_removed() {
+fn the_state_is_loaded_although_the_last_records_were_removed() {
     let group = group_in(2);
     let mut machine = machine(1);
     let committing = group.clone();
@@ -747,7 +753,7 @@ fn one_request_can_delete_many_groups() {
     for_seeds(|| async {
         let broker = Broker::start_ready(&[]).await;
         let groups = broker.groups;
-        let ids: Vec<_> = (0..SLICES).map(group_in).collect();
+        let ids: Vec<_> = (0..PARTITIONS).map(group_in).collect();
         for id in &ids {
             groups.commit(commit(id, 7)).await;
         }

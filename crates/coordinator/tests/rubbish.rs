@@ -1,6 +1,6 @@
 //! Any client with write access to `__consumer_offsets` can write arbitrary records. Records that
-//! are well-formed but inconsistent must not prevent the slice from loading, working, and storing
-//! its groups again.
+//! are well-formed but inconsistent must not prevent the state machine from loading, working, and
+//! storing its groups again.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
@@ -11,8 +11,8 @@ use ailurus_coordinator::format::consumer::{
 };
 use ailurus_coordinator::format::{CommittedOffset, FormatError, GroupMetadata, MemberMetadata, Record};
 use ailurus_coordinator::{
-    ConsumerHeartbeat, Effects, GroupConfig, JoinRequest, LeaveRequest, LeavingMember, MemoryCatalog, Protocol, Slice,
-    SyncRequest, Token,
+    ConsumerHeartbeat, Effects, GroupConfig, GroupStm, JoinRequest, LeaveRequest, LeavingMember, MemoryCatalog,
+    Protocol, SyncRequest, Token,
 };
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use ailurus_stm::{Now, Tick};
@@ -118,15 +118,15 @@ fn now(tick: u64) -> Now {
 }
 
 /// Runs an operation like the driver, with a log that accepts and can encode all records.
-fn carry_out(slice: &mut Slice, tick: u64, verb: impl FnOnce(&mut Slice, &mut Effects)) {
+fn carry_out(stm: &mut GroupStm, tick: u64, verb: impl FnOnce(&mut GroupStm, &mut Effects)) {
     let mut effects = Effects::default();
-    verb(slice, &mut effects);
+    verb(stm, &mut effects);
     let records = std::mem::take(&mut effects.records);
     for record in &records {
         let (key, value) = record.encode();
         assert_eq!(Record::decode(&key, value.as_deref()).as_ref(), Ok(&Some(record.clone())));
     }
-    slice.appended(now(tick), &records, &mut effects);
+    stm.appended(now(tick), &records, &mut effects);
 }
 
 fn join(instance: Option<&str>, id: &str, rebalance_timeout_ms: i32) -> JoinRequest {
@@ -164,41 +164,41 @@ proptest! {
     ) {
         let catalog = Rc::new(MemoryCatalog::default());
         catalog.set("t", TopicId(1), 3);
-        let mut slice = Slice::new(Rc::new(GroupConfig { max_size: 3, ..GroupConfig::default() })).with_catalog(catalog);
+        let mut stm = GroupStm::new(Rc::new(GroupConfig { max_size: 3, ..GroupConfig::default() })).with_catalog(catalog);
         for record in &records {
             let (key, value) = record.encode();
             match Record::decode(&key, value.as_deref()) {
-                Ok(record) => slice.load(now(0), &record.unwrap()),
+                Ok(record) => stm.load(now(0), &record.unwrap()),
                 Err(error) => prop_assert!(matches!(error, FormatError::Twice { .. }), "{error}"),
             }
         }
-        carry_out(&mut slice, 0, |slice, effects| slice.loaded(now(0), effects));
+        carry_out(&mut stm, 0, |stm, effects| stm.loaded(now(0), effects));
         let mut token = 0;
         let mut tokens = || { token += 1; Token(token) };
         for (instance, id, patience) in rejoins {
             let request = join(instance, id, patience * 5_000);
             let (joins, syncs) = (tokens(), tokens());
             let uuid = u128::from(joins.0);
-            carry_out(&mut slice, 0, |slice, effects| slice.join(now(0), joins, uuid, request, effects));
+            carry_out(&mut stm, 0, |stm, effects| stm.join(now(0), joins, uuid, request, effects));
             let sync = SyncRequest { group_id: "g".to_owned(), generation: 1, member_id: id.to_owned(), ..SyncRequest::default() };
-            carry_out(&mut slice, 0, |slice, effects| slice.sync(now(0), syncs, sync, effects));
+            carry_out(&mut stm, 0, |stm, effects| stm.sync(now(0), syncs, sync, effects));
             if patience == 0 {
                 let beat = consumer_join(instance, id);
-                carry_out(&mut slice, 0, |slice, effects| drop(slice.consumer_heartbeat(now(0), beat, effects)));
+                carry_out(&mut stm, 0, |stm, effects| drop(stm.consumer_heartbeat(now(0), beat, effects)));
             }
         }
         let leaving = LeavingMember { member_id: "a".to_owned(), instance_id: None };
         let leave = LeaveRequest { group_id: "g".to_owned(), members: vec![leaving] };
-        carry_out(&mut slice, 0, |slice, effects| { slice.leave(now(0), leave, effects); });
+        carry_out(&mut stm, 0, |stm, effects| { stm.leave(now(0), leave, effects); });
         let (mut last, mut fired_there) = (Tick(0), 0);
         for _ in 0..1_000 {
-            let Some(due) = slice.next_deadline() else { break };
-            carry_out(&mut slice, due.0, |slice, effects| slice.on_time(now(due.0), effects));
+            let Some(due) = stm.next_deadline() else { break };
+            carry_out(&mut stm, due.0, |stm, effects| stm.on_time(now(due.0), effects));
             fired_there = if due > last { 0 } else { fired_there + 1 };
             prop_assert!(fired_there < 50, "the timer spins at {due:?}");
             last = due;
         }
-        carry_out(&mut slice, 1 << 40, |slice, effects| slice.expire(now(1 << 40), "g", effects));
+        carry_out(&mut stm, 1 << 40, |stm, effects| stm.expire(now(1 << 40), "g", effects));
     }
 
     #[test]
@@ -206,9 +206,9 @@ proptest! {
         let key: &[u8] = if key { b"\0\x02\0\x01g" } else { b"\0\x01\0\x01g\0\x01t\0\0\0\0" };
         let value: Vec<u8> = [0, version].into_iter().chain(bytes).collect();
         if let Ok(Some(record)) = Record::decode(key, Some(&value)) {
-            let mut slice = Slice::new(Rc::default());
-            slice.load(now(0), &record);
-            carry_out(&mut slice, 0, |slice, effects| slice.loaded(now(0), effects));
+            let mut stm = GroupStm::new(Rc::default());
+            stm.load(now(0), &record);
+            carry_out(&mut stm, 0, |stm, effects| stm.loaded(now(0), effects));
             record.encode();
         }
     }

@@ -1,4 +1,4 @@
-//! The log of a slice: reads and appends records in a partition of an internal topic.
+//! The log of a state machine: reads and appends records in a partition of an internal topic.
 
 use std::cell::Cell;
 use std::fmt;
@@ -14,15 +14,15 @@ use bytes::Bytes;
 use crate::error::StmError;
 
 /// A batch is closed once its records have this many bytes. A decision may have any number of
-/// records, for example tombstones of a large group, and each batch must stay well below the size
+/// records, for example the tombstones of many keys, and each batch must stay well below the size
 /// that a follower or a tool accepts. A larger record gets a batch of its own.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// Bytes that one read requests while a slice loads.
+/// Bytes that one read requests while the state loads.
 const LOAD_BYTES: usize = 1 << 20;
 
-/// Maximum size of a record in a compressed batch, in bytes. The broker does not compress group
-/// state, but other tools may.
+/// Maximum size of a record in a compressed batch, in bytes. The broker does not compress these
+/// records, but other tools may.
 const RECORD_BYTES_MAX: usize = 1 << 20;
 
 /// A record of an internal topic.
@@ -37,7 +37,7 @@ pub trait LogRecord: Sized {
     fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, Self::Error>;
 }
 
-/// An entry of the log that is read while a slice loads.
+/// An entry of the log that is read while the state loads.
 pub enum Loaded<R> {
     /// A record outside of transactions.
     Record(R),
@@ -63,11 +63,11 @@ pub enum Writer {
     },
 }
 
-/// The log of a slice, as long as its partition leads in one term.
+/// The log of a state machine, as long as its partition leads in one term.
 ///
 /// In another term, the log may have lost records that were appended here, and may have others that
-/// another broker appended. The state of the slice must then be loaded again.
-pub struct SliceLog {
+/// another broker appended. The state must then be loaded again.
+pub struct StmLog {
     partition: Rc<Partition>,
     term: Term,
     /// Receipt of the last append.
@@ -82,7 +82,7 @@ pub struct Appended {
     pub refused: Option<StmError>,
 }
 
-/// The reason why a slice could not be loaded.
+/// The reason why the state could not be loaded.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LoadError {
     /// The partition could not be read.
@@ -93,10 +93,10 @@ pub(crate) enum LoadError {
     Batch(#[from] RecordError),
 }
 
-impl SliceLog {
+impl StmLog {
     /// Creates the log for the term in which `partition` leads now.
     pub(crate) fn new(partition: Rc<Partition>) -> Self {
-        SliceLog { term: partition.leader_epoch(), partition, last: Cell::new(None) }
+        StmLog { term: partition.leader_epoch(), partition, last: Cell::new(None) }
     }
 
     /// Returns the partition.
@@ -130,7 +130,7 @@ impl SliceLog {
         self.partition.is_leader() && self.partition.leader_epoch() == self.term
     }
 
-    /// Like [`SliceLog::leads`], after a majority of the replicas has confirmed it.
+    /// Like [`StmLog::leads`], after a majority of the replicas has confirmed it.
     pub(crate) async fn confirm_leadership(&self) -> bool {
         let replica = self.partition.replica();
         (replica.voters_count() == 1 || replica.read_barrier().await.is_ok()) && self.leads()
@@ -189,7 +189,7 @@ impl SliceLog {
     }
 
     /// Reads the whole log in order and returns its size in bytes. Records of other kinds are
-    /// skipped. Damaged records are skipped as well, because they must not make the whole slice
+    /// skipped. Damaged records are skipped as well, because they must not make the whole state
     /// unavailable. A key whose last record is damaged has an older value, or none.
     pub(crate) async fn load<R: LogRecord>(&self, mut take: impl FnMut(Loaded<R>)) -> Result<u64, LoadError> {
         let mut bytes = 0;
@@ -241,8 +241,8 @@ impl SliceLog {
                 Ok(Some(decoded)) if header.is_transactional() => take(Loaded::Pending(header.producer_id, decoded)),
                 Ok(Some(decoded)) => take(Loaded::Record(decoded)),
                 Ok(None) => {}
-                // Kafka continues as well: one unreadable record must not make all groups of the
-                // slice unavailable.
+                // Kafka continues as well: one unreadable record must not make the whole state
+                // unavailable.
                 Err(error) => {
                     tracing::error!(%partition, offset = %record.offset, %error, "a record of coordinator state is unreadable and ignored");
                 }
@@ -318,7 +318,7 @@ mod tests {
         assert_eq!(batches(Writer::Coordinator, &[] as &[Put], 7).count(), 0);
     }
 
-    fn append(log: &SliceLog, records: &[Put]) -> Receipt {
+    fn append(log: &StmLog, records: &[Put]) -> Receipt {
         assert_eq!(log.append(records, rt::unix_ms()).count, records.len());
         log.last().unwrap()
     }
@@ -330,7 +330,7 @@ mod tests {
         let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
         sim.run(|| async {
             let (_dir, _storage, partition) = partition().await;
-            let log = SliceLog::new(partition.clone());
+            let log = StmLog::new(partition.clone());
             let kept = append(&log, &[tombstone(0)]);
             log.until_acked(kept).await.unwrap();
             let lost = append(&log, &[tombstone(1)]);
@@ -340,7 +340,7 @@ mod tests {
             partition.lead().await.unwrap();
             assert!(!log.leads() && !log.is_on(&partition), "the partition leads in another term");
 
-            let log_now = SliceLog::new(partition.clone());
+            let log_now = StmLog::new(partition.clone());
             let other = append(&log_now, &[tombstone(2), tombstone(3)]);
             log_now.until_acked(other).await.unwrap();
             assert!(partition.high_watermark().unwrap() > lost.last);

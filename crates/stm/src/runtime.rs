@@ -1,12 +1,13 @@
-//! Runs a pure state machine on the log of a slice, with a timer: *decide, then replay*.
+//! Runs a pure state machine on a partition of an internal topic, with a timer: *decide, then
+//! replay*.
 //!
 //! Invariants:
 //!
 //! - An operation, the append of its records and their replay are one atomic step without an await.
 //! - A reply is sent only after everything appended before it is committed. So no client learns of
 //!   a state that can still be lost. Replies that promise nothing durable are exceptions.
-//! - When the log fails or its leader changes, the state is dropped. The next runtime of the slice
-//!   loads the state from the log again.
+//! - When the log fails or its leader changes, the state is dropped. The next runtime of the
+//!   partition loads the state from the log again.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -20,7 +21,7 @@ use ailurus_rt as rt;
 
 use crate::clock::{Now, Tick};
 use crate::error::{Refuse, StmError};
-use crate::log::{Loaded, LogRecord, SliceLog};
+use crate::log::{Loaded, LogRecord, StmLog};
 
 /// Delay between a failed load and the next attempt.
 const LOAD_RETRY: Duration = Duration::from_secs(1);
@@ -29,18 +30,18 @@ const LOAD_RETRY: Duration = Duration::from_secs(1);
 /// after which clients try again, as in Kafka (`offsets.commit.timeout.ms`).
 const SPACE_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// A state machine that is fed from the log of a slice.
+/// A state machine that is fed from a partition of an internal topic.
 pub trait Stm: Sized + 'static {
     /// The records of the log.
     type Record: LogRecord;
     /// The results of a decision: records, and anything for [`Stm::deliver`].
     type Effects: Default;
     /// The impure state that receives the effects.
-    type Outlet;
+    type EffectSink;
     /// The error in replies.
     type Error: From<StmError> + Copy;
 
-    /// Applies an entry of the log that was read while the slice loads.
+    /// Applies an entry of the log that was read while the state loads.
     fn load(&mut self, now: Now, loaded: Loaded<Self::Record>);
 
     /// Removes the records from the effects of a decision.
@@ -62,21 +63,21 @@ pub trait Stm: Sized + 'static {
     fn close(self, error: Self::Error) -> Self::Effects;
 
     /// Carries out the effects other than records. They depend on the records up to `last`.
-    fn deliver(outlet: &Self::Outlet, effects: Self::Effects, last: Option<Receipt>);
+    fn deliver(sink: &Self::EffectSink, effects: Self::Effects, last: Option<Receipt>);
 }
 
 /// A state machine with its log and its timer.
 pub struct Runtime<S: Stm> {
     /// The impure state that receives the effects of decisions.
-    pub outlet: S::Outlet,
-    log: SliceLog,
+    pub sink: S::EffectSink,
+    log: StmLog,
     state: RefCell<State<S>>,
-    /// Bytes that were read to load the slice.
+    /// Bytes that were read to load the state.
     loaded_bytes: Cell<u64>,
     /// Notified when the next deadline has become earlier.
     alarm: Notify,
     alarm_at: Cell<Option<Tick>>,
-    /// Notified when the slice has closed itself, or has found that its term is over.
+    /// Notified when the runtime has closed itself, or has found that its term is over.
     attention: Rc<Notify>,
     tasks: RefCell<Vec<rt::Task<()>>>,
 }
@@ -90,10 +91,10 @@ enum State<S> {
 impl<S: Stm> Runtime<S> {
     /// Creates the runtime for the term in which `partition` leads now. It refuses requests until
     /// [`Runtime::serve`] is called.
-    pub fn new(partition: Rc<Partition>, outlet: S::Outlet, attention: Rc<Notify>) -> Rc<Self> {
+    pub fn new(partition: Rc<Partition>, sink: S::EffectSink, attention: Rc<Notify>) -> Rc<Self> {
         Rc::new(Runtime {
-            outlet,
-            log: SliceLog::new(partition),
+            sink,
+            log: StmLog::new(partition),
             state: RefCell::new(State::Loading),
             loaded_bytes: Cell::new(0),
             alarm: Notify::new(),
@@ -147,7 +148,7 @@ impl<S: Stm> Runtime<S> {
     }
 
     /// Returns the log.
-    pub fn log(&self) -> &SliceLog {
+    pub fn log(&self) -> &StmLog {
         &self.log
     }
 
@@ -162,18 +163,18 @@ impl<S: Stm> Runtime<S> {
         self.log.is_on(partition) && !matches!(*self.state.borrow(), State::Closed)
     }
 
-    /// Returns whether this broker still coordinates the slice, as a majority has confirmed since
+    /// Returns whether this broker still leads the partition, as a majority has confirmed since
     /// this call.
     pub async fn confirm_leadership(&self) -> bool {
         self.log.confirm_leadership().await
     }
 
-    /// Returns the number of bytes that were read from the log to load the slice.
+    /// Returns the number of bytes that were read from the log to load the state.
     pub fn loaded_bytes(&self) -> u64 {
         self.loaded_bytes.get()
     }
 
-    /// Closes the slice. Waiting requests are refused with [`StmError::NotLeader`].
+    /// Closes the runtime. Waiting requests are refused with [`StmError::NotLeader`].
     pub(crate) fn close(&self) {
         self.drop_state(StmError::NotLeader);
         drop(self.tasks.take());
@@ -181,7 +182,7 @@ impl<S: Stm> Runtime<S> {
 
     fn drop_state(&self, error: StmError) {
         if let State::Ready(stm) = self.state.replace(State::Closed) {
-            S::deliver(&self.outlet, stm.close(error.into()), None);
+            S::deliver(&self.sink, stm.close(error.into()), None);
         }
     }
 
@@ -195,19 +196,19 @@ impl<S: Stm> Runtime<S> {
         Ok(result)
     }
 
-    /// Checks that the slice is loaded and that its partition still leads.
+    /// Checks that the state is loaded and that the partition still leads.
     pub fn check_serving(&self) -> Result<(), S::Error> {
         self.look(|_| ())
     }
 
-    /// Reads the state of the slice without waiting for commits.
+    /// Reads the state without waiting for commits.
     pub fn look<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, S::Error> {
         match &*self.state.borrow() {
             State::Ready(stm) if self.log.leads() => Ok(look(stm)),
             State::Loading => Err(StmError::Loading.into()),
             State::Ready(_) => {
                 // The partition lost its leadership, and may have regained it in a later term. Then
-                // the slice must be loaded again.
+                // the state must be loaded again.
                 self.attention.notify_all();
                 Err(StmError::NotLeader.into())
             }
@@ -258,7 +259,7 @@ impl<S: Stm> Runtime<S> {
         if deadline.is_some_and(|deadline| self.alarm_at.get().is_none_or(|alarm| deadline < alarm)) {
             self.alarm.notify_all();
         }
-        S::deliver(&self.outlet, effects, self.log.last());
+        S::deliver(&self.sink, effects, self.log.last());
         Ok(result)
     }
 
@@ -268,7 +269,7 @@ impl<S: Stm> Runtime<S> {
     }
 
     /// Waits until the records up to `last` are committed. If that fails, the answer becomes a
-    /// refusal and the state is dropped: it may differ from the log, so the slice must be loaded
+    /// refusal and the state is dropped: it may differ from the log, so it must be loaded
     /// again.
     pub async fn until_acked_at(&self, answer: &mut impl Refuse<S::Error>, last: Option<Receipt>) {
         let Some(receipt) = last else { return };
@@ -282,7 +283,7 @@ impl<S: Stm> Runtime<S> {
         }
     }
 
-    /// Runs the slice's deadlines, with one timer for all of them.
+    /// Runs the deadlines, with one timer for all of them.
     async fn keep_time(self: Rc<Self>) {
         loop {
             let changed = self.alarm.notified();

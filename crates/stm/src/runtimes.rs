@@ -1,4 +1,4 @@
-//! The slices of one internal topic that a shard serves: one [`Runtime`] for each partition that
+//! The state machines of one internal topic on a shard: one [`Runtime`] for each partition that
 //! the shard leads.
 
 use std::cell::RefCell;
@@ -15,19 +15,19 @@ use ailurus_partition::Partition;
 
 use crate::runtime::{Runtime, Stm};
 
-/// The slices of one internal topic on this shard.
-pub struct Slices<S: Stm> {
+/// The runtimes of one internal topic on this shard.
+pub struct Runtimes<S: Stm> {
     cluster: Rc<Cluster>,
     topic: &'static str,
     served: RefCell<BTreeMap<PartitionId, Rc<Runtime<S>>>>,
-    /// Notified when a slice has closed itself, or has found that its term is over.
+    /// Notified when a runtime has closed itself, or has found that its term is over.
     attention: Rc<Notify>,
 }
 
-impl<S: Stm> Slices<S> {
+impl<S: Stm> Runtimes<S> {
     /// Creates a set without runtimes for the internal topic with this name.
     pub fn new(cluster: Rc<Cluster>, topic: &'static str) -> Self {
-        Slices { cluster, topic, served: RefCell::default(), attention: Rc::default() }
+        Runtimes { cluster, topic, served: RefCell::default(), attention: Rc::default() }
     }
 
     /// Returns the partition that stores this key, or `None` if the topic does not exist.
@@ -35,20 +35,20 @@ impl<S: Stm> Slices<S> {
         let state = self.cluster.state();
         let topic = state.topic(self.topic)?;
         let partitions = i32::try_from(topic.partitions.len()).expect("a topic has at most i32::MAX partitions");
-        Some(topic.partition(slice_of(key, partitions)))
+        Some(topic.partition(partition_for(key, partitions)))
     }
 
-    /// Returns the slice if this shard serves it.
+    /// Returns the runtime of a partition if this shard serves it.
     pub fn get(&self, id: PartitionId) -> Option<Rc<Runtime<S>>> {
         self.served.borrow().get(&id).cloned()
     }
 
-    /// Returns all slices that this shard serves.
+    /// Returns all runtimes of this shard.
     pub fn all(&self) -> Vec<Rc<Runtime<S>>> {
         self.served.borrow().values().cloned().collect()
     }
 
-    /// Returns the signal with which a runtime asks for the next [`Slices::reconcile`].
+    /// Returns the signal with which a runtime asks for the next [`Runtimes::reconcile`].
     pub fn attention(&self) -> Rc<Notify> {
         self.attention.clone()
     }
@@ -66,15 +66,15 @@ impl<S: Stm> Slices<S> {
         }
     }
 
-    /// Closes the slices that this shard no longer leads, and calls `begin` for those that it newly
-    /// leads.
+    /// Closes the runtimes of partitions that this shard no longer leads, and calls `begin` for
+    /// those that it newly leads.
     pub fn reconcile(&self, begin: impl Fn(Rc<Partition>) -> Rc<Runtime<S>>) {
         let led = self.led_here();
         let mut served = self.served.borrow_mut();
-        served.retain(|id, slice| {
-            let keep = led.get(id).is_some_and(|partition| slice.serves(partition));
+        served.retain(|id, runtime| {
+            let keep = led.get(id).is_some_and(|partition| runtime.serves(partition));
             if !keep {
-                slice.close();
+                runtime.close();
             }
             keep
         });
@@ -83,9 +83,9 @@ impl<S: Stm> Slices<S> {
         }
     }
 
-    /// Closes all slices.
+    /// Closes all runtimes.
     pub fn close(&self) {
-        self.served.take().into_values().for_each(|slice| slice.close());
+        self.served.take().into_values().for_each(|runtime| runtime.close());
     }
 
     fn led_here(&self) -> BTreeMap<PartitionId, Rc<Partition>> {
@@ -98,7 +98,7 @@ impl<S: Stm> Slices<S> {
 
 /// Returns the partition that stores `key`, out of `partitions`. The result must equal Kafka's,
 /// because tools compute it too: it uses Java's string hash over UTF-16 units.
-pub fn slice_of(key: &str, partitions: i32) -> PartitionId {
+pub fn partition_for(key: &str, partitions: i32) -> PartitionId {
     assert!(partitions > 0, "a topic has partitions");
     let hash = key.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
     // The lowest negative number has no absolute value. Kafka uses 0 instead.
@@ -113,11 +113,11 @@ mod tests {
     fn a_key_belongs_to_the_same_partition_as_in_kafka() {
         // In Java, "hello".hashCode() is 99162322, "polygenelubricants".hashCode() is
         // Integer.MIN_VALUE, and the next one is negative.
-        assert_eq!(slice_of("", 50), PartitionId(0));
-        assert_eq!(slice_of("hello", 50), PartitionId(22));
-        assert_eq!(slice_of("polygenelubricants", 50), PartitionId(0));
-        assert_eq!(slice_of("my-group", 50), PartitionId((-1906497762i32).abs() % 50));
+        assert_eq!(partition_for("", 50), PartitionId(0));
+        assert_eq!(partition_for("hello", 50), PartitionId(22));
+        assert_eq!(partition_for("polygenelubricants", 50), PartitionId(0));
+        assert_eq!(partition_for("my-group", 50), PartitionId((-1906497762i32).abs() % 50));
         // This character has two UTF-16 units.
-        assert_eq!(slice_of("𝄞", i32::MAX), PartitionId(0xd834 * 31 + 0xdd1e));
+        assert_eq!(partition_for("𝄞", i32::MAX), PartitionId(0xd834 * 31 + 0xdd1e));
     }
 }

@@ -67,7 +67,7 @@ impl Numbers {
 impl Stm for Numbers {
     type Record = Put;
     type Effects = NumberEffects;
-    type Outlet = RefCell<Vec<String>>;
+    type EffectSink = RefCell<Vec<String>>;
     type Error = StmError;
 
     fn load(&mut self, _: Now, loaded: Loaded<Put>) {
@@ -100,8 +100,8 @@ impl Stm for Numbers {
         NumberEffects::default()
     }
 
-    fn deliver(outlet: &Self::Outlet, effects: NumberEffects, _: Option<Receipt>) {
-        outlet.borrow_mut().extend(effects.changed);
+    fn deliver(sink: &Self::EffectSink, effects: NumberEffects, _: Option<Receipt>) {
+        sink.borrow_mut().extend(effects.changed);
     }
 }
 
@@ -155,7 +155,7 @@ fn a_runtime_serves_one_term_and_the_next_one_loads_its_state() {
             assert_eq!(register(&first, name).await, Ok(number));
             assert_eq!(partition.high_watermark(), Some(first.log().end()), "a reply waits for the commit");
         }
-        assert_eq!(*first.outlet.borrow(), ["a", "b"]);
+        assert_eq!(*first.sink.borrow(), ["a", "b"]);
 
         partition.resign();
         partition.lead().await.unwrap();
@@ -167,7 +167,7 @@ fn a_runtime_serves_one_term_and_the_next_one_loads_its_state() {
         until_loaded(&second).await;
         assert_eq!(register(&second, "b").await, Ok(2));
         assert_eq!(register(&second, "c").await, Ok(3));
-        assert_eq!(*second.outlet.borrow(), ["c"], "loading has no effects");
+        assert_eq!(*second.sink.borrow(), ["c"], "loading has no effects");
         second.close();
     })
     .finished();

@@ -1,6 +1,7 @@
-//! The catalog: the part of the cluster's state that a slice reads in order to assign partitions.
+//! The catalog: the part of the cluster's state that the coordinator reads in order to assign
+//! partitions.
 //!
-//! The catalog changes only between two decisions. A slice is not told about changes. Instead, a
+//! The catalog changes only between two decisions. A group is not told about changes. Instead, a
 //! group compares the catalog's revision with the last one that it has seen.
 
 use std::cell::{Cell, RefCell};

@@ -1,5 +1,5 @@
-//! The coordinator on one shard: drives the slices whose partitions are led on this shard, and
-//! follows changes of the cluster's state.
+//! The coordinator on one shard: runs the state machines whose partitions are led on this shard,
+//! and follows changes of the cluster's state.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -11,15 +11,15 @@ use ailurus_model::{PartitionId, Revision, TopicId, TopicIdPartition};
 use ailurus_partition::Partition;
 use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
-use ailurus_stm::{Slices, until_space};
+use ailurus_stm::{Runtimes, until_space};
 
 use crate::error::CoordinatorError;
 use crate::group::assignor::Assignor;
 use crate::group::config::GroupConfig;
-use crate::group::driver::{self, SliceDriver, is_there};
+use crate::group::driver::{self, GroupRuntime, is_there};
 use crate::group::event_log::GroupLog;
 use crate::group::request::CommitRequest;
-use crate::group::stm::Slice;
+use crate::group::stm::GroupStm;
 use crate::share::budget::Budget;
 
 /// Limit for the time that a commit waits for this shard to apply the cluster state that another
@@ -30,7 +30,7 @@ const REVISION_WAIT_MAX: Duration = Duration::from_secs(5);
 /// The coordinator on one shard. Used through [`crate::Groups`].
 pub struct Coordinator {
     cluster: Rc<Cluster>,
-    slices: Slices<Slice>,
+    runtimes: Runtimes<GroupStm>,
     /// Memory used by all groups of this shard, in bytes.
     held: Rc<Cell<u64>>,
     events: Rc<GroupLog>,
@@ -41,7 +41,7 @@ pub struct Coordinator {
 impl Coordinator {
     pub(crate) fn new(cluster: Rc<Cluster>) -> Self {
         Coordinator {
-            slices: Slices::new(cluster.clone(), OFFSETS_TOPIC),
+            runtimes: Runtimes::new(cluster.clone(), OFFSETS_TOPIC),
             cluster,
             held: Rc::default(),
             events: Rc::new(GroupLog::new()),
@@ -58,7 +58,7 @@ impl Coordinator {
     /// Answers all parked requests and releases the partitions.
     pub(crate) async fn close(&self) {
         self.reconciler.set(None);
-        self.slices.close();
+        self.runtimes.close();
         self.gate.close().await;
     }
 
@@ -79,32 +79,32 @@ impl Coordinator {
     /// Returns the partition that stores this group, or `None` if `__consumer_offsets` does not
     /// exist.
     pub(crate) fn partition_of(&self, group_id: &str) -> Option<TopicIdPartition> {
-        self.slices.partition_of(group_id)
+        self.runtimes.partition_of(group_id)
     }
 
-    /// Returns the slice if this shard serves it.
-    pub(crate) fn slice(&self, id: PartitionId) -> Option<Rc<SliceDriver>> {
-        self.slices.get(id)
+    /// Returns the runtime of a partition if this shard serves it.
+    pub(crate) fn runtime(&self, id: PartitionId) -> Option<Rc<GroupRuntime>> {
+        self.runtimes.get(id)
     }
 
-    /// Returns all slices that this shard serves.
-    pub(crate) fn slices(&self) -> Vec<Rc<SliceDriver>> {
-        self.slices.all()
+    /// Returns all runtimes of this shard.
+    pub(crate) fn runtimes(&self) -> Vec<Rc<GroupRuntime>> {
+        self.runtimes.all()
     }
 
     async fn run_reconciler(self: Rc<Self>) {
         loop {
-            let changed = self.slices.changed();
-            self.slices.reconcile(|partition| self.begin(partition));
+            let changed = self.runtimes.changed();
+            self.runtimes.reconcile(|partition| self.begin(partition));
             self.forget_deleted_topics();
             changed.await;
         }
     }
 
-    fn begin(&self, partition: Rc<Partition>) -> Rc<SliceDriver> {
+    fn begin(&self, partition: Rc<Partition>) -> Rc<GroupRuntime> {
         let group_bytes_max = self.cluster.limits().group_bytes;
         let config = Rc::new(GroupConfig { group_bytes_max, ..GroupConfig::from(&*self.cluster.settings()) });
-        let (held, events, attention) = (self.held.clone(), self.events.clone(), self.slices.attention());
+        let (held, events, attention) = (self.held.clone(), self.events.clone(), self.runtimes.attention());
         driver::start(partition, config, held, events, attention, self.cluster.clone())
     }
 
@@ -154,17 +154,17 @@ impl Coordinator {
             return;
         }
         let names: BTreeSet<Rc<str>> = gone.values().cloned().collect();
-        let end = |slice: Rc<SliceDriver>| {
-            // A slice that is loading removes these offsets itself once it is loaded.
-            driver::note_deleted(&slice, names.iter().cloned());
-            Some((slice.look(Slice::offsets_end).ok()?, slice))
+        let end = |runtime: Rc<GroupRuntime>| {
+            // A state machine that is loading removes these offsets itself once it is loaded.
+            driver::note_deleted(&runtime, names.iter().cloned());
+            Some((runtime.look(GroupStm::offsets_end).ok()?, runtime))
         };
-        let slices: Vec<_> = self.slices().into_iter().filter_map(end).collect();
+        let runtimes: Vec<_> = self.runtimes().into_iter().filter_map(end).collect();
         let forget = async move {
             let _inside = pass;
             let gone = |name: &str, id| if id == TopicId::NONE { names.contains(name) } else { gone.contains_key(&id) };
-            for (end, slice) in slices {
-                driver::forget_topics(&slice, gone, end).await;
+            for (end, runtime) in runtimes {
+                driver::forget_topics(&runtime, gone, end).await;
             }
         };
         rt::spawn(rt::TaskClass::Compaction, forget).detach();

@@ -1,5 +1,5 @@
-//! The driver of a slice of groups: a [`Runtime`] with parked requests, and the removal of offsets
-//! that have expired or whose topics were deleted.
+//! The driver of a [`GroupStm`]: starts its [`Runtime`], and adds parked requests and the removal
+//! of offsets that have expired or whose topics were deleted.
 //!
 //! When the runtime drops its state, all parked requests are refused.
 
@@ -25,32 +25,32 @@ use crate::group::effects::{Answer, Effects};
 use crate::group::event_log::GroupLog;
 use crate::group::format::Record;
 use crate::group::request::Token;
-use crate::group::stm::Slice;
+use crate::group::stm::GroupStm;
 
-/// Delay before a slice asks again for a controller that confirms the deletion of topics.
+/// Delay before a state machine asks again for a controller that confirms the deletion of topics.
 const CATCH_UP_RETRY: Duration = Duration::from_millis(100);
 
-/// Number of transactional producers whose newest connection a slice remembers.
+/// Number of transactional producers whose newest connection a state machine remembers.
 const CONNECTIONS_MAX: usize = 1000;
 
 type Parked = oneshot::Sender<(Answer, Option<Receipt>)>;
 
-/// The driver of one slice of groups.
-pub(crate) type SliceDriver = Runtime<Slice>;
+/// The runtime of the groups of one partition.
+pub(crate) type GroupRuntime = Runtime<GroupStm>;
 
-/// The state that the driver keeps beside its slice.
-pub struct GroupOutlet {
+/// The impure state that receives the effects of a [`GroupStm`].
+pub struct GroupEffectSink {
     config: Rc<GroupConfig>,
     events: Rc<GroupLog>,
     parked: RefCell<HashMap<Token, Parked>>,
     next_token: Cell<u64>,
-    /// Names of topics that were deleted while the slice was loading.
+    /// Names of topics that were deleted while the state machine was loading.
     deleted_meanwhile: RefCell<BTreeSet<Rc<str>>>,
     /// For producer ids, the time at which their newest connection was accepted.
     connections: RefCell<BTreeMap<i64, Tick>>,
 }
 
-impl GroupOutlet {
+impl GroupEffectSink {
     /// Returns whether a producer has committed no offsets over a newer connection than this one.
     /// In version 1 of the transaction protocol, only this reveals a commit that the client has
     /// given up and sent again, and that would now join its next transaction.
@@ -78,15 +78,15 @@ impl LogRecord for Record {
     }
 }
 
-impl Stm for Slice {
+impl Stm for GroupStm {
     type Record = Record;
     type Effects = Effects;
-    type Outlet = GroupOutlet;
+    type EffectSink = GroupEffectSink;
     type Error = CoordinatorError;
 
     fn load(&mut self, now: Now, loaded: Loaded<Record>) {
         match loaded {
-            Loaded::Record(record) => Slice::load(self, now, &record),
+            Loaded::Record(record) => GroupStm::load(self, now, &record),
             Loaded::Pending(producer_id, record) => self.replay_pending(producer_id, record),
             Loaded::Marker(producer_id, outcome) => self.end_transaction(producer_id, outcome),
         }
@@ -97,38 +97,38 @@ impl Stm for Slice {
     }
 
     fn appended(&mut self, now: Now, records: &[Record], effects: &mut Effects) {
-        Slice::appended(self, now, records, effects);
+        GroupStm::appended(self, now, records, effects);
     }
 
     fn append_failed(&mut self, now: Now, records: &[Record], error: CoordinatorError, effects: &mut Effects) {
         effects.answers.iter_mut().for_each(|(_, answer)| answer.refuse(error));
-        Slice::append_failed(self, now, records, error, effects);
+        GroupStm::append_failed(self, now, records, error, effects);
     }
 
     fn next_deadline(&self) -> Option<Tick> {
-        Slice::next_deadline(self)
+        GroupStm::next_deadline(self)
     }
 
     fn on_time(&mut self, now: Now, effects: &mut Effects) {
-        Slice::on_time(self, now, effects);
+        GroupStm::on_time(self, now, effects);
     }
 
     fn close(self, error: CoordinatorError) -> Effects {
-        Slice::close(self, error)
+        GroupStm::close(self, error)
     }
 
     /// Writes the events to the broker's log output, and passes the answers to the parked requests.
-    fn deliver(outlet: &GroupOutlet, effects: Effects, last: Option<Receipt>) {
-        effects.events.iter().for_each(|event| outlet.events.write(event));
+    fn deliver(sink: &GroupEffectSink, effects: Effects, last: Option<Receipt>) {
+        effects.events.iter().for_each(|event| sink.events.write(event));
         for (token, answer) in effects.answers {
-            let sender = outlet.parked.borrow_mut().remove(&token).expect("a token is answered once");
+            let sender = sink.parked.borrow_mut().remove(&token).expect("a token is answered once");
             let _nobody_waits_any_more = sender.send((answer, last));
         }
     }
 }
 
-/// Starts to load the slice. Afterwards, the offsets of deleted topics are removed; see
-/// [`Slice::forget_topics`]. For `held`, see [`Slice::with_held`].
+/// Starts to load the groups of `partition`. Afterwards, the offsets of deleted topics are removed;
+/// see [`GroupStm::forget_topics`]. For `held`, see [`GroupStm::with_held`].
 pub(crate) fn start(
     partition: Rc<Partition>,
     config: Rc<GroupConfig>,
@@ -136,8 +136,8 @@ pub(crate) fn start(
     events: Rc<GroupLog>,
     attention: Rc<Notify>,
     cluster: Rc<Cluster>,
-) -> Rc<SliceDriver> {
-    let outlet = GroupOutlet {
+) -> Rc<GroupRuntime> {
+    let sink = GroupEffectSink {
         config,
         events,
         parked: RefCell::default(),
@@ -145,29 +145,29 @@ pub(crate) fn start(
         deleted_meanwhile: RefCell::default(),
         connections: RefCell::default(),
     };
-    let runtime = Runtime::new(partition, outlet, attention);
+    let runtime = Runtime::new(partition, sink, attention);
     runtime.spawn(rt::TaskClass::Recovery, load(runtime.clone(), held, cluster));
     runtime
 }
 
-async fn load(runtime: Rc<SliceDriver>, held: Rc<Cell<u64>>, cluster: Rc<Cluster>) {
-    let empty = || Slice::with_held(runtime.outlet.config.clone(), held.clone()).with_catalog(cluster.clone());
-    let Some(mut slice) = runtime.read_log(empty).await else { return };
-    abort_orphans(&runtime, &mut slice);
+async fn load(runtime: Rc<GroupRuntime>, held: Rc<Cell<u64>>, cluster: Rc<Cluster>) {
+    let empty = || GroupStm::with_held(runtime.sink.config.clone(), held.clone()).with_catalog(cluster.clone());
+    let Some(mut stm) = runtime.read_log(empty).await else { return };
+    abort_orphans(&runtime, &mut stm);
     // The previous coordinator may have known topics that this broker has not heard of yet.
     // They must not be taken for deleted topics, whose offsets and assignments are removed.
     let gone = |name: &str, id| !is_there(&cluster, name, id);
-    if has_unknown_topics(&slice, gone).await {
+    if has_unknown_topics(&stm, gone).await {
         while !cluster.catch_up().await {
             rt::sleep(CATCH_UP_RETRY).await;
         }
     }
-    let loaded_end = slice.offsets_end();
-    runtime.serve(slice);
-    let _closed = runtime.carry_out(|slice, now, effects| slice.loaded(now, effects));
+    let loaded_end = stm.offsets_end();
+    runtime.serve(stm);
+    let _closed = runtime.carry_out(|stm, now, effects| stm.loaded(now, effects));
     // A new topic with the same name may exist. Offsets without a topic id can only be matched
     // by the name of the deleted topic.
-    let deleted = runtime.outlet.deleted_meanwhile.take();
+    let deleted = runtime.sink.deleted_meanwhile.take();
     let gone = |name: &str, id| gone(name, id) || (id == TopicId::NONE && deleted.contains(name));
     forget_topics(&runtime, gone, loaded_end).await;
     runtime.spawn(rt::TaskClass::Compaction, sweep(runtime.clone()));
@@ -175,30 +175,30 @@ async fn load(runtime: Rc<SliceDriver>, held: Rc<Cell<u64>>, cluster: Rc<Cluster
 
 /// Drops the pending offsets of transactions that are not open in the partition. Their markers
 /// were lost to damage, so nothing else would end them.
-fn abort_orphans(runtime: &SliceDriver, slice: &mut Slice) {
-    let mut orphans = slice.pending_producers();
+fn abort_orphans(runtime: &GroupRuntime, stm: &mut GroupStm) {
+    let mut orphans = stm.pending_producers();
     for open in runtime.log().partition().describe_producers().iter().filter(|it| it.transaction_start.is_some()) {
         orphans.remove(&open.producer_id);
     }
     for producer_id in orphans {
         let partition = runtime.log().partition().id();
         tracing::error!(%partition, producer_id, "the marker of a transaction is missing: its offsets are dropped");
-        slice.end_transaction(producer_id, Outcome::Abort);
+        stm.end_transaction(producer_id, Outcome::Abort);
     }
 }
 
 /// Runs an operation whose reply is sent under a token, possibly by a later operation. Waits
 /// for that reply.
 pub(crate) async fn ask_parked(
-    runtime: &SliceDriver,
-    verb: impl FnOnce(&mut Slice, Now, Token, &mut Effects),
+    runtime: &GroupRuntime,
+    verb: impl FnOnce(&mut GroupStm, Now, Token, &mut Effects),
 ) -> Result<Answer, CoordinatorError> {
-    let token = Token(runtime.outlet.next_token.get());
-    runtime.outlet.next_token.set(token.0 + 1);
+    let token = Token(runtime.sink.next_token.get());
+    runtime.sink.next_token.set(token.0 + 1);
     let (sender, receiver) = oneshot::channel();
-    runtime.outlet.parked.borrow_mut().insert(token, sender);
-    if let Err(error) = runtime.carry_out(|slice, now, effects| verb(slice, now, token, effects)) {
-        runtime.outlet.parked.borrow_mut().remove(&token);
+    runtime.sink.parked.borrow_mut().insert(token, sender);
+    if let Err(error) = runtime.carry_out(|stm, now, effects| verb(stm, now, token, effects)) {
+        runtime.sink.parked.borrow_mut().remove(&token);
         return Err(error);
     }
     let (mut answer, last) = receiver.await.map_err(|oneshot::Dropped| CoordinatorError::NotCoordinator)?;
@@ -207,13 +207,13 @@ pub(crate) async fn ask_parked(
 }
 
 /// Periodically removes expired offsets.
-async fn sweep(runtime: Rc<SliceDriver>) {
-    let interval = Duration::from_millis(runtime.outlet.config.offsets_retention_check_interval_ms);
+async fn sweep(runtime: Rc<GroupRuntime>) {
+    let interval = Duration::from_millis(runtime.sink.config.offsets_retention_check_interval_ms);
     loop {
         rt::sleep_coarse(interval).await;
-        let Ok(groups) = runtime.look(Slice::group_ids) else { return };
+        let Ok(groups) = runtime.look(GroupStm::group_ids) else { return };
         for group in groups {
-            if runtime.carry_out(|slice, now, effects| slice.expire(now, &group, effects)).is_err() {
+            if runtime.carry_out(|stm, now, effects| stm.expire(now, &group, effects)).is_err() {
                 return;
             }
             rt::yield_if_needed().await;
@@ -221,20 +221,20 @@ async fn sweep(runtime: Rc<SliceDriver>) {
     }
 }
 
-/// Records the names of deleted topics while the slice is loading. Their offsets are removed
-/// after the load.
-pub(crate) fn note_deleted(runtime: &SliceDriver, names: impl Iterator<Item = Rc<str>>) {
+/// Records the names of deleted topics while the state machine is loading. Their offsets are
+/// removed after the load.
+pub(crate) fn note_deleted(runtime: &GroupRuntime, names: impl Iterator<Item = Rc<str>>) {
     if runtime.is_loading() {
-        runtime.outlet.deleted_meanwhile.borrow_mut().extend(names);
+        runtime.sink.deleted_meanwhile.borrow_mut().extend(names);
     }
 }
 
-/// Removes the offsets of deleted topics; see [`Slice::forget_topics`].
-pub(crate) async fn forget_topics(runtime: &SliceDriver, gone: impl Fn(&str, TopicId) -> bool, before: u64) {
-    let Ok(groups) = runtime.look(Slice::group_ids) else { return };
+/// Removes the offsets of deleted topics; see [`GroupStm::forget_topics`].
+pub(crate) async fn forget_topics(runtime: &GroupRuntime, gone: impl Fn(&str, TopicId) -> bool, before: u64) {
+    let Ok(groups) = runtime.look(GroupStm::group_ids) else { return };
     for group in groups {
         let forget =
-            |slice: &mut Slice, now, effects: &mut Effects| slice.forget_topics(now, &group, &gone, before, effects);
+            |stm: &mut GroupStm, now, effects: &mut Effects| stm.forget_topics(now, &group, &gone, before, effects);
         if runtime.carry_out(forget).is_err() {
             return;
         }
@@ -247,10 +247,10 @@ pub(crate) fn is_there(cluster: &Cluster, name: &str, id: TopicId) -> bool {
     cluster.state().topic(name).is_some_and(|topic| id == TopicId::NONE || id == topic.id)
 }
 
-/// Returns whether [`Slice::has_unknown_topics`] is true for any group of `slice`.
-async fn has_unknown_topics(slice: &Slice, topics: impl Fn(&str, TopicId) -> bool) -> bool {
-    for group in slice.group_ids() {
-        if slice.has_unknown_topics(&group, &topics) {
+/// Returns whether [`GroupStm::has_unknown_topics`] is true for any group of `state machine`.
+async fn has_unknown_topics(stm: &GroupStm, topics: impl Fn(&str, TopicId) -> bool) -> bool {
+    for group in stm.group_ids() {
+        if stm.has_unknown_topics(&group, &topics) {
             return true;
         }
         rt::yield_if_needed().await;

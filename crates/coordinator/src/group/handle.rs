@@ -1,9 +1,10 @@
 //! Access to the groups of the whole broker from any shard, for the Kafka API and the admin HTTP
 //! server.
 //!
-//! Each request is sent to the shard that owns the group's slice, with one message per shard. If
-//! the request has to wait, for other members or for a commit, it waits on that shard. Dropping the
-//! future of a request leaves the request parked. The next request of the same member replaces it.
+//! Each request is sent to the shard that leads the group's partition, with one message per shard.
+//! If the request has to wait, for other members or for a commit, it waits on that shard. Dropping
+//! the future of a request leaves the request parked. The next request of the same member replaces
+//! it.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -16,7 +17,7 @@ use ailurus_stm::{Now, Refuse};
 
 use crate::error::CoordinatorError;
 use crate::group::coordinator::Coordinator;
-use crate::group::driver::{SliceDriver, ask_parked};
+use crate::group::driver::{GroupRuntime, ask_parked};
 use crate::group::effects::{Answer, Effects};
 use crate::group::offsets::lag::{GroupLag, Readable};
 use crate::group::request::consumer::{
@@ -26,7 +27,7 @@ use crate::group::request::{
     CommitRequest, DescribedGroup, FetchRequest, FetchedTopics, HeartbeatRequest, JoinReply, JoinRequest, LeaveReply,
     LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest, PartitionErrors, SyncReply, SyncRequest,
 };
-use crate::group::stm::Slice;
+use crate::group::stm::GroupStm;
 
 /// A handle to the groups of the whole broker. It can be copied freely and used on any shard.
 #[derive(Clone, Copy)]
@@ -37,15 +38,15 @@ pub struct Groups {
 /// The reply to ListGroups.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListReply {
-    /// Set if some groups are missing because their slices are not loaded.
+    /// Set if some groups are missing because their partitions are not loaded.
     pub error: Option<CoordinatorError>,
     /// The groups, ordered by group id.
     pub groups: Vec<ListedGroup>,
 }
 
 impl Groups {
-    /// Starts the coordinator on every shard. Each shard loads the slices whose partitions it
-    /// leads, as soon as it leads them.
+    /// Starts the coordinator on every shard. Each shard loads the partitions that it leads, as
+    /// soon as it leads them.
     pub async fn start(cluster: Sharded<Cluster>) -> Self {
         let parts = Sharded::start(move |_| Coordinator::new(cluster.local())).await;
         parts.map(Lane::Cluster, |part: &Rc<Coordinator>| part.start()).await;
@@ -74,9 +75,9 @@ impl Groups {
     pub async fn join(&self, request: JoinRequest) -> JoinReply {
         let member_id = request.member_id.clone();
         let group_id = request.group_id.clone();
-        let answer = self.on_slice(&group_id, move |slice| async move {
+        let answer = self.on_runtime(&group_id, move |runtime| async move {
             let uuid = ailurus_rt::random_u128();
-            ask_parked(&slice, |slice, now, token, effects| slice.join(now, token, uuid, request, effects)).await
+            ask_parked(&runtime, |stm, now, token, effects| stm.join(now, token, uuid, request, effects)).await
         });
         match answer.await {
             Ok(Answer::Join(reply)) => reply,
@@ -88,8 +89,8 @@ impl Groups {
     /// Handles SyncGroup. Waits for the leader's assignment.
     pub async fn sync(&self, request: SyncRequest) -> SyncReply {
         let group_id = request.group_id.clone();
-        let answer = self.on_slice(&group_id, move |slice| async move {
-            ask_parked(&slice, |slice, now, token, effects| slice.sync(now, token, request, effects)).await
+        let answer = self.on_runtime(&group_id, move |runtime| async move {
+            ask_parked(&runtime, |stm, now, token, effects| stm.sync(now, token, request, effects)).await
         });
         match answer.await {
             Ok(Answer::Sync(reply)) => reply,
@@ -105,10 +106,10 @@ impl Groups {
     pub async fn heartbeat(&self, request: HeartbeatRequest) -> Result<(), CoordinatorError> {
         let group_id = request.group_id.clone();
         // Does not wait for a commit, because the reply to a heartbeat promises nothing durable.
-        let heartbeat = move |slice: Rc<SliceDriver>| async move {
-            slice.carry_out(|slice, now, effects| slice.heartbeat(now, &request, effects))?
+        let heartbeat = move |runtime: Rc<GroupRuntime>| async move {
+            runtime.carry_out(|stm, now, effects| stm.heartbeat(now, &request, effects))?
         };
-        self.on_slice(&group_id, heartbeat).await
+        self.on_runtime(&group_id, heartbeat).await
     }
 
     /// Handles ConsumerGroupHeartbeat.
@@ -117,9 +118,9 @@ impl Groups {
     /// The error to return to the member.
     pub async fn consumer_heartbeat(&self, request: ConsumerHeartbeat) -> Result<ConsumerHeartbeatReply, GroupRefusal> {
         let (group_id, known) = (request.group_id.clone(), self.known());
-        let heartbeat = move |part: Rc<Coordinator>, slice: Rc<SliceDriver>| async move {
+        let heartbeat = move |part: Rc<Coordinator>, runtime: Rc<GroupRuntime>| async move {
             part.until_known(known).await?;
-            slice.ask(|slice, now, effects| slice.consumer_heartbeat(now, request, effects)).await
+            runtime.ask(|stm, now, effects| stm.consumer_heartbeat(now, request, effects)).await
         };
         self.on_part(&group_id, heartbeat).await?
     }
@@ -130,17 +131,17 @@ impl Groups {
         group_ids: Vec<String>,
     ) -> Vec<Result<DescribedConsumerGroup, CoordinatorError>> {
         let describe =
-            |_: &Coordinator, slice: &mut Slice, id: &String, _: Now, _: &mut Effects| slice.describe_consumers(id);
+            |_: &Coordinator, stm: &mut GroupStm, id: &String, _: Now, _: &mut Effects| stm.describe_consumers(id);
         self.scatter(group_ids, |group_id| group_id, describe).await
     }
 
     /// Handles LeaveGroup.
     pub async fn leave(&self, request: LeaveRequest) -> LeaveReply {
         let group_id = request.group_id.clone();
-        let leave = move |slice: Rc<SliceDriver>| async move {
-            slice.ask(|slice, now, effects| slice.leave(now, request, effects)).await
+        let leave = move |runtime: Rc<GroupRuntime>| async move {
+            runtime.ask(|stm, now, effects| stm.leave(now, request, effects)).await
         };
-        let reply = self.on_slice(&group_id, leave).await;
+        let reply = self.on_runtime(&group_id, leave).await;
         reply.unwrap_or_else(|error| LeaveReply { error: Some(error), members: Vec::new() })
     }
 
@@ -152,10 +153,10 @@ impl Groups {
         }
         let group_id = request.group_id.clone();
         let checked_at = self.note_topics(&mut request);
-        let commit = move |part: Rc<Coordinator>, slice: Rc<SliceDriver>| async move {
+        let commit = move |part: Rc<Coordinator>, runtime: Rc<GroupRuntime>| async move {
             part.until_commit(checked_at).await?;
             part.forget_missing_topics(&mut request);
-            slice.ask(|slice, now, effects| slice.commit(now, request, effects)).await
+            runtime.ask(|stm, now, effects| stm.commit(now, request, effects)).await
         };
         self.on_part(&group_id, commit).await.unwrap_or_else(|error| {
             refused.refuse(error);
@@ -165,8 +166,8 @@ impl Groups {
 
     /// Handles OffsetFetch for several groups. The replies are in the order of the requests.
     pub async fn fetch(&self, requests: Vec<FetchRequest>) -> Vec<Result<FetchedTopics, CoordinatorError>> {
-        let fetch = |part: &Coordinator, slice: &mut Slice, request: &FetchRequest, _: Now, _: &mut Effects| {
-            slice.fetch(request, |name, id| part.is_there(name, id))
+        let fetch = |part: &Coordinator, stm: &mut GroupStm, request: &FetchRequest, _: Now, _: &mut Effects| {
+            stm.fetch(request, |name, id| part.is_there(name, id))
         };
         self.scatter(requests, |request| &request.group_id, fetch).await
     }
@@ -197,24 +198,23 @@ impl Groups {
     /// The error for the whole request.
     pub async fn delete_offsets(&self, request: OffsetDeleteRequest) -> Result<PartitionErrors, CoordinatorError> {
         let group_id = request.group_id.clone();
-        let delete = move |slice: Rc<SliceDriver>| async move {
-            slice.ask(|slice, now, effects| slice.delete_offsets(now, request, effects)).await?
+        let delete = move |runtime: Rc<GroupRuntime>| async move {
+            runtime.ask(|stm, now, effects| stm.delete_offsets(now, request, effects)).await?
         };
-        self.on_slice(&group_id, delete).await
+        self.on_runtime(&group_id, delete).await
     }
 
     /// Handles DeleteGroups. The replies are in the order of the ids.
     pub async fn delete(&self, group_ids: Vec<String>) -> Vec<Result<(), CoordinatorError>> {
-        let delete = |_: &Coordinator, slice: &mut Slice, id: &String, now: Now, effects: &mut Effects| {
-            slice.delete(now, id, effects)
+        let delete = |_: &Coordinator, stm: &mut GroupStm, id: &String, now: Now, effects: &mut Effects| {
+            stm.delete(now, id, effects)
         };
         self.scatter(group_ids, |group_id| group_id, delete).await
     }
 
     /// Handles DescribeGroups. The replies are in the order of the ids.
     pub async fn describe(&self, group_ids: Vec<String>) -> Vec<DescribedGroup> {
-        let describe =
-            |_: &Coordinator, slice: &mut Slice, id: &String, _: Now, _: &mut Effects| Ok(slice.describe(id));
+        let describe = |_: &Coordinator, stm: &mut GroupStm, id: &String, _: Now, _: &mut Effects| Ok(stm.describe(id));
         let described = self.scatter(group_ids.clone(), |group_id| group_id, describe).await;
         let described = described.into_iter().zip(group_ids);
         described.map(|(group, id)| group.unwrap_or_else(|error| DescribedGroup::refused(id, error))).collect()
@@ -231,26 +231,26 @@ impl Groups {
         reply(listed(&self.parts.local(), filter).into_iter())
     }
 
-    /// Returns the number of bytes that were read from the log to load the slices that this shard
-    /// currently serves.
+    /// Returns the number of bytes that were read from the log to load the partitions that this
+    /// shard currently serves.
     pub fn loaded_bytes(&self) -> u64 {
-        self.parts.local().slices().iter().map(|slice| slice.loaded_bytes()).sum()
+        self.parts.local().runtimes().iter().map(|runtime| runtime.loaded_bytes()).sum()
     }
 
     /// Returns the lag of the groups of this shard.
     pub async fn lag_here(&self, readable: &Readable) -> Vec<GroupLag> {
         let mut lags = Vec::new();
-        for slice in self.parts.local().slices() {
-            // Slices that are loading, or that another broker leads, are omitted.
-            for group in slice.look(Slice::group_ids).unwrap_or_default() {
-                lags.extend(slice.look(|slice| slice.lag(&group, readable)).ok().flatten());
+        for runtime in self.parts.local().runtimes() {
+            // Partitions that are loading, or that another broker leads, are omitted.
+            for group in runtime.look(GroupStm::group_ids).unwrap_or_default() {
+                lags.extend(runtime.look(|stm| stm.lag(&group, readable)).ok().flatten());
                 ailurus_rt::yield_if_needed().await;
             }
         }
         lags
     }
 
-    /// Returns the shard and the partition of the group's slice.
+    /// Returns the group's partition, with the shard that owns it.
     fn place_of(&self, group_id: &str) -> Result<(ShardId, PartitionId), CoordinatorError> {
         let part = self.parts.local();
         let partition = part.partition_of(group_id).ok_or(CoordinatorError::CoordinatorNotAvailable)?;
@@ -258,44 +258,45 @@ impl Groups {
         Ok((shard, partition.partition))
     }
 
-    /// Runs `ask` with the group's slice, on the shard that owns it.
-    async fn on_slice<R, F>(
+    /// Runs `ask` with the runtime of the group's partition, on the shard that owns it.
+    async fn on_runtime<R, F>(
         &self,
         group_id: &str,
-        ask: impl FnOnce(Rc<SliceDriver>) -> F + Send + 'static,
+        ask: impl FnOnce(Rc<GroupRuntime>) -> F + Send + 'static,
     ) -> Result<R, CoordinatorError>
     where
         R: Send + 'static,
         F: Future<Output = Result<R, CoordinatorError>> + 'static,
     {
-        self.on_part(group_id, |_, slice| ask(slice)).await
+        self.on_part(group_id, |_, runtime| ask(runtime)).await
     }
 
-    /// Runs `ask` with the group's slice and the coordinator of the shard that owns it.
+    /// Runs `ask` with the runtime of the group's partition and the coordinator of the shard that
+    /// owns it.
     pub(crate) async fn on_part<R, F>(
         &self,
         group_id: &str,
-        ask: impl FnOnce(Rc<Coordinator>, Rc<SliceDriver>) -> F + Send + 'static,
+        ask: impl FnOnce(Rc<Coordinator>, Rc<GroupRuntime>) -> F + Send + 'static,
     ) -> Result<R, CoordinatorError>
     where
         R: Send + 'static,
         F: Future<Output = Result<R, CoordinatorError>> + 'static,
     {
-        let (shard, slice) = self.place_of(group_id)?;
+        let (shard, id) = self.place_of(group_id)?;
         let ask = move |part: Rc<Coordinator>| async move {
-            let slice = part.slice(slice).ok_or(CoordinatorError::NotCoordinator)?;
-            ask(part, slice).await
+            let runtime = part.runtime(id).ok_or(CoordinatorError::NotCoordinator)?;
+            ask(part, runtime).await
         };
         self.parts.on_async(shard, Lane::Kafka, ask).await
     }
 
-    /// Runs `verb` for each item on the slice of the item's group. Sends one message per shard and
-    /// does not wait between items. The replies are in the order of the items.
+    /// Runs `verb` for each item on the state machine of the item's group. Sends one message per
+    /// shard and does not wait between items. The replies are in the order of the items.
     async fn scatter<T, R>(
         &self,
         items: Vec<T>,
         group_of: impl Fn(&T) -> &String,
-        verb: impl Fn(&Coordinator, &mut Slice, &T, Now, &mut Effects) -> Result<R, CoordinatorError>
+        verb: impl Fn(&Coordinator, &mut GroupStm, &T, Now, &mut Effects) -> Result<R, CoordinatorError>
         + Copy
         + Send
         + 'static,
@@ -308,7 +309,7 @@ impl Groups {
         let mut owned = Vec::with_capacity(items.len());
         for (at, item) in items.into_iter().enumerate() {
             match self.place_of(group_of(&item)) {
-                Ok((shard, slice)) => owned.push((shard, at, (slice, item))),
+                Ok((shard, id)) => owned.push((shard, at, (id, item))),
                 Err(error) => answers[at] = Some(Err(error)),
             }
         }
@@ -323,9 +324,9 @@ impl Groups {
     }
 }
 
-/// Returns the groups that match `filter`, or the error, for each slice of a shard.
+/// Returns the groups that match `filter`, or the error, for each runtime of a shard.
 fn listed(part: &Coordinator, filter: &ListFilter) -> Vec<Result<Vec<ListedGroup>, CoordinatorError>> {
-    part.slices().iter().map(|slice| slice.look(|slice: &Slice| slice.list(filter))).collect()
+    part.runtimes().iter().map(|runtime| runtime.look(|stm: &GroupStm| stm.list(filter))).collect()
 }
 
 fn reply(listed: impl Iterator<Item = Result<Vec<ListedGroup>, CoordinatorError>>) -> ListReply {
@@ -333,7 +334,7 @@ fn reply(listed: impl Iterator<Item = Result<Vec<ListedGroup>, CoordinatorError>
     for listed in listed {
         match listed {
             Ok(groups) => reply.groups.extend(groups),
-            // Another broker leads this slice and lists its groups.
+            // Another broker leads this partition and lists its groups.
             Err(CoordinatorError::NotCoordinator) => {}
             Err(error) => reply.error = Some(error),
         }
@@ -342,34 +343,34 @@ fn reply(listed: impl Iterator<Item = Result<Vec<ListedGroup>, CoordinatorError>
     reply
 }
 
-/// Runs all operations first, then waits for all commits, so that many groups of a slice share a
-/// flush. Before that, waits until this shard has applied the cluster's state up to `known`, the
+/// Runs all operations first, then waits for all commits, so that many groups of a partition share
+/// a flush. Before that, waits until this shard has applied the cluster's state up to `known`, the
 /// revision of the calling shard.
 async fn ask_all<T, R>(
     part: Rc<Coordinator>,
     known: Revision,
     items: Vec<(PartitionId, T)>,
-    verb: impl Fn(&Coordinator, &mut Slice, &T, Now, &mut Effects) -> Result<R, CoordinatorError>,
+    verb: impl Fn(&Coordinator, &mut GroupStm, &T, Now, &mut Effects) -> Result<R, CoordinatorError>,
 ) -> Vec<Result<R, CoordinatorError>> {
     if let Err(error) = part.until_known(known).await {
         return items.iter().map(|_| Err(error)).collect();
     }
     let mut asked = Vec::with_capacity(items.len());
     for (id, item) in items {
-        let slice = part.slice(id);
-        let answer = match &slice {
-            Some(slice) => slice.carry_out(|slice, now, effects| verb(&part, slice, &item, now, effects)).flatten(),
+        let runtime = part.runtime(id);
+        let answer = match &runtime {
+            Some(runtime) => runtime.carry_out(|stm, now, effects| verb(&part, stm, &item, now, effects)).flatten(),
             None => Err(CoordinatorError::NotCoordinator),
         };
-        asked.push((id, slice, answer));
+        asked.push((id, runtime, answer));
     }
     let mut answers = Vec::with_capacity(asked.len());
     let mut confirmed = BTreeSet::new();
-    for (id, slice, mut answer) in asked {
-        if let Some(slice) = slice {
-            slice.until_acked(&mut answer).await;
+    for (id, runtime, mut answer) in asked {
+        if let Some(runtime) = runtime {
+            runtime.until_acked(&mut answer).await;
             // A coordinator that was replaced without knowing it would return old offsets.
-            if confirmed.contains(&id) || slice.confirm_leadership().await {
+            if confirmed.contains(&id) || runtime.confirm_leadership().await {
                 confirmed.insert(id);
             } else {
                 answer = Err(CoordinatorError::NotCoordinator);

@@ -1,5 +1,6 @@
-//! The share groups of one slice. This is a pure state machine: an operation returns the changes of
-//! one group, the slice writes them as records, and [`ShareGroups::replay`] applies them.
+//! The share groups of one partition of `__consumer_offsets`. This is a pure state machine: an
+//! operation returns the changes of one group, `GroupStm` writes them as records, and
+//! [`ShareGroups::replay`] applies them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -34,7 +35,8 @@ pub(crate) fn records(group_id: &str, changes: Vec<ShareChange>) -> Vec<Record> 
     changes.into_iter().map(|change| Record::Share { group: group_id.to_owned(), change }).collect()
 }
 
-/// The share groups of one slice, as described in the [module documentation](self).
+/// The share groups of one partition of `__consumer_offsets`, as described in the [module
+/// documentation](self).
 pub(crate) struct ShareGroups {
     budget: Budget,
     groups: BTreeMap<Rc<str>, Slot>,
@@ -279,7 +281,7 @@ impl ShareGroups {
         }
     }
 
-    /// Gives each member a whole session, after the slice was loaded.
+    /// Gives each member a whole session, after the state was loaded.
     pub(crate) fn loaded(&mut self, now: Tick) {
         self.groups.values_mut().for_each(|slot| slot.group.restart_sessions(now));
     }

@@ -85,8 +85,8 @@ impl Link {
 
     /// Sends a request once. Returns `None` if it should be sent again.
     async fn attempt(&self, request: LeaderRequest) -> Option<Result<Option<Claimed>, ShareError>> {
-        let slice = self.coordinators.local().partition_of(&self.group_id)?;
-        let error = match routing::ask_leader(self.coordinators, slice, request).await? {
+        let group_partition = self.coordinators.local().partition_of(&self.group_id)?;
+        let error = match routing::ask_leader(self.coordinators, group_partition, request).await? {
             Ok(claimed) => return Some(Ok(claimed)),
             Err(error) => error,
         };

@@ -13,7 +13,7 @@ use super::request::{Claimed, LeaderRequest, LeaderVerb};
 use crate::error::CoordinatorError;
 use crate::group::coordinator::Coordinator;
 use crate::group::effects::Effects;
-use crate::group::stm::Slice;
+use crate::group::stm::GroupStm;
 
 /// Maximum size of a response without its progress: three tags and a state epoch.
 const ENVELOPE_BYTES_MAX: u32 = 8;
@@ -33,28 +33,28 @@ impl Service for Coordinator {
         Coordinator::gate(self)
     }
 
-    fn serve(self: Rc<Self>, slice: TopicIdPartition, request: LeaderRequest) -> LocalBoxFuture<Self::Response> {
-        Box::pin(async move { serve(&self, slice, &request).await })
+    fn serve(self: Rc<Self>, partition: TopicIdPartition, request: LeaderRequest) -> LocalBoxFuture<Self::Response> {
+        Box::pin(async move { serve(&self, partition, &request).await })
     }
 }
 
 async fn serve(
     coordinator: &Coordinator,
-    slice: TopicIdPartition,
+    partition: TopicIdPartition,
     request: &LeaderRequest,
 ) -> Result<Option<Claimed>, CoordinatorError> {
     coordinator.until_commit(Revision::default()).await?;
-    let slice = coordinator.slice(slice.partition).ok_or(CoordinatorError::NotCoordinator)?;
+    let runtime = coordinator.runtime(partition.partition).ok_or(CoordinatorError::NotCoordinator)?;
     let (group_id, is_claim) = (&request.group_id, matches!(request.verb, LeaderVerb::Claim { .. }));
-    let serve = |slice: &mut Slice, _, effects: &mut Effects| {
-        slice.decide_share(group_id, effects, |shares| shares.serve_leader(request))
+    let serve = |stm: &mut GroupStm, _, effects: &mut Effects| {
+        stm.decide_share(group_id, effects, |shares| shares.serve_leader(request))
     };
     // No await separates the decision from its reply, which needs the replayed state.
-    let claimed = |slice: &Slice| is_claim.then(|| slice.shares().claimed(group_id, request.partition)).flatten();
-    let mut reply = slice.carry_out(serve)?.and_then(|()| slice.look(claimed));
-    slice.until_acked(&mut reply).await;
+    let claimed = |stm: &GroupStm| is_claim.then(|| stm.shares().claimed(group_id, request.partition)).flatten();
+    let mut reply = runtime.carry_out(serve)?.and_then(|()| runtime.look(claimed));
+    runtime.until_acked(&mut reply).await;
     // A check writes nothing, so a coordinator that was replaced would not notice it.
-    if request.verb == LeaderVerb::Check && !slice.confirm_leadership().await {
+    if request.verb == LeaderVerb::Check && !runtime.confirm_leadership().await {
         return Err(CoordinatorError::NotCoordinator);
     }
     reply

@@ -1,5 +1,5 @@
-//! The driver of a slice of transactional ids: a [`Runtime`] with a queue of the transactions that
-//! need markers, and with requests that wait for such markers.
+//! The driver of a [`TransactionStm`]: adds to its [`Runtime`] a queue of the transactions that
+//! need markers, and requests that wait for such markers.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -21,24 +21,24 @@ use crate::error::CoordinatorError;
 /// take longer only while a partition has no leader. The client is then told to ask again.
 const MARKERS_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// The driver of one slice of transactional ids.
-pub(super) type TransactionDriver = Runtime<TransactionStm>;
+/// The runtime of the transactional ids of one partition.
+pub(super) type TransactionRuntime = Runtime<TransactionStm>;
 
-/// The state that the driver keeps beside its slice.
-pub(super) struct TransactionOutlet {
+/// The impure state that receives the effects of a [`TransactionStm`].
+pub(super) struct TransactionEffectSink {
     /// The ids whose markers are to be sent.
     ending: RefCell<Vec<Rc<str>>>,
     /// Notified when `ending` has grown.
     decided: Notify,
-    /// Notified when a transaction is complete, or the slice is closed.
+    /// Notified when a transaction is complete, or the runtime is closed.
     completed: Notify,
     timeouts: rt::LogLimit<()>,
 }
 
-impl TransactionOutlet {
+impl TransactionEffectSink {
     pub(super) fn new() -> Self {
         let timeouts = rt::LogLimit::new(5, |_, count| tracing::info!(count, "more transactions have timed out"));
-        TransactionOutlet { ending: RefCell::default(), decided: Notify::new(), completed: Notify::new(), timeouts }
+        TransactionEffectSink { ending: RefCell::default(), decided: Notify::new(), completed: Notify::new(), timeouts }
     }
 
     /// Waits until transactions need their markers, and returns their ids.
@@ -62,7 +62,7 @@ impl LogRecord for TransactionRecord {
 impl Stm for TransactionStm {
     type Record = TransactionRecord;
     type Effects = Effects;
-    type Outlet = TransactionOutlet;
+    type EffectSink = TransactionEffectSink;
     type Error = CoordinatorError;
 
     fn load(&mut self, now: Now, loaded: Loaded<TransactionRecord>) {
@@ -96,16 +96,16 @@ impl Stm for TransactionStm {
         Effects { wakes: true, ..Effects::default() }
     }
 
-    fn deliver(outlet: &TransactionOutlet, effects: Effects, _: Option<Receipt>) {
-        for id in effects.timed_out.iter().filter(|_| outlet.timeouts.admits(())) {
+    fn deliver(sink: &TransactionEffectSink, effects: Effects, _: Option<Receipt>) {
+        for id in effects.timed_out.iter().filter(|_| sink.timeouts.admits(())) {
             tracing::info!(transactional_id = rt::log_excerpt(id), "a transaction has timed out and is aborted");
         }
         if !effects.ending.is_empty() {
-            outlet.ending.borrow_mut().extend(effects.ending);
-            outlet.decided.notify_all();
+            sink.ending.borrow_mut().extend(effects.ending);
+            sink.decided.notify_all();
         }
         if effects.wakes {
-            outlet.completed.notify_all();
+            sink.completed.notify_all();
         }
     }
 }
@@ -113,7 +113,7 @@ impl Stm for TransactionStm {
 /// Decides a request about `id`. If the previous transaction is still ending, waits for that
 /// and decides again. Returns when the answer is known to be that of the current coordinator.
 pub(super) async fn decide<R>(
-    runtime: &TransactionDriver,
+    runtime: &TransactionRuntime,
     id: &str,
     mut verb: impl FnMut(&mut TransactionStm, Now, &mut Effects) -> Result<R, TransactionError>,
 ) -> Result<R, TransactionError> {
@@ -136,14 +136,14 @@ pub(super) async fn decide<R>(
 }
 
 /// Waits until the transaction of `id` is not ending. Returns false if `deadline` comes first.
-async fn until_complete(runtime: &TransactionDriver, id: &str, deadline: rt::Instant) -> bool {
+async fn until_complete(runtime: &TransactionRuntime, id: &str, deadline: rt::Instant) -> bool {
     let is_ending = |stm: &TransactionStm| stm.get(id).is_some_and(|transaction| transaction.state.is_ending());
-    let complete = runtime.outlet.completed.until(|| (runtime.look(is_ending) != Ok(true)).then_some(()));
+    let complete = runtime.sink.completed.until(|| (runtime.look(is_ending) != Ok(true)).then_some(()));
     rt::now() < deadline && rt::timeout(deadline - rt::now(), complete).await.is_ok()
 }
 
-/// Removes expired ids at this interval, for as long as the slice is served.
-pub(super) async fn sweep(runtime: Rc<TransactionDriver>, interval: Duration) {
+/// Removes expired ids at this interval, for as long as the runtime serves.
+pub(super) async fn sweep(runtime: Rc<TransactionRuntime>, interval: Duration) {
     loop {
         rt::sleep_coarse(interval).await;
         let expire =

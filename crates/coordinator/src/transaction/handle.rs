@@ -1,7 +1,7 @@
 //! Access to transactions from any shard, for the Kafka API.
 //!
 //! The requests of clients are served only by the broker that coordinates their id. They are sent
-//! to the shard that owns its slice, and wait there.
+//! to the shard that leads its partition, and wait there.
 
 use std::rc::Rc;
 
@@ -11,7 +11,7 @@ use ailurus_rt::{self as rt, Instant, Lane, Sharded};
 use ailurus_stm::routing;
 use ailurus_stm::tick_of;
 
-use super::driver::{self, TransactionDriver};
+use super::driver::{self, TransactionRuntime};
 use super::messages::{MarkerError, MarkerRequest, Request, Response};
 use super::offsets::{self, TransactionalCommit};
 use super::request::{Enlistment, TransactionError, TransactionFilter};
@@ -51,7 +51,7 @@ impl Transactions {
     /// Returns the partition of `__transaction_state` that stores this id, or `None` if the topic
     /// does not exist. The leader of the partition coordinates the id.
     pub fn partition_of(&self, id: &str) -> Option<TopicIdPartition> {
-        self.parts.local().shard.slices.partition_of(id)
+        self.parts.local().shard.runtimes.partition_of(id)
     }
 
     /// Returns an unused producer id for a producer without transactions, or `None` if the
@@ -156,11 +156,11 @@ impl Transactions {
     /// Handles DescribeTransactions for one id.
     ///
     /// # Errors
-    /// [`TransactionError::UnknownProducer`] if the id is unknown, or an error of the slice.
+    /// [`TransactionError::UnknownProducer`] if the id is unknown, or an error of the coordinator.
     pub async fn describe(&self, id: String) -> Result<Transaction, TransactionError> {
         self.on_owner(self.partition_of(&id), async move |part| {
-            let slice = part.shard.slice_of(&id)?;
-            driver::decide(&slice, &id, |stm, _, _| stm.get(&id).cloned().ok_or(TransactionError::UnknownProducer))
+            let runtime = part.shard.runtime_of(&id)?;
+            driver::decide(&runtime, &id, |stm, _, _| stm.get(&id).cloned().ok_or(TransactionError::UnknownProducer))
                 .await
         })
         .await
@@ -169,7 +169,7 @@ impl Transactions {
     /// Handles ListTransactions for the ids of all shards.
     ///
     /// # Errors
-    /// A slice is still loading.
+    /// A partition is still loading.
     pub async fn list(&self, filter: TransactionFilter) -> Result<Vec<ListedTransaction>, CoordinatorError> {
         let this = *self;
         let list = move |_| {
@@ -183,12 +183,12 @@ impl Transactions {
     /// Handles ListTransactions for the ids of this shard.
     ///
     /// # Errors
-    /// A slice is still loading.
+    /// A partition is still loading.
     pub async fn list_here(&self, filter: &TransactionFilter) -> Result<Vec<ListedTransaction>, CoordinatorError> {
         let mut listed = Vec::new();
-        for slice in self.parts.local().shard.slices.all() {
-            match list_slice(&slice, filter, &mut listed).await {
-                // Another broker leads this slice and lists its ids.
+        for runtime in self.parts.local().shard.runtimes.all() {
+            match list_ids(&runtime, filter, &mut listed).await {
+                // Another broker leads this partition and lists its ids.
                 Ok(()) | Err(CoordinatorError::NotCoordinator) => {}
                 Err(error) => return Err(error),
             }
@@ -198,8 +198,8 @@ impl Transactions {
 
     /// Returns the numbers of ids and transactions that this shard coordinates.
     pub fn counts_here(&self) -> TransactionCounts {
-        let slices = self.parts.local().shard.slices.all();
-        let counts = slices.iter().filter_map(|slice| slice.look(TransactionStm::counts).ok());
+        let runtimes = self.parts.local().shard.runtimes.all();
+        let counts = runtimes.iter().filter_map(|runtime| runtime.look(TransactionStm::counts).ok());
         counts.fold(TransactionCounts::default(), |sum, more| TransactionCounts {
             ids: sum.ids + more.ids,
             ongoing: sum.ongoing + more.ongoing,
@@ -223,16 +223,16 @@ impl Transactions {
     }
 }
 
-/// Adds the matching ids of a slice to `listed`. Other tasks may run between two ids, because a
+/// Adds the matching ids of a partition to `listed`. Other tasks may run between two ids, because a
 /// pattern may be slow.
-async fn list_slice(
-    slice: &TransactionDriver,
+async fn list_ids(
+    runtime: &TransactionRuntime,
     filter: &TransactionFilter,
     listed: &mut Vec<ListedTransaction>,
 ) -> Result<(), CoordinatorError> {
     let mut last: Rc<str> = Rc::from("");
     loop {
-        let next = slice.look(|stm| {
+        let next = runtime.look(|stm| {
             let (id, transaction) = stm.after(&last).next()?;
             if filter.matches(id, transaction, rt::unix_ms()) {
                 listed.push((id.to_string(), transaction.producer.id, transaction.state));

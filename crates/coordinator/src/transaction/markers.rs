@@ -10,7 +10,7 @@ use ailurus_rt as rt;
 
 use super::messages::{MarkerError, MarkerRequest};
 use crate::group::coordinator::Coordinator;
-use crate::group::driver::SliceDriver;
+use crate::group::driver::GroupRuntime;
 
 /// Appends a marker to a partition of this shard, and waits until it is committed.
 pub(super) async fn write(
@@ -24,7 +24,7 @@ pub(super) async fn write(
     let partition = cluster.partition(id).filter(in_term).ok_or(MarkerError::NotLeader)?;
     let has_groups = cluster.state().topic(OFFSETS_TOPIC).is_some_and(|topic| topic.id == id.topic);
     let outcome = match has_groups {
-        true => append_to_groups(&*groups.slice(id.partition).ok_or(MarkerError::NotLeader)?, &request.marker())?,
+        true => append_to_groups(&*groups.runtime(id.partition).ok_or(MarkerError::NotLeader)?, &request.marker())?,
         false => partition.append_marker(&request.marker(), rt::unix_ms()),
     };
     match partition.until_committed(receipt(outcome)?).await {
@@ -33,12 +33,13 @@ pub(super) async fn write(
     }
 }
 
-/// Appends a marker to a slice of groups, and applies it to the pending offsets in the same step.
-fn append_to_groups(driver: &SliceDriver, marker: &Marker) -> Result<AppendOutcome, MarkerError> {
-    let appended = driver.step(|slice, now, _| {
-        let outcome = driver.log().append_marker(marker, now.unix_ms);
+/// Appends a marker to a partition of `__consumer_offsets`, and applies it to the pending offsets
+/// in the same step.
+fn append_to_groups(runtime: &GroupRuntime, marker: &Marker) -> Result<AppendOutcome, MarkerError> {
+    let appended = runtime.step(|stm, now, _| {
+        let outcome = runtime.log().append_marker(marker, now.unix_ms);
         if matches!(outcome, AppendOutcome::Appended(_)) {
-            slice.end_transaction(marker.producer_id, marker.outcome);
+            stm.end_transaction(marker.producer_id, marker.outcome);
         }
         outcome
     });

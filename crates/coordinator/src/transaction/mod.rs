@@ -21,10 +21,11 @@
 //!
 //! - `request`: requests, replies and errors; `state`: the stored state of a transactional id;
 //!   `format`: its record
-//! - `rules`: the decisions about one id; `stm`: all ids of a slice, with timers and memory
-//! - `driver`: the runtime of a slice; `messages`: the requests between brokers
-//! - `shard`: the slices of a shard; `markers`: appends markers; `service`: loads slices, sends
-//!   markers and serves other brokers; `offsets`: commits offsets in a transaction
+//! - `rules`: the decisions about one id; `stm`: all ids of a partition, with timers and memory
+//! - `driver`: runs this state machine; `messages`: the requests between brokers
+//! - `shard`: the state machines of a shard; `markers`: appends markers; `service`: loads
+//!   partitions, sends markers and serves other brokers; `offsets`: commits offsets in a
+//!   transaction
 //! - `handle`: the interface for the Kafka API
 
 mod driver;

@@ -11,7 +11,7 @@ use super::request::{Enlist, Enlistment, TransactionError, VERIFICATIONS_MAX};
 use super::service::TransactionService;
 use super::state::{Partitions, Producer};
 use crate::error::CoordinatorError;
-use crate::group::driver::SliceDriver;
+use crate::group::driver::GroupRuntime;
 use crate::group::request::{CommitRequest, PartitionErrors};
 
 /// A TxnOffsetCommit request.
@@ -37,39 +37,39 @@ pub(super) async fn commit(
     let TransactionalCommit { id, producer, how, mut offsets } = request;
     let groups = &service.groups;
     let number = groups.partition_of(&offsets.group_id).ok_or(CoordinatorError::CoordinatorNotAvailable)?.partition;
-    let driver = groups.slice(number).ok_or(CoordinatorError::NotCoordinator)?;
+    let runtime = groups.runtime(number).ok_or(CoordinatorError::NotCoordinator)?;
     groups.until_commit(checked_at).await?;
-    driver.check_serving()?;
+    runtime.check_serving()?;
     let partitions = Partitions::from([(OFFSETS_TOPIC.to_owned(), BTreeSet::from([number.0]))]);
-    let verified = verify(service, &driver, Enlistment { id, producer, how, partitions }).await?;
-    if how == Enlist::Verify && !driver.outlet.is_newest_connection(producer.id, connected_at) {
+    let verified = verify(service, &runtime, Enlistment { id, producer, how, partitions }).await?;
+    if how == Enlist::Verify && !runtime.sink.is_newest_connection(producer.id, connected_at) {
         return Err(TransactionError::OldConnection);
     }
-    if !driver.look(|slice| slice.has_space_for_pending(&offsets))? {
+    if !runtime.look(|stm| stm.has_space_for_pending(&offsets))? {
         return Err(TransactionError::NoMemory);
     }
     groups.forget_missing_topics(&mut offsets);
     let writer = Writer::Transaction { producer_id: producer.id, producer_epoch: producer.epoch, verified };
-    let mut answer = driver.step(|slice, now, effects| {
-        let mut answer = slice.commit(now, CommitRequest { transactional: true, ..offsets }, effects);
+    let mut answer = runtime.step(|stm, now, effects| {
+        let mut answer = stm.commit(now, CommitRequest { transactional: true, ..offsets }, effects);
         let records = std::mem::take(&mut effects.records);
-        let appended = driver.log().append_as(writer, &records, now.unix_ms);
+        let appended = runtime.log().append_as(writer, &records, now.unix_ms);
         appended.refused.into_iter().for_each(|error| answer.refuse(CoordinatorError::from(error)));
-        records.into_iter().take(appended.count).for_each(|record| slice.replay_pending(producer.id, record));
+        records.into_iter().take(appended.count).for_each(|record| stm.replay_pending(producer.id, record));
         answer
     })?;
-    driver.until_acked(&mut answer).await;
+    runtime.until_acked(&mut answer).await;
     Ok(answer)
 }
 
-/// Returns the permission to open the transaction in the slice's partition, or `None` if it is open
+/// Returns the permission to open the transaction in the group's partition, or `None` if it is open
 /// there. The result holds until the next await.
 async fn verify(
     service: &TransactionService,
-    driver: &SliceDriver,
+    runtime: &GroupRuntime,
     request: Enlistment,
 ) -> Result<Option<Verified>, TransactionError> {
-    let (partition, Producer { id, epoch }) = (driver.log().partition(), request.producer);
+    let (partition, Producer { id, epoch }) = (runtime.log().partition(), request.producer);
     for _ in 0..VERIFICATIONS_MAX {
         let Some(guard) = partition.transaction_guard(id, epoch) else { return Ok(None) };
         let opened_at = service.enlist_anywhere(request.clone()).await?;

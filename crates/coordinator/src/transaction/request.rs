@@ -13,7 +13,7 @@ pub const VERIFICATIONS_MAX: usize = 2;
 /// The reason why a request about a transaction was refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum TransactionError {
-    /// The slice cannot serve the request at present.
+    /// The coordinator cannot serve the request at present.
     Coordinator(CoordinatorError),
     /// The transactional id is empty or too long.
     InvalidId,

@@ -1,5 +1,5 @@
-//! The running transaction coordinator of one shard: loads the slices that the shard leads, sends
-//! the markers of their transactions, and serves the requests of other shards and brokers.
+//! The running transaction coordinator of one shard: loads the partitions that the shard leads,
+//! sends the markers of their transactions, and serves the requests of other shards and brokers.
 
 use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
@@ -13,7 +13,7 @@ use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
 use ailurus_stm::routing::{self, Service};
 use ailurus_stm::{Runtime, Tick, tick_of};
 
-use super::driver::{self, TransactionDriver, TransactionOutlet};
+use super::driver::{self, TransactionEffectSink, TransactionRuntime};
 use super::markers;
 use super::messages::{MarkerError, MarkerRequest, Request, Response};
 use super::request::{Enlistment, TransactionError};
@@ -71,17 +71,17 @@ impl TransactionService {
         TransactionService { shard, groups, parts: OnceCell::new(), reconciler: Cell::new(None), gate: rt::Gate::new() }
     }
 
-    /// Begins to load slices and to serve other brokers. `parts` is the service on all shards.
+    /// Begins to load partitions and to serve other brokers. `parts` is the service on all shards.
     pub(super) fn start(self: &Rc<Self>, parts: Sharded<TransactionService>) {
         assert!(self.parts.set(parts).is_ok(), "a service is started once");
         routing::listen(parts);
         self.reconciler.set(Some(rt::spawn(rt::TaskClass::Cluster, self.clone().run_reconciler())));
     }
 
-    /// Closes all slices, and waits for the requests that are being served.
+    /// Closes all runtimes, and waits for the requests that are being served.
     pub(super) async fn close(&self) {
         self.reconciler.set(None);
-        self.shard.slices.close();
+        self.shard.runtimes.close();
         self.gate.close().await;
     }
 
@@ -90,7 +90,7 @@ impl TransactionService {
     pub(super) async fn enlist_anywhere(&self, request: Enlistment) -> Result<Offset, TransactionError> {
         let unavailable = CoordinatorError::CoordinatorNotAvailable;
         let _pass = self.gate.enter().map_err(|_| unavailable)?;
-        let find = || self.shard.slices.partition_of(&request.id);
+        let find = || self.shard.runtimes.partition_of(&request.id);
         if find().is_none() && !self.cluster().catch_up().await {
             return Err(unavailable.into());
         }
@@ -113,12 +113,13 @@ impl TransactionService {
         self.shard.enlist(request, None).await
     }
 
-    /// Returns the time before which connections may carry a delayed EndTxn for a slice that loads
-    /// now. Clients have sent such requests here only if this broker has led the slice before.
-    async fn old_before(&self, slice: PartitionId) -> Tick {
-        let has_led = move |part: &Rc<TransactionService>| part.shard.ever_led.borrow().contains(&slice);
+    /// Returns the time before which connections may carry a delayed EndTxn for a partition that
+    /// loads now. Clients have sent such requests here only if this broker has led the partition
+    /// before.
+    async fn old_before(&self, partition: PartitionId) -> Tick {
+        let has_led = move |part: &Rc<TransactionService>| part.shard.ever_led.borrow().contains(&partition);
         let has_led = self.parts().map(Lane::Kafka, has_led).await.contains(&true);
-        self.shard.ever_led.borrow_mut().insert(slice);
+        self.shard.ever_led.borrow_mut().insert(partition);
         if has_led { tick_of(rt::now()) } else { Tick::default() }
     }
 
@@ -128,44 +129,45 @@ impl TransactionService {
 
     async fn run_reconciler(self: Rc<Self>) {
         loop {
-            let changed = self.shard.slices.changed();
-            self.shard.slices.reconcile(|partition| self.begin(partition));
+            let changed = self.shard.runtimes.changed();
+            self.shard.runtimes.reconcile(|partition| self.begin(partition));
             changed.await;
         }
     }
 
-    fn begin(self: &Rc<Self>, partition: Rc<Partition>) -> Rc<TransactionDriver> {
-        let slice = Runtime::new(partition, TransactionOutlet::new(), self.shard.slices.attention());
+    fn begin(self: &Rc<Self>, partition: Rc<Partition>) -> Rc<TransactionRuntime> {
+        let runtime = Runtime::new(partition, TransactionEffectSink::new(), self.shard.runtimes.attention());
         // Consumers wait for the markers of loaded transactions, so this is no background work.
-        slice.spawn(rt::TaskClass::Cluster, self.clone().run_slice(slice.clone()));
-        slice
+        runtime.spawn(rt::TaskClass::Cluster, self.clone().run_stm(runtime.clone()));
+        runtime
     }
 
-    /// Loads a slice, and then ends its transactions as they are decided.
-    async fn run_slice(self: Rc<Self>, slice: Rc<TransactionDriver>) {
-        let old_before = self.old_before(slice.log().partition().id().partition).await;
-        let Some(stm) = slice.read_log(|| self.shard.empty_slice(old_before)).await else { return };
+    /// Loads a partition, and then ends its transactions as they are decided.
+    async fn run_stm(self: Rc<Self>, runtime: Rc<TransactionRuntime>) {
+        let old_before = self.old_before(runtime.log().partition().id().partition).await;
+        let Some(stm) = runtime.read_log(|| self.shard.empty_stm(old_before)).await else { return };
         let ending = stm.after("").filter(|(_, transaction)| transaction.state.is_ending());
         let mut ending: Vec<Rc<str>> = ending.map(|(id, _)| id.clone()).collect();
         stm.after("").for_each(|(_, transaction)| mark_loaded(transaction.state));
-        slice.serve(stm);
+        runtime.serve(stm);
         let interval = self.cluster().settings().transaction_remove_expired_transaction_cleanup_interval_ms;
-        slice.spawn(rt::TaskClass::Compaction, driver::sweep(slice.clone(), Duration::from_millis(interval as u64)));
+        runtime
+            .spawn(rt::TaskClass::Compaction, driver::sweep(runtime.clone(), Duration::from_millis(interval as u64)));
         loop {
             for id in ending {
-                slice.spawn(rt::TaskClass::Kafka, self.clone().finish(slice.clone(), id));
+                runtime.spawn(rt::TaskClass::Kafka, self.clone().finish(runtime.clone(), id));
             }
-            ending = slice.outlet.take_ending().await;
+            ending = runtime.sink.take_ending().await;
         }
     }
 
     /// Ends a transaction: waits until its decision is committed, writes the markers, and stores
-    /// that it is complete. Gives up only if the slice is closed.
-    async fn finish(self: Rc<Self>, slice: Rc<TransactionDriver>, id: Rc<str>) {
-        let Ok(Some(transaction)) = slice.look(|stm| stm.get(&id).cloned()) else { return };
-        let (decided_at, mut decided) = (slice.log().end(), Ok::<(), CoordinatorError>(()));
+    /// that it is complete. Gives up only if the runtime is closed.
+    async fn finish(self: Rc<Self>, runtime: Rc<TransactionRuntime>, id: Rc<str>) {
+        let Ok(Some(transaction)) = runtime.look(|stm| stm.get(&id).cloned()) else { return };
+        let (decided_at, mut decided) = (runtime.log().end(), Ok::<(), CoordinatorError>(()));
         if !rt::planted!("send markers before the decision is committed") {
-            slice.until_acked(&mut decided).await;
+            runtime.until_acked(&mut decided).await;
         }
         if decided.is_err() {
             return;
@@ -174,7 +176,7 @@ impl TransactionService {
         let marker = MarkerRequest {
             producer: transaction.producer,
             commits: transaction.state.outcome() == Some(Outcome::Commit),
-            coordinator_epoch: slice.log().term().0,
+            coordinator_epoch: runtime.log().term().0,
             origin: None,
         };
         let complete = |stm: &mut TransactionStm, now, effects: &mut Effects| {
@@ -182,13 +184,13 @@ impl TransactionService {
             Ok::<(), CoordinatorError>(())
         };
         let (mut pause, mut stuck_at) = (RETRY_MIN, Some(rt::now() + STUCK_TIME));
-        while slice.check_serving().is_ok() {
+        while runtime.check_serving().is_ok() {
             // A deleted topic may have a successor of the same name, to which the producer wrote.
             if unmarked.iter().any(|partition| self.cluster().state().topic_by_id(partition.topic).is_none()) {
                 unmarked = self.partitions_of(&transaction).await;
             }
             unmarked = self.send_markers(unmarked, marker, decided_at).await;
-            if unmarked.is_empty() && slice.carry_out(complete).flatten().is_ok() {
+            if unmarked.is_empty() && runtime.carry_out(complete).flatten().is_ok() {
                 return;
             }
             if let Some(partition) = unmarked.first().filter(|_| stuck_at.take_if(|at| *at <= rt::now()).is_some()) {

@@ -1,4 +1,4 @@
-//! The state of the transaction coordinator on one shard: its slices, and unused producer ids.
+//! The state of the transaction coordinator on one shard: its runtimes, and unused producer ids.
 //!
 //! The controller reserves producer ids in blocks, and each shard uses one block at a time. No id
 //! is used twice. The unused ids of a block are lost when the broker restarts.
@@ -11,9 +11,9 @@ use std::rc::Rc;
 use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::{Cluster, TRANSACTIONS_TOPIC};
 use ailurus_model::{Offset, PartitionId};
-use ailurus_stm::{Now, Slices, Tick, until_space};
+use ailurus_stm::{Now, Runtimes, Tick, until_space};
 
-use super::driver::{self, TransactionDriver};
+use super::driver::{self, TransactionRuntime};
 use super::request::{Enlistment, TransactionError};
 use super::stm::{Effects, Held, TransactionConfig, TransactionStm};
 use crate::error::CoordinatorError;
@@ -24,8 +24,8 @@ const BLOCK: i64 = 1000;
 /// The transaction coordinator on one shard.
 pub(super) struct TransactionShard {
     pub(super) cluster: Rc<Cluster>,
-    pub(super) slices: Slices<TransactionStm>,
-    /// The partitions whose slices this shard has begun to load since the broker started.
+    pub(super) runtimes: Runtimes<TransactionStm>,
+    /// The partitions that this shard has begun to load since the broker started.
     pub(super) ever_led: RefCell<BTreeSet<PartitionId>>,
     held: Rc<Held>,
     producer_ids: RefCell<Range<i64>>,
@@ -33,10 +33,10 @@ pub(super) struct TransactionShard {
 
 impl TransactionShard {
     pub(super) fn new(cluster: Rc<Cluster>) -> Self {
-        let slices = Slices::new(cluster.clone(), TRANSACTIONS_TOPIC);
+        let runtimes = Runtimes::new(cluster.clone(), TRANSACTIONS_TOPIC);
         TransactionShard {
             cluster,
-            slices,
+            runtimes,
             ever_led: RefCell::default(),
             held: Rc::default(),
             producer_ids: RefCell::new(0..0),
@@ -45,7 +45,7 @@ impl TransactionShard {
 
     /// Returns a state machine without ids, with the current settings. For `old_before`, see
     /// [`TransactionConfig`].
-    pub(super) fn empty_slice(&self, old_before: Tick) -> TransactionStm {
+    pub(super) fn empty_stm(&self, old_before: Tick) -> TransactionStm {
         let settings = self.cluster.settings();
         let config = TransactionConfig {
             timeout_ms_max: settings.transaction_max_timeout_ms,
@@ -56,10 +56,10 @@ impl TransactionShard {
         TransactionStm::new(config, self.held.clone())
     }
 
-    /// Returns the slice of a transactional id, if this shard serves it.
-    pub(super) fn slice_of(&self, id: &str) -> Result<Rc<TransactionDriver>, CoordinatorError> {
-        let partition = self.slices.partition_of(id).ok_or(CoordinatorError::CoordinatorNotAvailable)?;
-        self.slices.get(partition.partition).ok_or(CoordinatorError::NotCoordinator)
+    /// Returns the runtime of a transactional id, if this shard serves it.
+    pub(super) fn runtime_of(&self, id: &str) -> Result<Rc<TransactionRuntime>, CoordinatorError> {
+        let partition = self.runtimes.partition_of(id).ok_or(CoordinatorError::CoordinatorNotAvailable)?;
+        self.runtimes.get(partition.partition).ok_or(CoordinatorError::NotCoordinator)
     }
 
     /// Decides a request about `id`; see [`driver::decide`]. `verb` gets unused producer
@@ -69,10 +69,10 @@ impl TransactionShard {
         id: &str,
         verb: impl Fn(&mut TransactionStm, Now, &mut Range<i64>, &mut Effects) -> Result<R, TransactionError>,
     ) -> Result<R, TransactionError> {
-        let slice = self.slice_of(id)?;
+        let runtime = self.runtime_of(id)?;
         until_space(&self.cluster).await.map_err(CoordinatorError::from)?;
         loop {
-            let decided = driver::decide(&slice, id, |stm, now, effects| {
+            let decided = driver::decide(&runtime, id, |stm, now, effects| {
                 verb(stm, now, &mut self.producer_ids.borrow_mut(), effects)
             });
             match decided.await {
@@ -82,16 +82,17 @@ impl TransactionShard {
         }
     }
 
-    /// Adds or verifies partitions. Returns the end of the slice's log at that moment. It lies
-    /// after the Complete record of the previous transaction, and not after this one's Prepare.
+    /// Adds or verifies partitions. Returns the end of the coordinator's log at that moment. It
+    /// lies after the Complete record of the previous transaction, and not after this one's
+    /// Prepare.
     pub(super) async fn enlist(
         &self,
         request: &Enlistment,
         connected_at: Option<Tick>,
     ) -> Result<Offset, TransactionError> {
-        let slice = self.slice_of(&request.id)?;
+        let runtime = self.runtime_of(&request.id)?;
         let enlist = |stm: &mut TransactionStm, now, _: &mut Range<i64>, effects: &mut Effects| {
-            stm.enlist(now, request, connected_at, effects).map(|()| slice.log().end())
+            stm.enlist(now, request, connected_at, effects).map(|()| runtime.log().end())
         };
         self.decide(&request.id, enlist).await
     }

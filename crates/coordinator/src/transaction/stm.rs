@@ -50,7 +50,7 @@ pub(super) struct TransactionConfig {
     pub(super) old_before: Tick,
 }
 
-/// The memory that all slices of a shard use, in bytes.
+/// The memory that all state machines of a shard use, in bytes.
 #[derive(Default, PartialEq, Eq, Debug)]
 pub(super) struct Held {
     ids: Cell<u64>,
@@ -97,7 +97,7 @@ pub struct TransactionCounts {
     pub ending: usize,
 }
 
-/// The transactional ids of one slice.
+/// The transactional ids of one partition.
 pub(super) struct TransactionStm {
     config: TransactionConfig,
     slots: BTreeMap<Rc<str>, Slot>,
@@ -117,7 +117,7 @@ struct Slot {
 }
 
 impl TransactionStm {
-    /// Creates a slice without ids, which adds its memory to the shard's counter `held`.
+    /// Creates a state machine without ids, which adds its memory to the shard's counter `held`.
     pub(super) fn new(config: TransactionConfig, held: Rc<Held>) -> Self {
         TransactionStm { config, slots: BTreeMap::new(), deadlines: BTreeSet::new(), idle: BTreeSet::new(), held }
     }
@@ -257,7 +257,7 @@ impl TransactionStm {
         TransactionCounts { ids, ongoing, ending: ids - ongoing - self.idle.len() }
     }
 
-    /// Applies a record of the log, live or while the slice loads.
+    /// Applies a record of the log, live or while the state machine loads.
     pub(super) fn replay(&mut self, now: Now, record: TransactionRecord, effects: &mut Effects) {
         let id: Rc<str> = record.id.into();
         let before = self.remove(&id);

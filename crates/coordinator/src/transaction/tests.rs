@@ -1,5 +1,5 @@
-//! Conversations with a slice of transactional ids. After each line, a slice that is loaded from
-//! the log must equal the live one.
+//! Conversations with the state machine of transactional ids. After each line, a state machine that
+//! is loaded from the log must equal the live one.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 

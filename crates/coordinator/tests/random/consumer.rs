@@ -1,5 +1,5 @@
 //! Random histories of one consumer group whose clients follow their protocols, while replies are
-//! lost, appends fail, topics change and the slice is loaded again.
+//! lost, appends fail, topics change and the state machine is loaded again.
 //!
 //! The checks use what the clients believe that they own, not the broker's view of it.
 
@@ -9,9 +9,9 @@ use std::rc::Rc;
 use ailurus_coordinator::format::Record;
 use ailurus_coordinator::format::consumer::Partitions;
 use ailurus_coordinator::{
-    AWAY_EPOCH, Answer, Catalog, ConsumerHeartbeat, CoordinatorError, Effects, GroupConfig, GroupState,
+    AWAY_EPOCH, Answer, Catalog, ConsumerHeartbeat, CoordinatorError, Effects, GroupConfig, GroupState, GroupStm,
     HeartbeatRequest, JoinReply, JoinRequest, JoinedMember, LEAVE_EPOCH, LeaveRequest, LeavingMember, MemoryCatalog,
-    Protocol, Slice, SyncReply, SyncRequest, Token,
+    Protocol, SyncReply, SyncRequest, Token,
 };
 use ailurus_model::{PartitionId, Revision, TopicId, TopicIdPartition};
 use ailurus_stm::{Now, Refuse, Tick};
@@ -145,7 +145,7 @@ impl Client {
 
 struct World {
     catalog: Rc<MemoryCatalog>,
-    slice: Slice,
+    stm: GroupStm,
     log: Vec<(Bytes, Option<Bytes>)>,
     tick: u64,
     /// The last number that was used for a token or an id.
@@ -161,8 +161,8 @@ impl World {
         catalog.set("a", TopicId(1), 4);
         catalog.set("b", TopicId(2), 3);
         let clients = (0..CLIENTS).map(|_| Client::default()).collect();
-        let (slice, log, parked) = (empty_slice(&catalog), Vec::new(), BTreeMap::new());
-        World { catalog, slice, log, tick: 0, serial: 2, parked, clients, fail_next: None }
+        let (stm, log, parked) = (empty_stm(&catalog), Vec::new(), BTreeMap::new());
+        World { catalog, stm, log, tick: 0, serial: 2, parked, clients, fail_next: None }
     }
 
     fn now(&self) -> Now {
@@ -175,18 +175,21 @@ impl World {
     }
 
     /// Runs an operation like the driver.
-    fn carry_out<R: Refuse<CoordinatorError>>(&mut self, verb: impl FnOnce(&mut Slice, Now, &mut Effects) -> R) -> R {
+    fn carry_out<R: Refuse<CoordinatorError>>(
+        &mut self,
+        verb: impl FnOnce(&mut GroupStm, Now, &mut Effects) -> R,
+    ) -> R {
         let (now, mut effects) = (self.now(), Effects::default());
-        let mut result = verb(&mut self.slice, now, &mut effects);
+        let mut result = verb(&mut self.stm, now, &mut effects);
         let mut records = std::mem::take(&mut effects.records);
         if let Some(kept) = self.fail_next.take_if(|kept| *kept < records.len()) {
             let error = CoordinatorError::CoordinatorNotAvailable;
             effects.answers.iter_mut().for_each(|(_, answer)| answer.refuse(error));
             result.refuse(error);
-            self.slice.append_failed(now, &records.split_off(kept), error, &mut effects);
+            self.stm.append_failed(now, &records.split_off(kept), error, &mut effects);
         }
         self.log.extend(records.iter().map(Record::encode));
-        self.slice.appended(now, &records, &mut effects);
+        self.stm.appended(now, &records, &mut effects);
         for (token, answer) in effects.answers {
             match (self.parked.remove(&token.0), answer) {
                 (Some(client), Answer::Join(reply)) => self.joined(client, reply),
@@ -217,7 +220,7 @@ impl World {
             Step::Pass { ms } => self.pass(ms),
             Step::FailNext { kept } => self.fail_next = Some(kept),
             Step::Reload => {
-                self.slice = self.load(&self.log);
+                self.stm = self.load(&self.log);
                 std::mem::take(&mut self.parked).into_values().for_each(|at| self.clients[at].next = Next::Join);
             }
         }
@@ -226,10 +229,10 @@ impl World {
     fn pass(&mut self, ms: u64) {
         let end = self.tick + ms;
         for fired in 0.. {
-            let Some(due) = self.slice.next_deadline().filter(|due| due.0 <= end) else { break };
+            let Some(due) = self.stm.next_deadline().filter(|due| due.0 <= end) else { break };
             assert!(fired < 1_000, "the timer spins at {due:?}");
             self.tick = self.tick.max(due.0);
-            self.carry_out(|slice, now, effects| slice.on_time(now, effects));
+            self.carry_out(|stm, now, effects| stm.on_time(now, effects));
         }
         self.tick = end;
     }
@@ -244,13 +247,12 @@ impl World {
         match before.kind {
             Kind::Dynamic | Kind::Static if leaves => {
                 let request = ConsumerHeartbeat { member_epoch, ..request };
-                let _may_be_unknown =
-                    self.carry_out(|slice, now, effects| slice.consumer_heartbeat(now, request, effects));
+                let _may_be_unknown = self.carry_out(|stm, now, effects| stm.consumer_heartbeat(now, request, effects));
             }
             Kind::Eager | Kind::Cooperative if leaves => {
                 let members = vec![LeavingMember { member_id: before.id, instance_id: None }];
                 let request = LeaveRequest { group_id: "g".to_owned(), members };
-                self.carry_out(|slice, now, effects| slice.leave(now, request, effects));
+                self.carry_out(|stm, now, effects| stm.leave(now, request, effects));
             }
             _ => {}
         }
@@ -293,7 +295,7 @@ impl World {
 
     fn beat(&mut self, at: usize, loses_reply: bool) {
         let request = self.heartbeat_of(at);
-        let result = self.carry_out(|slice, now, effects| slice.consumer_heartbeat(now, request, effects));
+        let result = self.carry_out(|stm, now, effects| stm.consumer_heartbeat(now, request, effects));
         let client = &mut self.clients[at];
         client.reported = None;
         match result.map_err(|refusal| refusal.error) {
@@ -340,7 +342,7 @@ impl World {
             requires_known_member_id: true,
             ..JoinRequest::default()
         };
-        self.carry_out(|slice, now, effects| slice.join(now, token, token.0.into(), request, effects));
+        self.carry_out(|stm, now, effects| stm.join(now, token, token.0.into(), request, effects));
     }
 
     fn joined(&mut self, at: usize, reply: JoinReply) {
@@ -362,7 +364,7 @@ impl World {
         client.led_at = (!members.is_empty()).then(|| self.catalog.revision());
         let (group_id, member_id, generation) = ("g".to_owned(), client.id.clone(), client.epoch);
         let request = SyncRequest { group_id, member_id, generation, assignments, ..SyncRequest::default() };
-        self.carry_out(|slice, now, effects| slice.sync(now, token, request, effects));
+        self.carry_out(|stm, now, effects| stm.sync(now, token, request, effects));
     }
 
     fn synced(&mut self, at: usize, reply: SyncReply) {
@@ -377,18 +379,18 @@ impl World {
     fn classic_heartbeat(&mut self, at: usize) {
         let (member_id, generation) = (self.clients[at].id.clone(), self.clients[at].epoch);
         let request = HeartbeatRequest { group_id: "g".to_owned(), member_id, generation, instance_id: None };
-        if let Err(error) = self.carry_out(|slice, now, effects| slice.heartbeat(now, &request, effects)) {
+        if let Err(error) = self.carry_out(|stm, now, effects| stm.heartbeat(now, &request, effects)) {
             self.clients[at].classic_failed(error);
         }
     }
 
-    fn load(&self, log: &[(Bytes, Option<Bytes>)]) -> Slice {
-        let mut slice = empty_slice(&self.catalog);
+    fn load(&self, log: &[(Bytes, Option<Bytes>)]) -> GroupStm {
+        let mut stm = empty_stm(&self.catalog);
         for (key, value) in log {
-            slice.load(self.now(), &Record::decode(key, value.as_deref()).unwrap().unwrap());
+            stm.load(self.now(), &Record::decode(key, value.as_deref()).unwrap().unwrap());
         }
-        slice.loaded(self.now(), &mut Effects::default());
-        slice
+        stm.loaded(self.now(), &mut Effects::default());
+        stm
     }
 
     fn compacted(&self) -> Vec<(Bytes, Option<Bytes>)> {
@@ -399,11 +401,11 @@ impl World {
 
     /// Checks that no two members consume the same partition. Returns the consumed partitions.
     fn check_owners(&mut self) -> Partitions {
-        let consumers = self.slice.describe_consumers("g").into_iter().flat_map(|group| group.members);
+        let consumers = self.stm.describe_consumers("g").into_iter().flat_map(|group| group.members);
         // A member without an epoch is the remainder of a removal that was stored in part.
         let consumers = consumers.filter(|member| member.epoch != 0).map(|member| member.member_id);
         let members: BTreeSet<_> =
-            consumers.chain(self.slice.describe("g").members.into_iter().map(|it| it.member_id)).collect();
+            consumers.chain(self.stm.describe("g").members.into_iter().map(|it| it.member_id)).collect();
         let mut consumed = Partitions::new();
         for client in &mut self.clients {
             client.is_removed |= !client.owned.is_empty() && !members.contains(&client.id);
@@ -415,7 +417,7 @@ impl World {
     }
 
     fn check_log(&self) {
-        let live = self.slice.describe_consumers("g");
+        let live = self.stm.describe_consumers("g");
         assert_eq!(self.load(&self.log).describe_consumers("g"), live);
         assert_eq!(self.load(&self.compacted()).describe_consumers("g"), live, "after compaction");
     }
@@ -432,19 +434,19 @@ impl World {
             |client: &Client| Partitions::from_iter(client.names().flat_map(|name| partitions_of(name, &self.catalog)));
         assert!(self.clients.iter().all(|client| client.owned.is_subset(&wanted(client))));
         let all: Partitions = self.clients.iter().filter(|it| it.kind != Kind::Stopped).flat_map(wanted).collect();
-        assert_eq!(self.check_owners(), all, "{:#?}", self.slice.describe_consumers("g"));
-        assert!(matches!(self.slice.state("g"), GroupState::Stable | GroupState::Empty | GroupState::Dead));
+        assert_eq!(self.check_owners(), all, "{:#?}", self.stm.describe_consumers("g"));
+        assert!(matches!(self.stm.state("g"), GroupState::Stable | GroupState::Empty | GroupState::Dead));
         self.check_log();
         self.pass(400_000);
-        assert_eq!(self.slice.next_deadline(), None, "an empty slice sleeps");
-        self.carry_out(|slice, now, effects| slice.expire(now, "g", effects));
-        assert_eq!((self.slice.group_ids(), self.compacted()), (vec![], vec![]));
+        assert_eq!(self.stm.next_deadline(), None, "an empty state machine sleeps");
+        self.carry_out(|stm, now, effects| stm.expire(now, "g", effects));
+        assert_eq!((self.stm.group_ids(), self.compacted()), (vec![], vec![]));
     }
 }
 
-fn empty_slice(catalog: &Rc<MemoryCatalog>) -> Slice {
+fn empty_stm(catalog: &Rc<MemoryCatalog>) -> GroupStm {
     let config = GroupConfig { initial_rebalance_delay_ms: 0, ..GroupConfig::default() };
-    Slice::new(Rc::new(config)).with_catalog(catalog.clone())
+    GroupStm::new(Rc::new(config)).with_catalog(catalog.clone())
 }
 
 fn partition(topic: TopicId, number: i32) -> TopicIdPartition {

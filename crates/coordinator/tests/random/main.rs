@@ -1,4 +1,5 @@
-//! Runs random sequences of requests against a slice, and checks invariants after each step.
+//! Runs random sequences of requests against a state machine, and checks invariants after each
+//! step.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
@@ -9,9 +10,9 @@ use std::rc::Rc;
 
 use ailurus_coordinator::format::Record;
 use ailurus_coordinator::{
-    Answer, CommitPartition, CommitRequest, CoordinatorError, Effects, FetchRequest, GroupConfig, GroupState,
-    HeartbeatRequest, JoinRequest, LeaveRequest, LeavingMember, ListFilter, OffsetDeleteRequest, Protocol, Slice,
-    SyncRequest, Token,
+    Answer, CommitPartition, CommitRequest, CoordinatorError, Effects, FetchRequest, GroupConfig, GroupState, GroupStm,
+    HeartbeatRequest, JoinRequest, LeaveRequest, LeavingMember, ListFilter, OffsetDeleteRequest, Protocol, SyncRequest,
+    Token,
 };
 use ailurus_stm::{Now, Refuse, Tick};
 use bytes::Bytes;
@@ -68,7 +69,7 @@ struct Client {
 
 struct World {
     config: Rc<GroupConfig>,
-    slice: Slice,
+    stm: GroupStm,
     log: Vec<(Bytes, Option<Bytes>)>,
     tick: u64,
     tokens: u64,
@@ -91,7 +92,7 @@ impl World {
         };
         let config = Rc::new(config);
         World {
-            slice: Slice::new(config.clone()),
+            stm: GroupStm::new(config.clone()),
             config,
             log: Vec::new(),
             tick: 0,
@@ -109,20 +110,23 @@ impl World {
     }
 
     /// Runs an operation like the driver.
-    fn carry_out<R: Refuse<CoordinatorError>>(&mut self, verb: impl FnOnce(&mut Slice, Now, &mut Effects) -> R) -> R {
+    fn carry_out<R: Refuse<CoordinatorError>>(
+        &mut self,
+        verb: impl FnOnce(&mut GroupStm, Now, &mut Effects) -> R,
+    ) -> R {
         let now = self.now();
         let mut effects = Effects::default();
-        let mut result = verb(&mut self.slice, now, &mut effects);
+        let mut result = verb(&mut self.stm, now, &mut effects);
         let records = std::mem::take(&mut effects.records);
         if self.fail_next && !records.is_empty() {
             self.fail_next = false;
             let error = CoordinatorError::CoordinatorNotAvailable;
             effects.answers.iter_mut().for_each(|(_, answer)| answer.refuse(error));
             result.refuse(error);
-            self.slice.append_failed(now, &records, error, &mut effects);
+            self.stm.append_failed(now, &records, error, &mut effects);
         } else {
             self.log.extend(records.iter().map(Record::encode));
-            self.slice.appended(now, &records, &mut effects);
+            self.stm.appended(now, &records, &mut effects);
             if records.iter().any(|record| matches!(record, Record::Group { value: None, .. })) {
                 self.incarnation += 1;
             }
@@ -165,32 +169,32 @@ impl World {
                     member_id: who.member_id.clone(),
                     instance_id: instance(client),
                 };
-                let _ = self.carry_out(|slice, now, effects| slice.heartbeat(now, &request, effects));
+                let _ = self.carry_out(|stm, now, effects| stm.heartbeat(now, &request, effects));
             }
             Step::Leave { client } => {
                 let who = &self.clients[client];
                 let member = LeavingMember { member_id: who.member_id.clone(), instance_id: instance(client) };
                 let request = LeaveRequest { group_id: GROUPS[who.group].to_owned(), members: vec![member] };
-                self.carry_out(|slice, now, effects| slice.leave(now, request, effects));
+                self.carry_out(|stm, now, effects| stm.leave(now, request, effects));
             }
             Step::Commit { client, group, offset } => self.commit(client, group, offset),
             Step::DeleteOffsets { group } => {
                 let topics = vec![("t1".to_owned(), vec![0, 1]), ("t2".to_owned(), vec![0])];
                 let request = OffsetDeleteRequest { group_id: GROUPS[group].to_owned(), topics };
-                let _ = self.carry_out(|slice, now, effects| slice.delete_offsets(now, request, effects));
+                let _ = self.carry_out(|stm, now, effects| stm.delete_offsets(now, request, effects));
             }
             Step::Delete { group } => {
-                let _ = self.carry_out(|slice, now, effects| slice.delete(now, GROUPS[group], effects));
+                let _ = self.carry_out(|stm, now, effects| stm.delete(now, GROUPS[group], effects));
             }
             Step::Expire => {
                 for group in GROUPS {
-                    self.carry_out(|slice, now, effects| slice.expire(now, group, effects));
+                    self.carry_out(|stm, now, effects| stm.expire(now, group, effects));
                 }
             }
             Step::Pass { ms } => self.pass(ms),
             Step::FailNext => self.fail_next = true,
             Step::Reload => {
-                self.slice = self.loaded();
+                self.stm = self.loaded();
                 self.parked.clear();
                 self.told.clear();
             }
@@ -227,7 +231,7 @@ impl World {
         };
         let token = self.park(client);
         let uuid = u128::from(self.tokens);
-        self.carry_out(|slice, now, effects| slice.join(now, token, uuid, request, effects));
+        self.carry_out(|stm, now, effects| stm.join(now, token, uuid, request, effects));
     }
 
     fn sync(&mut self, client: usize, stale: bool) {
@@ -248,7 +252,7 @@ impl World {
             ..SyncRequest::default()
         };
         let token = self.park(client);
-        self.carry_out(|slice, now, effects| slice.sync(now, token, request, effects));
+        self.carry_out(|stm, now, effects| stm.sync(now, token, request, effects));
     }
 
     fn commit(&mut self, client: Option<usize>, group: usize, offset: i64) {
@@ -268,57 +272,54 @@ impl World {
             request.member_id = who.member_id.clone();
             request.instance_id = instance(client);
         }
-        self.carry_out(|slice, now, effects| slice.commit(now, request, effects));
+        self.carry_out(|stm, now, effects| stm.commit(now, request, effects));
     }
 
     fn pass(&mut self, ms: u64) {
         let end = self.tick + ms;
         let mut fired = 0;
-        while let Some(due) = self.slice.next_deadline().filter(|due| due.0 <= end) {
+        while let Some(due) = self.stm.next_deadline().filter(|due| due.0 <= end) {
             self.tick = self.tick.max(due.0);
-            self.carry_out(|slice, now, effects| slice.on_time(now, effects));
+            self.carry_out(|stm, now, effects| stm.on_time(now, effects));
             fired += 1;
             assert!(fired < 1_000, "the timer spins at {due:?}");
         }
         self.tick = end;
     }
 
-    /// Loads another slice from the same log.
-    fn loaded(&self) -> Slice {
-        let mut slice = Slice::new(self.config.clone());
+    /// Loads another state machine from the same log.
+    fn loaded(&self) -> GroupStm {
+        let mut stm = GroupStm::new(self.config.clone());
         for (key, value) in &self.log {
-            slice.load(self.now(), &Record::decode(key, value.as_deref()).unwrap().unwrap());
+            stm.load(self.now(), &Record::decode(key, value.as_deref()).unwrap().unwrap());
         }
-        slice.loaded(self.now(), &mut Effects::default());
-        slice
+        stm.loaded(self.now(), &mut Effects::default());
+        stm
     }
 
-    /// Checks that the stored state equals that of a slice loaded from the log.
+    /// Checks that the stored state equals that of a state machine loaded from the log.
     fn check(&self) {
         let loaded = self.loaded();
         for group in GROUPS {
             let all = FetchRequest { group_id: group.to_owned(), member_epoch: -1, ..FetchRequest::default() };
-            assert_eq!(self.slice.fetch(&all, |_, _| true), loaded.fetch(&all, |_, _| true), "offsets of {group}");
-            let (ours, theirs) = (self.slice.describe(group), loaded.describe(group));
+            assert_eq!(self.stm.fetch(&all, |_, _| true), loaded.fetch(&all, |_, _| true), "offsets of {group}");
+            let (ours, theirs) = (self.stm.describe(group), loaded.describe(group));
             if ours.state == GroupState::Stable {
                 assert_eq!(ours, theirs);
             }
-            // The loaded slice does not have the group if the log has no record of it, for example
-            // because none of its member ids ever joined.
+            // The loaded state machine does not have the group if the log has no record of it, for
+            // example because none of its member ids ever joined.
             if ours.state == GroupState::Empty && theirs.state != GroupState::Dead {
                 assert_eq!(ours, theirs);
             }
             if ours.state == GroupState::Dead {
                 assert_eq!(theirs.state, GroupState::Dead, "{group} is gone here and there");
             }
-            let listed = self.slice.list(&ListFilter::default());
+            let listed = self.stm.list(&ListFilter::default());
             assert_eq!(listed.iter().any(|listed| listed.group_id == group), ours.state != GroupState::Dead);
         }
         // A parked request always has a deadline.
-        assert!(
-            self.parked.is_empty() || self.slice.next_deadline().is_some(),
-            "a request is parked without a deadline"
-        );
+        assert!(self.parked.is_empty() || self.stm.next_deadline().is_some(), "a request is parked without a deadline");
     }
 
     /// Sends no more requests. In the end, no request is parked, no group has members, and nothing
@@ -328,11 +329,11 @@ impl World {
         self.pass(400_000);
         assert!(self.parked.is_empty(), "every request is answered in the end");
         for group in GROUPS {
-            assert!(matches!(self.slice.state(group), GroupState::Empty | GroupState::Dead));
+            assert!(matches!(self.stm.state(group), GroupState::Empty | GroupState::Dead));
         }
-        assert_eq!(self.slice.next_deadline(), None, "an empty slice sleeps");
+        assert_eq!(self.stm.next_deadline(), None, "an empty state machine sleeps");
         self.run(&Step::Expire);
-        assert_eq!(self.slice.group_ids().len(), 0, "all has expired");
+        assert_eq!(self.stm.group_ids().len(), 0, "all has expired");
         assert_eq!(self.loaded().group_ids().len(), 0, "in the log too");
     }
 }

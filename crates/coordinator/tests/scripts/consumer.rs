@@ -116,7 +116,7 @@ impl World {
 
     pub(crate) fn beat(&mut self, args: &Args<'_>) {
         let (name, request) = (args.words[0], self.heartbeat_request(args));
-        let result = self.with_effects(|slice, now, fx| slice.consumer_heartbeat(now, request, fx));
+        let result = self.with_effects(|stm, now, fx| stm.consumer_heartbeat(now, request, fx));
         if args.words.contains(&"lost") {
             return;
         }
@@ -149,12 +149,12 @@ impl World {
         for _ in 0..4 {
             args.words.iter().for_each(|name| self.run(&format!("beat {name}")));
         }
-        assert_eq!(self.slice.state("g"), GroupState::Stable, "{}", self.out);
+        assert_eq!(self.stm.state("g"), GroupState::Stable, "{}", self.out);
         self.out.truncate(seen);
     }
 
     pub(crate) fn describe_consumers(&mut self, args: &Args<'_>) {
-        let group = match self.slice.describe_consumers(&args.group()) {
+        let group = match self.stm.describe_consumers(&args.group()) {
             Ok(group) => group,
             Err(error) => return self.say(format!("consumers: {error}")),
         };

@@ -1,7 +1,6 @@
-//! Scripted tests of a slice. Each file in `testdata/` has cases (`== name`), and each case has
-//! steps: commands, `----`, and the complete answer.
-//! `UPDATE_EXPECT=1 cargo test -p ailurus-coordinator` replaces the answers in the files with the
-//! actual ones.
+//! Scripted tests of a state machine. Each file in `testdata/` has cases (`== name`), and each case
+//! has steps: commands, `----`, and the complete answer. `UPDATE_EXPECT=1 cargo test -p
+//! ailurus-coordinator` replaces the answers in the files with the actual ones.
 //!
 //! Each line has one command. Time advances only with `after`.
 //!
@@ -22,7 +21,7 @@
 //! describe · list [states=A,B] [types=classic] · delete · expire · drop-topic NAME
 //! after MS                                          advance the time; deadlines fire when due
 //! fail ERROR                                        the next append fails
-//! reload                                            load a new slice from the log
+//! reload                                            load a new state machine from the log
 //! close                                             leadership is lost
 //! ```
 //!
@@ -45,8 +44,8 @@ use std::rc::Rc;
 use ailurus_coordinator::format::{MemberMetadata, Record};
 use ailurus_coordinator::{
     Answer, Catalog, Cause, CommitPartition, CommitRequest, CoordinatorError, Effects, EventKind, FetchRequest,
-    GroupConfig, GroupEvent, GroupState, HeartbeatRequest, JoinReply, JoinRequest, LeaveRequest, LeavingMember,
-    ListFilter, OffsetDeleteRequest, PartitionErrors, Protocol, Slice, SyncReply, SyncRequest, Token,
+    GroupConfig, GroupEvent, GroupState, GroupStm, HeartbeatRequest, JoinReply, JoinRequest, LeaveRequest,
+    LeavingMember, ListFilter, OffsetDeleteRequest, PartitionErrors, Protocol, SyncReply, SyncRequest, Token,
 };
 use ailurus_settings::MigrationPolicy;
 use ailurus_stm::{Now, Refuse, Tick};
@@ -58,7 +57,7 @@ const BASE_UNIX_MS: i64 = 1_000_000;
 
 struct World {
     config: GroupConfig,
-    slice: Slice,
+    stm: GroupStm,
     log: Vec<(Bytes, Option<Bytes>)>,
     tick: u64,
     uuids: u128,
@@ -143,7 +142,7 @@ impl World {
         let config = GroupConfig::default();
         let consumers = Consumers::default();
         World {
-            slice: Slice::new(Rc::new(config.clone())).with_catalog(consumers.catalog.clone()),
+            stm: GroupStm::new(Rc::new(config.clone())).with_catalog(consumers.catalog.clone()),
             consumers,
             config,
             log: Vec::new(),
@@ -158,8 +157,8 @@ impl World {
         }
     }
 
-    fn empty_slice(&self) -> Slice {
-        Slice::new(Rc::new(self.config.clone())).with_catalog(self.consumers.catalog.clone())
+    fn empty_stm(&self) -> GroupStm {
+        GroupStm::new(Rc::new(self.config.clone())).with_catalog(self.consumers.catalog.clone())
     }
 
     fn now(&self) -> Now {
@@ -196,10 +195,10 @@ impl World {
             "describe" => self.describe(&args),
             "list" => self.list(&args),
             "delete" => self.delete(&args),
-            "expire" => self.with_effects(|slice, now, fx| slice.expire(now, &args.group(), fx)),
+            "expire" => self.with_effects(|stm, now, fx| stm.expire(now, &args.group(), fx)),
             "drop-topic" => {
-                self.with_effects(|slice, now, fx| {
-                    slice.forget_topics(now, "g", |name, _| args.words.contains(&name), slice.offsets_end(), fx)
+                self.with_effects(|stm, now, fx| {
+                    stm.forget_topics(now, "g", |name, _| args.words.contains(&name), stm.offsets_end(), fx)
                 });
             }
             "after" => self.after(args.words[0].parse().expect("milliseconds")),
@@ -234,25 +233,25 @@ impl World {
         };
         config.offsets_retention_ms = args.number("retention").unwrap_or(config.offsets_retention_ms);
         if self.tokens == 0 && self.log.is_empty() {
-            self.slice = self.empty_slice();
+            self.stm = self.empty_stm();
         }
     }
 
     /// Runs an operation, appends its records (or lets the append fail), and shows the results.
     fn with_effects<R: Refuse<CoordinatorError>>(
         &mut self,
-        verb: impl FnOnce(&mut Slice, Now, &mut Effects) -> R,
+        verb: impl FnOnce(&mut GroupStm, Now, &mut Effects) -> R,
     ) -> R {
         let now = self.now();
         let mut effects = Effects::default();
-        let mut result = verb(&mut self.slice, now, &mut effects);
+        let mut result = verb(&mut self.stm, now, &mut effects);
         let records = std::mem::take(&mut effects.records);
         match self.next_append.take_if(|_| !records.is_empty()) {
             Some(error) => {
                 self.say(format!("log: {} refused with {error}", records.len()));
                 effects.answers.iter_mut().for_each(|(_, answer)| answer.refuse(error));
                 result.refuse(error);
-                self.slice.append_failed(now, &records, error, &mut effects);
+                self.stm.append_failed(now, &records, error, &mut effects);
             }
             None => {
                 for record in &records {
@@ -262,7 +261,7 @@ impl World {
                     }
                     self.log.push(record.encode());
                 }
-                self.slice.appended(now, &records, &mut effects);
+                self.stm.appended(now, &records, &mut effects);
             }
         }
         assert!(effects.records.is_empty(), "a replay asks for no records");
@@ -322,14 +321,14 @@ impl World {
                 self.run(&format!("join {name}"));
             }
         }
-        while self.slice.state("g") != GroupState::CompletingRebalance {
-            self.after(self.slice.next_deadline().expect("a rebalance ends").0 - self.tick);
+        while self.stm.state("g") != GroupState::CompletingRebalance {
+            self.after(self.stm.next_deadline().expect("a rebalance ends").0 - self.tick);
         }
         let assign: Vec<_> = args.words.iter().map(|name| format!("{name}:for-{name}")).collect();
         for name in &args.words {
             self.run(&format!("sync {name} assign={}", assign.join(",")));
         }
-        assert!(self.slice.state("g") == GroupState::Stable && self.waiting.is_empty());
+        assert!(self.stm.state("g") == GroupState::Stable && self.waiting.is_empty());
         self.out.truncate(seen);
     }
 
@@ -354,7 +353,7 @@ impl World {
         let token = self.token(name);
         self.uuids += 1;
         let uuid = self.uuids;
-        self.with_effects(|slice, now, fx| slice.join(now, token, uuid, request, fx));
+        self.with_effects(|stm, now, fx| stm.join(now, token, uuid, request, fx));
     }
 
     fn sync(&mut self, args: &Args<'_>) {
@@ -378,7 +377,7 @@ impl World {
             assignments: args.pairs.get("assign").map(|all| all.split(',').map(assign).collect()).unwrap_or_default(),
         };
         let token = self.token(name);
-        self.with_effects(|slice, now, fx| slice.sync(now, token, request, fx));
+        self.with_effects(|stm, now, fx| stm.sync(now, token, request, fx));
     }
 
     fn heartbeat(&mut self, args: &Args<'_>) {
@@ -389,7 +388,7 @@ impl World {
             member_id: self.id_of(name, args),
             instance_id: args.text("instance").or(self.client(name).instance),
         };
-        let result = self.with_effects(|slice, now, fx| slice.heartbeat(now, &request, fx));
+        let result = self.with_effects(|stm, now, fx| stm.heartbeat(now, &request, fx));
         self.say(format!("{name} heartbeat: {}", show_error(result.err())));
     }
 
@@ -404,7 +403,7 @@ impl World {
             members.push(LeavingMember { member_id, instance_id: args.text("instance") });
         }
         let request = LeaveRequest { group_id: args.group(), members };
-        let reply = self.with_effects(|slice, now, fx| slice.leave(now, request, fx));
+        let reply = self.with_effects(|stm, now, fx| stm.leave(now, request, fx));
         let show = |(member, error): &(LeavingMember, Option<CoordinatorError>)| {
             let instance =
                 member.instance_id.as_ref().map(|instance| format!("instance={instance} ")).unwrap_or_default();
@@ -431,7 +430,7 @@ impl World {
             topic_ids: topics.iter().filter_map(|(name, _)| id_of(name)).collect(),
             topics,
         };
-        let reply = self.with_effects(|slice, now, fx| slice.commit(now, request, fx));
+        let reply = self.with_effects(|stm, now, fx| stm.commit(now, request, fx));
         self.say(format!("{name} committed: {}", show_partitions(&reply)));
     }
 
@@ -444,7 +443,7 @@ impl World {
             member_epoch: args.number("member-epoch").unwrap_or(-1),
             topics: (!topics.is_empty()).then_some(topics),
         };
-        match self.slice.fetch(&request, |_, _| true) {
+        match self.stm.fetch(&request, |_, _| true) {
             Ok(topics) if topics.is_empty() => self.say("fetched: nothing"),
             Ok(topics) => {
                 for (topic, partitions) in topics {
@@ -464,14 +463,14 @@ impl World {
     fn offset_delete(&mut self, args: &Args<'_>) {
         let topics = by_topic(args.words.iter().map(|word| topic_partition(word)));
         let request = OffsetDeleteRequest { group_id: args.group(), topics };
-        match self.with_effects(|slice, now, fx| slice.delete_offsets(now, request, fx)) {
+        match self.with_effects(|stm, now, fx| stm.delete_offsets(now, request, fx)) {
             Ok(reply) => self.say(format!("deleted: {}", show_partitions(&reply))),
             Err(error) => self.say(format!("deleted: {error}")),
         }
     }
 
     fn describe(&mut self, args: &Args<'_>) {
-        let group = self.slice.describe(&args.group());
+        let group = self.stm.describe(&args.group());
         let error = group.error.map(|error| format!(" {error}")).unwrap_or_default();
         self.say(format!(
             "group {}: {} type={} protocol={}{error}",
@@ -497,7 +496,7 @@ impl World {
         let names = |key| {
             args.pairs.get(key).map(|names: &&str| names.split(',').map(str::to_owned).collect()).unwrap_or_default()
         };
-        let groups = self.slice.list(&ListFilter { states: names("states"), types: names("types") });
+        let groups = self.stm.list(&ListFilter { states: names("states"), types: names("types") });
         let show = |group: &ailurus_coordinator::ListedGroup| {
             format!(" {}({}, {})", group.group_id, text(&group.protocol_type), group.state.name())
         };
@@ -506,19 +505,19 @@ impl World {
     }
 
     fn delete(&mut self, args: &Args<'_>) {
-        let result = self.with_effects(|slice, now, fx| slice.delete(now, &args.group(), fx));
+        let result = self.with_effects(|stm, now, fx| stm.delete(now, &args.group(), fx));
         self.say(format!("deleted {}: {}", args.group(), show_error(result.err())));
     }
 
     fn after(&mut self, ms: u64) {
         let end = self.tick + ms;
         let mut fired = 0;
-        while let Some(due) = self.slice.next_deadline().filter(|due| due.0 <= end) {
+        while let Some(due) = self.stm.next_deadline().filter(|due| due.0 <= end) {
             assert!(due.0 > self.tick || fired < 100, "the timer spins at {due:?}");
             fired = if due.0 > self.tick { 0 } else { fired + 1 };
             self.tick = self.tick.max(due.0);
             let start = self.out.len();
-            self.with_effects(|slice, now, fx| slice.on_time(now, fx));
+            self.with_effects(|stm, now, fx| stm.on_time(now, fx));
             let said = self.out.split_off(start);
             for line in said.lines() {
                 writeln!(self.out, "{} ms: {line}", self.tick).unwrap();
@@ -528,20 +527,20 @@ impl World {
     }
 
     fn reload(&mut self) {
-        let mut slice = self.empty_slice();
+        let mut stm = self.empty_stm();
         for (key, value) in &self.log {
             let record = Record::decode(key, value.as_deref()).unwrap().expect("we write no other kind");
-            slice.load(self.now(), &record);
+            stm.load(self.now(), &record);
         }
-        self.slice = slice;
+        self.stm = stm;
         self.waiting.clear();
-        self.with_effects(|slice, now, fx| slice.loaded(now, fx));
+        self.with_effects(|stm, now, fx| stm.loaded(now, fx));
     }
 
     fn close(&mut self) {
-        let empty = self.empty_slice();
-        let slice = std::mem::replace(&mut self.slice, empty);
-        for (token, answer) in slice.close(CoordinatorError::NotCoordinator).answers {
+        let empty = self.empty_stm();
+        let stm = std::mem::replace(&mut self.stm, empty);
+        for (token, answer) in stm.close(CoordinatorError::NotCoordinator).answers {
             self.answer(token, answer);
         }
         assert!(self.waiting.is_empty(), "all that was parked is answered");

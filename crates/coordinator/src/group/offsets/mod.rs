@@ -30,7 +30,7 @@ pub(crate) struct Offsets {
 /// A committed offset in memory.
 struct Kept {
     stored: CommittedOffset,
-    /// Sequence number of the offset within the slice, in the order of commits.
+    /// Sequence number of the offset within its state machine, in the order of commits.
     place: u64,
 }
 

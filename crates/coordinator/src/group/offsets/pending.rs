@@ -20,11 +20,11 @@ pub(crate) struct OffsetKey {
 /// An offset that waits for the end of its transaction.
 pub(crate) struct PendingOffset {
     pub(crate) offset: CommittedOffset,
-    /// Sequence number of the offset within the slice, in the order of commits.
+    /// Sequence number of the offset within its state machine, in the order of commits.
     pub(crate) place: u64,
 }
 
-/// The pending offsets of a slice.
+/// The pending offsets of a state machine.
 #[derive(Default)]
 pub(crate) struct Pending {
     /// The offsets by key and producer id. Has the same pairs as `keys`.

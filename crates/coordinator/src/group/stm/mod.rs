@@ -1,6 +1,6 @@
-//! A slice: the groups of one partition of `__consumer_offsets`, with one timer for all of them.
+//! The groups of one partition of `__consumer_offsets`, with one timer for all of them.
 //!
-//! The slice is a pure state machine. Its operations take a request and the current time, and
+//! [`GroupStm`] is a pure state machine. Its operations take a request and the current time, and
 //! return answers and records. A driver uses it as follows:
 //!
 //! ```text
@@ -61,7 +61,7 @@ fn is_storable<'a>(config: &GroupConfig, group: &str, topics: impl Iterator<Item
 
 /// The groups of one partition of `__consumer_offsets`, as described in the [module
 /// documentation](self).
-pub struct Slice {
+pub struct GroupStm {
     config: Rc<GroupConfig>,
     catalog: Rc<dyn Catalog>,
     groups: HashMap<Rc<str>, Slot>,
@@ -86,18 +86,18 @@ struct Slot {
     armed: Option<Tick>,
 }
 
-impl Slice {
-    /// Creates a slice without groups.
+impl GroupStm {
+    /// Creates a state machine without groups.
     pub fn new(config: Rc<GroupConfig>) -> Self {
         Self::with_held(config, Rc::default())
     }
 
-    /// Creates a slice without groups that adds the memory of its groups to `held`, a counter
-    /// shared with other slices.
+    /// Creates a state machine without groups that adds the memory of its groups to `held`, a
+    /// counter shared with other state machines.
     pub(crate) fn with_held(config: Rc<GroupConfig>, held: Rc<Cell<u64>>) -> Self {
         let catalog = Rc::new(MemoryCatalog::default());
         let shares = ShareGroups::new(Budget::new(held.clone(), config.group_bytes_max));
-        Slice {
+        GroupStm {
             config,
             catalog,
             groups: HashMap::default(),
@@ -109,8 +109,8 @@ impl Slice {
         }
     }
 
-    /// Sets the source of the topics that the slice assigns to members. A new slice knows no
-    /// topics.
+    /// Sets the source of the topics that the state machine assigns to members. A new state machine
+    /// knows no topics.
     pub fn with_catalog(mut self, catalog: Rc<dyn Catalog>) -> Self {
         self.catalog = catalog;
         self
@@ -419,15 +419,15 @@ impl Slice {
     }
 
     /// Returns the sequence number after the last offset that was committed or loaded, for
-    /// [`Slice::forget_topics`].
+    /// [`GroupStm::forget_topics`].
     pub fn offsets_end(&self) -> u64 {
         self.next_place
     }
 
     /// Writes tombstones for the group's offsets of topics for which `deleted` returns true; its
-    /// arguments are those of `there` in [`Slice::fetch`]. Offsets without a topic id are kept if
-    /// they were committed after [`Slice::offsets_end`] returned `before`: they belong to a new
-    /// topic with the same name.
+    /// arguments are those of `there` in [`GroupStm::fetch`]. Offsets without a topic id are kept
+    /// if they were committed after [`GroupStm::offsets_end`] returned `before`: they belong to a
+    /// new topic with the same name.
     pub fn forget_topics(
         &mut self,
         now: Now,
@@ -470,7 +470,7 @@ impl Slice {
         }
     }
 
-    /// Returns the time at which [`Slice::on_time`] must be called next. An earlier call does no
+    /// Returns the time at which [`GroupStm::on_time`] must be called next. An earlier call does no
     /// harm.
     pub fn next_deadline(&self) -> Option<Tick> {
         self.timers.first().map(|(due, _)| *due).into_iter().chain(self.shares.next_deadline()).min()
@@ -517,8 +517,8 @@ impl Slice {
         }
     }
 
-    /// Applies a record that was read while the slice loads. After the last record,
-    /// [`Slice::loaded`] must be called.
+    /// Applies a record that was read while the state machine loads. After the last record,
+    /// [`GroupStm::loaded`] must be called.
     pub fn load(&mut self, now: Now, record: &Record) {
         let mut effects = Effects::default();
         self.replay(now, record, &mut effects);
@@ -617,11 +617,11 @@ impl Slice {
     }
 }
 
-/// Pending offsets of a slice may always take one in this many bytes of the memory for groups.
+/// Pending offsets of a partition may always take one in this many bytes of the memory for groups.
 const PENDING_RESERVE_PART: u64 = 64;
 
 /// Offsets in transactions.
-impl Slice {
+impl GroupStm {
     /// Applies a record that was appended in the transaction of a producer.
     pub fn replay_pending(&mut self, producer_id: i64, record: Record) {
         let Record::Offset { group, topic, partition, value: Some(offset) } = record else { return };
@@ -664,8 +664,9 @@ impl Slice {
         matches!(record, Record::Offset { group, topic, partition, .. } if self.pending.contains(group, topic, *partition))
     }
 
-    /// Returns whether there is memory to keep the offsets of a commit pending. Each slice has a
-    /// reserve for this, so that running applications go on when the memory for groups is used up.
+    /// Returns whether there is memory to keep the offsets of a commit pending. Each partition has
+    /// a reserve for this, so that running applications go on when the memory for groups is used
+    /// up.
     pub(crate) fn has_space_for_pending(&self, request: &CommitRequest) -> bool {
         let offsets = request.topics.iter().flat_map(|(topic, all)| all.iter().map(move |offset| (topic, offset)));
         let more: u64 = offsets.map(|(topic, offset)| pending_bytes(&request.group_id, topic, &offset.metadata)).sum();
@@ -689,7 +690,7 @@ fn tombstone(key: &OffsetKey) -> Record {
     Record::Offset { group: key.group.clone(), topic: key.topic.clone(), partition: key.partition, value: None }
 }
 
-impl Drop for Slice {
+impl Drop for GroupStm {
     fn drop(&mut self) {
         let bytes: u64 = self.groups.values().map(|slot| slot.bytes).sum();
         self.held.set(self.held.get() - bytes - self.pending.bytes());

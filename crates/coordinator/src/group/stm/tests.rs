@@ -1,4 +1,4 @@
-//! Tests of the limits of a slice. Its other behaviour is tested by the conversations in
+//! Tests of the limits of a state machine. Its other behaviour is tested by the conversations in
 //! `testdata`.
 
 use super::*;
@@ -11,13 +11,13 @@ fn random_numbers_become_valid_uuids() {
 }
 
 #[test]
-fn members_of_all_slices_share_their_memory() {
+fn members_of_all_partitions_share_their_memory() {
     let now = Now { tick: Tick(0), unix_ms: 0 };
     let config = GroupConfig { group_bytes_max: 100_000, initial_rebalance_delay_ms: 0, ..GroupConfig::default() };
     let (config, held) = (Rc::new(config), Rc::new(Cell::new(0)));
-    let slices = [0, 1].map(|_| Slice::with_held(config.clone(), held.clone()));
-    let [mut one, mut other] = slices;
-    let join = |slice: &mut Slice, group: &str, id: &str, bytes: usize| {
+    let stms = [0, 1].map(|_| GroupStm::with_held(config.clone(), held.clone()));
+    let [mut one, mut other] = stms;
+    let join = |stm: &mut GroupStm, group: &str, id: &str, bytes: usize| {
         let metadata = vec![0; bytes].into();
         let request = JoinRequest {
             group_id: group.to_owned(),
@@ -28,7 +28,7 @@ fn members_of_all_slices_share_their_memory() {
             ..JoinRequest::default()
         };
         let mut effects = Effects::default();
-        slice.join(now, Token(0), 1, request, &mut effects);
+        stm.join(now, Token(0), 1, request, &mut effects);
         match effects.answers.pop() {
             Some((_, crate::Answer::Join(reply))) => (reply.error, reply.member_id),
             other => unreachable!("a join without delay is answered: {other:?}"),
@@ -37,7 +37,7 @@ fn members_of_all_slices_share_their_memory() {
     let full = Some(CoordinatorError::GroupMaxSizeReached);
     let (error, id) = join(&mut one, "g", "", 60_000);
     assert_eq!(error, None);
-    assert_eq!(join(&mut other, "h", "", 60_000).0, full, "the slices count together");
+    assert_eq!(join(&mut other, "h", "", 60_000).0, full, "the state machines count together");
     assert_eq!(join(&mut one, "g", &id, 60_000).0, None, "a member repeats its request");
     assert_eq!(join(&mut one, "g", &id, 120_000).0, full);
     let sync = |bytes: usize| SyncRequest {
@@ -63,29 +63,29 @@ fn offsets_share_the_memory_of_groups() {
     let now = Now { tick: Tick(0), unix_ms: 0 };
     let config = Rc::new(GroupConfig { group_bytes_max: 10_000, ..GroupConfig::default() });
     let held = Rc::new(Cell::new(0));
-    let mut slice = Slice::with_held(config, held.clone());
-    let commit = |slice: &mut Slice, group: &str, partition: i32, metadata: &str| {
+    let mut stm = GroupStm::with_held(config, held.clone());
+    let commit = |stm: &mut GroupStm, group: &str, partition: i32, metadata: &str| {
         let metadata = metadata.to_owned();
         let one = crate::group::request::CommitPartition { partition, offset: 1, leader_epoch: -1, metadata };
         let topics = vec![("t".to_owned(), vec![one])];
         let request = CommitRequest { group_id: group.to_owned(), generation: -1, topics, ..Default::default() };
         let mut effects = Effects::default();
-        let error = slice.commit(now, request, &mut effects)[0].1[0].1;
-        slice.appended(now, &std::mem::take(&mut effects.records), &mut effects);
+        let error = stm.commit(now, request, &mut effects)[0].1[0].1;
+        stm.appended(now, &std::mem::take(&mut effects.records), &mut effects);
         error
     };
     let full = Some(CoordinatorError::InvalidCommitOffsetSize);
-    let groups = (0..10).take_while(|group| commit(&mut slice, &format!("g{group}"), 0, "").is_none()).count();
+    let groups = (0..10).take_while(|group| commit(&mut stm, &format!("g{group}"), 0, "").is_none()).count();
     assert_eq!(groups, 4, "{} bytes", held.get());
-    assert_eq!(commit(&mut slice, "g0", 0, ""), None, "an offset that is there may move on");
-    assert_eq!(commit(&mut slice, "g0", 1, &"x".repeat(2000)), full);
+    assert_eq!(commit(&mut stm, "g0", 0, ""), None, "an offset that is there may move on");
+    assert_eq!(commit(&mut stm, "g0", 1, &"x".repeat(2000)), full);
     let mut effects = Effects::default();
-    assert_eq!(slice.delete(now, "g0", &mut effects), Ok(()));
-    slice.appended(now, &std::mem::take(&mut effects.records), &mut effects);
-    assert_eq!(commit(&mut slice, "g9", 0, ""), None);
-    for group in slice.group_ids() {
-        assert_eq!(slice.delete(now, &group, &mut effects), Ok(()));
-        slice.appended(now, &std::mem::take(&mut effects.records), &mut effects);
+    assert_eq!(stm.delete(now, "g0", &mut effects), Ok(()));
+    stm.appended(now, &std::mem::take(&mut effects.records), &mut effects);
+    assert_eq!(commit(&mut stm, "g9", 0, ""), None);
+    for group in stm.group_ids() {
+        assert_eq!(stm.delete(now, &group, &mut effects), Ok(()));
+        stm.appended(now, &std::mem::take(&mut effects.records), &mut effects);
     }
     assert_eq!(held.get(), 0);
 }
@@ -93,7 +93,7 @@ fn offsets_share_the_memory_of_groups() {
 #[test]
 fn a_short_request_stores_no_large_state() {
     let now = Now { tick: Tick(0), unix_ms: 0 };
-    let (mut slice, mut effects) = (Slice::new(Rc::default()), Effects::default());
+    let (mut stm, mut effects) = (GroupStm::new(Rc::default()), Effects::default());
     let long = "x".repeat(i16::MAX as usize);
     let mut commit = |group: &str, count: usize| {
         let partition = |_| crate::group::request::CommitPartition {
@@ -104,18 +104,18 @@ fn a_short_request_stores_no_large_state() {
         };
         let topics = vec![("t".to_owned(), (0..count).map(partition).collect())];
         let request = CommitRequest { group_id: group.to_owned(), generation: -1, topics, ..Default::default() };
-        slice.commit(now, request, &mut effects)[0].1[0].1
+        stm.commit(now, request, &mut effects)[0].1[0].1
     };
     assert_eq!(commit(&long, 1000), None);
     assert_eq!(commit(&long, 1030), Some(CoordinatorError::InvalidCommitOffsetSize));
     assert_eq!(commit("g", 100_000), None, "who has many partitions has short names");
     let records = std::mem::take(&mut effects.records);
     assert_eq!(records.len(), 101_000);
-    slice.appended(now, &records, &mut effects);
+    stm.appended(now, &records, &mut effects);
     let mut delete = |count| {
         let topics = vec![("t".to_owned(), vec![0; count])];
         let request = OffsetDeleteRequest { group_id: long.clone(), topics };
-        slice.delete_offsets(now, request, &mut effects).err()
+        stm.delete_offsets(now, request, &mut effects).err()
     };
     assert_eq!((delete(1000), delete(1030)), (None, Some(CoordinatorError::InvalidRequest)));
 }
@@ -123,7 +123,7 @@ fn a_short_request_stores_no_large_state() {
 #[test]
 fn strings_that_are_too_long_for_a_record_are_refused() {
     let now = Now { tick: Tick(0), unix_ms: 0 };
-    let mut slice = Slice::new(Rc::default());
+    let mut stm = GroupStm::new(Rc::default());
     let mut effects = Effects::default();
     let (long, longer) = ("x".repeat(i16::MAX as usize - UUID_SUFFIX_LEN), "x".repeat(i16::MAX as usize + 1));
     let join = |group: &str, client: &str| JoinRequest {
@@ -135,13 +135,13 @@ fn strings_that_are_too_long_for_a_record_are_refused() {
         requires_known_member_id: true,
         ..JoinRequest::default()
     };
-    slice.join(now, Token(0), 1, join("g", &long), &mut effects);
-    slice.join(now, Token(1), 2, join("g", &(long + "x")), &mut effects);
-    slice.join(now, Token(2), 3, join(&longer, "c"), &mut effects);
+    stm.join(now, Token(0), 1, join("g", &long), &mut effects);
+    stm.join(now, Token(1), 2, join("g", &(long + "x")), &mut effects);
+    stm.join(now, Token(2), 3, join(&longer, "c"), &mut effects);
     for (token, protocols) in [(3, 100), (4, 101)] {
         let name = |n| crate::group::request::Protocol { name: format!("{n}"), metadata: Default::default() };
         let many = JoinRequest { protocols: (0..protocols).map(name).collect(), ..join("g", "c") };
-        slice.join(now, Token(token), 4, many, &mut effects);
+        stm.join(now, Token(token), 4, many, &mut effects);
     }
     let error = |answer: &crate::Answer| match answer {
         crate::Answer::Join(reply) => reply.error,
@@ -161,13 +161,10 @@ fn strings_that_are_too_long_for_a_record_are_refused() {
         ..CommitRequest::default()
     };
     let mut effects = Effects::default();
-    assert_eq!(slice.commit(now, commit("h", &longer), &mut effects)[0].1, [(0, refused)]);
-    assert_eq!(
-        slice.commit(now, commit(&longer, "t"), &mut effects)[0].1,
-        [(0, Some(CoordinatorError::InvalidGroupId))]
-    );
+    assert_eq!(stm.commit(now, commit("h", &longer), &mut effects)[0].1, [(0, refused)]);
+    assert_eq!(stm.commit(now, commit(&longer, "t"), &mut effects)[0].1, [(0, Some(CoordinatorError::InvalidGroupId))]);
     assert!(effects.records.is_empty());
-    assert_eq!(slice.state("h"), GroupState::Dead);
+    assert_eq!(stm.state("h"), GroupState::Dead);
 }
 
 #[test]
@@ -178,5 +175,5 @@ fn a_member_id_that_is_too_long_for_a_record_is_refused() {
         session_timeout_ms: 10_000,
         ..JoinRequest::default()
     };
-    assert_eq!(Slice::new(Rc::default()).check_join(&request), Err(CoordinatorError::InvalidRequest));
+    assert_eq!(GroupStm::new(Rc::default()).check_join(&request), Err(CoordinatorError::InvalidRequest));
 }

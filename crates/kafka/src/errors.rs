@@ -36,7 +36,7 @@ pub(crate) fn of_transaction(error: TransactionError, knows_fenced: bool) -> Err
         TransactionError::UnknownProducer => ErrorCode::InvalidProducerIdMapping,
         TransactionError::Fenced if knows_fenced => ErrorCode::ProducerFenced,
         TransactionError::Fenced => ErrorCode::InvalidProducerEpoch,
-        TransactionError::InvalidState | TransactionError::NotEnlisted => ErrorCode::InvalidTxnState,
+        TransactionError::InvalidState | TransactionError::PartitionNotAdded => ErrorCode::InvalidTxnState,
         TransactionError::Ending => ErrorCode::ConcurrentTransactions,
         TransactionError::NoMemory | TransactionError::NoProducerId | TransactionError::OldConnection => {
             ErrorCode::CoordinatorNotAvailable
@@ -48,7 +48,7 @@ pub(crate) fn of_transaction(error: TransactionError, knows_fenced: bool) -> Err
 /// whether the client's version knows TRANSACTION_ABORTABLE.
 pub(crate) fn of_transactional_commit(error: TransactionError, knows_abortable: bool) -> ErrorCode {
     match error {
-        TransactionError::NotEnlisted if knows_abortable => ErrorCode::TransactionAbortable,
+        TransactionError::PartitionNotAdded if knows_abortable => ErrorCode::TransactionAbortable,
         // Old clients do not expect CONCURRENT_TRANSACTIONS here.
         TransactionError::Ending => ErrorCode::CoordinatorLoadInProgress,
         error => of_transaction(error, false),
@@ -57,11 +57,11 @@ pub(crate) fn of_transactional_commit(error: TransactionError, knows_abortable: 
 
 /// Returns the code and the reason for a write that its transaction coordinator has not confirmed.
 /// `knows_abortable` says whether the client's version knows TRANSACTION_ABORTABLE.
-pub(crate) fn of_enlistment(error: TransactionError, knows_abortable: bool) -> (ErrorCode, &'static str) {
-    let not_enlisted = "the partition is not part of an open transaction";
+pub(crate) fn of_add_partitions(error: TransactionError, knows_abortable: bool) -> (ErrorCode, &'static str) {
+    let not_added = "the partition is not part of an open transaction";
     match error {
-        TransactionError::NotEnlisted if knows_abortable => (ErrorCode::TransactionAbortable, not_enlisted),
-        TransactionError::NotEnlisted | TransactionError::InvalidState => (ErrorCode::InvalidTxnState, not_enlisted),
+        TransactionError::PartitionNotAdded if knows_abortable => (ErrorCode::TransactionAbortable, not_added),
+        TransactionError::PartitionNotAdded | TransactionError::InvalidState => (ErrorCode::InvalidTxnState, not_added),
         TransactionError::Fenced => (ErrorCode::InvalidProducerEpoch, "the transaction has ended or was fenced"),
         TransactionError::UnknownProducer | TransactionError::InvalidId | TransactionError::InvalidTimeout => {
             (ErrorCode::InvalidProducerIdMapping, "the transactional id does not have this producer id")

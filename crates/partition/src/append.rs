@@ -9,7 +9,7 @@ use ailurus_storage::{Entry, StorageError};
 
 use crate::Partition;
 use crate::producers::{ProducerBatch, SequenceCheck, is_ahead};
-use crate::transactions::{Guard, Verified};
+use crate::transactions::{Guard, TransactionConfirmed};
 
 /// The origin of an append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -57,7 +57,7 @@ pub enum Refusal {
     /// INVALID_RECORD, with a description of the reason.
     InvalidRecord(&'static str),
     /// The batch would open a transaction. The caller asks the coordinator, and then passes the
-    /// guard to [`Partition::append_verified`].
+    /// guard to [`Partition::append_confirmed`].
     Unverified(Guard),
     /// INVALID_TXN_STATE: the batch is not transactional, but its producer has an open transaction.
     TransactionOpen,
@@ -121,15 +121,15 @@ impl Partition {
     ///
     /// The batch is [`Refusal::Unverified`] again if the guard is no longer valid, or if a
     /// transaction of an older epoch still waits for its marker.
-    pub fn append_verified(
+    pub fn append_confirmed(
         &self,
         batch: &VerifiedBatch,
         origin: Origin,
         now_ms: i64,
-        verified: Verified,
+        confirmed: TransactionConfirmed,
     ) -> AppendOutcome {
         assert!(batch.header.is_transactional(), "only transactional batches are verified");
-        self.check_and_append(batch, origin, now_ms, Some(&verified))
+        self.check_and_append(batch, origin, now_ms, Some(&confirmed))
     }
 
     /// Returns a guard, unless the producer has an open transaction here in this epoch.
@@ -155,7 +155,7 @@ impl Partition {
         batch: &VerifiedBatch,
         origin: Origin,
         now_ms: i64,
-        verified: Option<&Verified>,
+        confirmed: Option<&TransactionConfirmed>,
     ) -> AppendOutcome {
         if !self.is_leader() {
             return AppendOutcome::Refused(Refusal::NotLeader);
@@ -171,7 +171,7 @@ impl Partition {
             {
                 return outcome;
             }
-            if let Err(refusal) = self.check_transaction(producer, is_transactional, verified) {
+            if let Err(refusal) = self.check_transaction(producer, is_transactional, confirmed) {
                 if origin == Origin::Client && matches!(refusal, Refusal::Unverified(_) | Refusal::TooManyTransactions)
                 {
                     // Later batches of the producer must not be appended before this one.
@@ -182,8 +182,8 @@ impl Partition {
         }
         match self.enqueue(batch, stamp_time(&config, now_ms), now_ms) {
             Ok(appended) => {
-                if let Some(verified) = verified {
-                    self.producers_mut().confirm_transaction(batch.header.producer_id, verified.opened_at);
+                if let Some(confirmed) = confirmed {
+                    self.producers_mut().confirm_transaction(batch.header.producer_id, confirmed.opened_at);
                 }
                 AppendOutcome::Appended(appended)
             }
@@ -234,7 +234,7 @@ impl Partition {
         &self,
         batch: &ProducerBatch,
         is_transactional: bool,
-        verified: Option<&Verified>,
+        confirmed: Option<&TransactionConfirmed>,
     ) -> Result<(), Refusal> {
         let (producers, id) = (self.producers(), batch.producer_id);
         let open = producers.transactions().of(id);
@@ -244,7 +244,7 @@ impl Partition {
         if let Some(current) = producers.epoch_of(id).filter(|current| batch.producer_epoch < *current) {
             return Err(Refusal::ProducerFenced { current });
         }
-        let is_valid = verified.map(|verified| self.is_valid(id, verified.guard));
+        let is_valid = confirmed.map(|confirmed| self.is_valid(id, confirmed.guard));
         match (open, is_valid) {
             (Some(open), None | Some(true)) if open.epoch == batch.producer_epoch => Ok(()),
             (None, _) if !self.admits_transaction() => Err(Refusal::TooManyTransactions),

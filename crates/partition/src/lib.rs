@@ -33,4 +33,4 @@ pub use backlog::BacklogSlot;
 pub use partition::{COPIES_INTERVAL, EpochMismatch, OpenError, Partition, PartitionInTransit, Traffic};
 pub use producer_budget::ProducerBudget;
 pub use read::{AbortedTransaction, CommittedRead, OffsetAt, Read, ReadError};
-pub use transactions::{Guard, Marker, Outcome, Verified};
+pub use transactions::{Guard, Marker, Outcome, TransactionConfirmed};

@@ -54,7 +54,7 @@ pub struct Guard {
 
 /// The confirmation of a coordinator that a transaction is open and includes the partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Verified {
+pub struct TransactionConfirmed {
     /// The guard that was made before the coordinator was asked.
     pub guard: Guard,
     /// The position in the coordinator's log at which the transaction was open.
@@ -70,7 +70,8 @@ pub(crate) struct Transaction {
     pub(crate) epoch: i16,
     /// No marker of the producer lies between this offset and `first`.
     pub(crate) unmarked_from: Offset,
-    /// See [`Verified::opened_at`]. Only the replica that verified the transaction knows it.
+    /// See [`TransactionConfirmed::opened_at`]. Only the replica that verified the transaction
+    /// knows it.
     pub(crate) opened_at: Option<Offset>,
     /// When this replica learned of the transaction, in milliseconds since 1970.
     pub(crate) since_ms: i64,

@@ -6,7 +6,9 @@ use std::rc::Rc;
 
 use ailurus_model::{Acks, Offset, Term};
 use ailurus_partition::append::Origin;
-use ailurus_partition::{AppendOutcome, Background, Marker, Outcome, Partition, ReadError, Refusal, Verified};
+use ailurus_partition::{
+    AppendOutcome, Background, Marker, Outcome, Partition, ReadError, Refusal, TransactionConfirmed,
+};
 use ailurus_record::{BatchBuilder, BatchHeader, Limits, RecordError, read_records, verify};
 use ailurus_replica::{AckOutcome, Receipt};
 use bytes::Bytes;
@@ -59,7 +61,7 @@ pub enum Writer {
         /// The epoch of the producer.
         producer_epoch: i16,
         /// The permission to open the transaction.
-        verified: Option<Verified>,
+        confirmed: Option<TransactionConfirmed>,
     },
 }
 
@@ -156,8 +158,8 @@ impl StmLog {
         for (count, batch) in batches(writer, records, unix_ms) {
             let batch = verify(batch, &Limits::default()).expect("a batch that was just built is right");
             let outcome = match writer {
-                Writer::Transaction { verified: Some(verified), .. } => {
-                    self.partition.append_verified(&batch, Origin::Coordinator, unix_ms, verified)
+                Writer::Transaction { confirmed: Some(confirmed), .. } => {
+                    self.partition.append_confirmed(&batch, Origin::Coordinator, unix_ms, confirmed)
                 }
                 _ => self.partition.append(&batch, Origin::Coordinator, unix_ms),
             };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ailurus_kafka::testing::MISFITS_MAX;
 use ailurus_model::Offset;
 use ailurus_partition::append::Origin;
-use ailurus_partition::{AppendOutcome, Marker, Outcome, Verified};
+use ailurus_partition::{AppendOutcome, Marker, Outcome, TransactionConfirmed};
 use ailurus_record::{BatchBuilder, Batches, Limits, verify};
 use ailurus_rt::{self as rt, Instant};
 use ailurus_wire::ErrorCode;
@@ -234,9 +234,9 @@ async fn open_transaction(broker: Broker) {
     let append = |partition: &ailurus_partition::Partition| {
         let mut batch = BatchBuilder::new().producer(7, 0, 0).transactional();
         batch.push(rt::unix_ms(), None, Some(b"open"), &[]);
-        let verified = Verified { guard: partition.transaction_guard(7, 0).unwrap(), opened_at: Offset(0) };
+        let verified = TransactionConfirmed { guard: partition.transaction_guard(7, 0).unwrap(), opened_at: Offset(0) };
         let batch = verify(batch.build(), &Limits::PRODUCE).unwrap();
-        partition.append_verified(&batch, Origin::Client, rt::unix_ms(), verified)
+        partition.append_confirmed(&batch, Origin::Client, rt::unix_ms(), verified)
     };
     assert!(matches!(broker.at_owner("t", 0, append).await, AppendOutcome::Appended(_)));
 }

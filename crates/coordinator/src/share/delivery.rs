@@ -41,9 +41,9 @@ pub struct Acquired {
     pub deliveries: u8,
 }
 
-/// A member's acknowledgement of a record that it has acquired.
+/// What a member says about a record that it has acquired.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Verdict {
+pub enum AcknowledgeType {
     /// There is no record at the offset.
     Gap,
     /// The record was processed.
@@ -56,21 +56,21 @@ pub enum Verdict {
     Renew,
 }
 
-/// A member's verdicts on consecutive offsets.
+/// A member's acknowledgement of consecutive offsets.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Acknowledgement {
     offsets: Range<Offset>,
-    /// One verdict for all offsets, or one for each.
-    verdicts: Vec<Verdict>,
+    /// One type for all offsets, or one for each.
+    ack_types: Vec<AcknowledgeType>,
 }
 
 impl Acknowledgement {
     /// Creates an acknowledgement of the offsets from `first` to `last`. Returns `None` unless
-    /// there is one verdict for all of them, or one for each.
-    pub fn new(first: i64, last: i64, verdicts: Vec<Verdict>) -> Option<Self> {
+    /// there is one type for all of them, or one for each.
+    pub fn new(first: i64, last: i64, ack_types: Vec<AcknowledgeType>) -> Option<Self> {
         let end = last.checked_add(1).filter(|_| (0..=last).contains(&first))?;
-        let fits = verdicts.len() == 1 || verdicts.len() as i64 == end - first;
-        fits.then_some(Acknowledgement { offsets: Offset(first)..Offset(end), verdicts })
+        let fits = ack_types.len() == 1 || ack_types.len() as i64 == end - first;
+        fits.then_some(Acknowledgement { offsets: Offset(first)..Offset(end), ack_types })
     }
 
     /// Returns the acknowledged offsets.
@@ -80,13 +80,13 @@ impl Acknowledgement {
 
     /// Returns whether a lock is renewed.
     pub fn renews(&self) -> bool {
-        self.verdicts.contains(&Verdict::Renew)
+        self.ack_types.contains(&AcknowledgeType::Renew)
     }
 
-    /// Returns the longest ranges of offsets that have the same verdict.
-    pub(super) fn ranges(&self) -> impl Iterator<Item = (Range<Offset>, Verdict)> {
-        self.verdicts.chunk_by(Verdict::eq).scan(self.offsets.start, |end, same| {
-            let next = if self.verdicts.len() == 1 { self.offsets.end } else { end.plus(same.len() as i64) };
+    /// Returns the longest ranges of offsets that have the same type.
+    pub(super) fn ranges(&self) -> impl Iterator<Item = (Range<Offset>, AcknowledgeType)> {
+        self.ack_types.chunk_by(AcknowledgeType::eq).scan(self.offsets.start, |end, same| {
+            let next = if self.ack_types.len() == 1 { self.offsets.end } else { end.plus(same.len() as i64) };
             Some((std::mem::replace(end, next)..next, same[0]))
         })
     }

@@ -50,7 +50,7 @@ mod window;
 
 pub use assignor::ASSIGNOR;
 pub use budget::{Budget, Charge};
-pub use delivery::{Acknowledgement, AcquireMode, Acquired, Demand, Holder, Verdict};
+pub use delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Acquired, Demand, Holder};
 pub use error::ShareError;
 pub use groups::GroupProgress;
 pub use partition::SharePartition;

@@ -23,7 +23,7 @@ use std::ops::Range;
 use ailurus_model::Offset;
 use ailurus_stm::Tick;
 
-use super::delivery::{Acknowledgement, AcquireMode, Acquired, Demand, Holder, Verdict};
+use super::delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Acquired, Demand, Holder};
 use super::progress::{Mark, OFFSETS_MAX, Progress, Run};
 
 /// Memory of one span with its part of the map, in bytes.
@@ -221,13 +221,13 @@ impl Window {
     ) -> Result<(), NotHeld> {
         self.expire(now, rules);
         let ranges = || acknowledgements.iter().flat_map(Acknowledgement::ranges);
-        if !ranges().all(|(range, verdict)| self.may_acknowledge(holder, range, verdict)) {
+        if !ranges().all(|(range, ack_type)| self.may_acknowledge(holder, range, ack_type)) {
             return Err(NotHeld);
         }
-        for (range, verdict) in ranges() {
-            self.update(range, |state| match (state, verdict) {
-                (State::Acquired { deliveries, .. }, Verdict::Release) => rules.after_failure(deliveries),
-                (State::Acquired { deliveries, .. }, Verdict::Renew) => {
+        for (range, ack_type) in ranges() {
+            self.update(range, |state| match (state, ack_type) {
+                (State::Acquired { deliveries, .. }, AcknowledgeType::Release) => rules.after_failure(deliveries),
+                (State::Acquired { deliveries, .. }, AcknowledgeType::Renew) => {
                     State::Acquired { deliveries, holder, until: now.plus_ms(rules.lock_ms) }
                 }
                 _ => State::Complete,
@@ -236,8 +236,9 @@ impl Window {
         Ok(())
     }
 
-    fn may_acknowledge(&self, holder: Holder, range: Range<Offset>, verdict: Verdict) -> bool {
-        let allows = |state: State| state.is_held_by(holder) || (verdict, state) == (Verdict::Gap, State::Complete);
+    fn may_acknowledge(&self, holder: Holder, range: Range<Offset>, ack_type: AcknowledgeType) -> bool {
+        let allows =
+            |state: State| state.is_held_by(holder) || (ack_type, state) == (AcknowledgeType::Gap, State::Complete);
         range.end <= self.end() && self.spans_in(range).all(|(_, state)| allows(state))
     }
 

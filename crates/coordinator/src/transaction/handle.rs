@@ -14,7 +14,7 @@ use ailurus_stm::tick_of;
 use super::driver::{self, TransactionRuntime};
 use super::messages::{MarkerError, MarkerRequest, Request, Response};
 use super::offsets::{self, TransactionalCommit};
-use super::request::{Enlistment, TransactionError, TransactionFilter};
+use super::request::{AddPartitions, TransactionError, TransactionFilter};
 use super::rules::{End, Init};
 use super::service::TransactionService;
 use super::state::{Producer, Transaction, TransactionState, TransactionVersion};
@@ -83,20 +83,21 @@ impl Transactions {
     ///
     /// # Errors
     /// [`TransactionError`].
-    pub async fn add(&self, request: Enlistment, connected_at: Instant) -> Result<(), TransactionError> {
+    pub async fn add(&self, request: AddPartitions, connected_at: Instant) -> Result<(), TransactionError> {
         let partition = self.partition_of(&request.id);
-        let add =
-            async move |part: Rc<TransactionService>| part.shard.enlist(&request, Some(tick_of(connected_at))).await;
+        let add = async move |part: Rc<TransactionService>| {
+            part.shard.add_partitions(&request, Some(tick_of(connected_at))).await
+        };
         self.on_owner(partition, add).await.map(drop)
     }
 
     /// Asks the coordinator, on whichever broker it is, whether partitions of this broker may open
-    /// a transaction. Returns the value for [`ailurus_partition::Verified::opened_at`].
+    /// a transaction. Returns the value for [`ailurus_partition::TransactionConfirmed::opened_at`].
     ///
     /// # Errors
     /// [`TransactionError`].
-    pub async fn enlist(&self, request: Enlistment) -> Result<Offset, TransactionError> {
-        self.parts.local().enlist_anywhere(request).await
+    pub async fn add_partitions(&self, request: AddPartitions) -> Result<Offset, TransactionError> {
+        self.parts.local().add_partitions_anywhere(request).await
     }
 
     /// Handles EndTxn. Returns the id and epoch for the next transaction as soon as the decision is

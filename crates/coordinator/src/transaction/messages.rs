@@ -4,7 +4,7 @@ use ailurus_model::{Offset, Term, TopicId};
 use ailurus_partition::{Marker, Outcome};
 use serde::{Deserialize, Serialize};
 
-use super::request::{Enlistment, TransactionError};
+use super::request::{AddPartitions, TransactionError};
 use super::state::Producer;
 
 /// A request to the leader of a partition.
@@ -12,7 +12,7 @@ use super::state::Producer;
 pub(super) enum Request {
     /// Asks the coordinator whether a partition may open a transaction. The ids are those of the
     /// named topics, as the sender knows them.
-    Enlist(Enlistment, Vec<TopicId>),
+    AddPartitions(AddPartitions, Vec<TopicId>),
     /// Asks a partition to end a transaction.
     Mark(MarkerRequest),
 }
@@ -21,7 +21,7 @@ pub(super) enum Request {
 #[derive(Serialize, Deserialize)]
 pub(super) enum Response {
     /// The end of the coordinator's log while the transaction was open.
-    Enlist(Result<Offset, TransactionError>),
+    AddPartitions(Result<Offset, TransactionError>),
     Mark(Result<(), MarkerError>),
 }
 

@@ -47,6 +47,6 @@ pub use format::TransactionRecord;
 pub use handle::{ListedTransaction, Transactions};
 pub use messages::MarkerError;
 pub use offsets::TransactionalCommit;
-pub use request::{Enlist, Enlistment, TransactionError, TransactionFilter, VERIFICATIONS_MAX};
+pub use request::{AddMode, AddPartitions, TransactionError, TransactionFilter, VERIFICATIONS_MAX};
 pub use state::{Partitions, Producer, Transaction, TransactionState, TransactionVersion};
 pub use stm::TransactionCounts;

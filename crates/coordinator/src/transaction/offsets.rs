@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_model::Revision;
-use ailurus_partition::Verified;
+use ailurus_partition::TransactionConfirmed;
 use ailurus_stm::{Refuse, Tick, Writer};
 
-use super::request::{Enlist, Enlistment, TransactionError, VERIFICATIONS_MAX};
+use super::request::{AddMode, AddPartitions, TransactionError, VERIFICATIONS_MAX};
 use super::service::TransactionService;
 use super::state::{Partitions, Producer};
 use crate::error::CoordinatorError;
@@ -21,7 +21,7 @@ pub struct TransactionalCommit {
     /// The producer.
     pub producer: Producer,
     /// Whether the group's partition is added to the transaction or verified.
-    pub how: Enlist,
+    pub how: AddMode,
     /// The offsets, and the member that has consumed them.
     pub offsets: CommitRequest,
 }
@@ -41,15 +41,15 @@ pub(super) async fn commit(
     groups.until_commit(checked_at).await?;
     runtime.check_serving()?;
     let partitions = Partitions::from([(OFFSETS_TOPIC.to_owned(), BTreeSet::from([number.0]))]);
-    let verified = verify(service, &runtime, Enlistment { id, producer, how, partitions }).await?;
-    if how == Enlist::Verify && !runtime.sink.is_newest_connection(producer.id, connected_at) {
+    let confirmed = verify(service, &runtime, AddPartitions { id, producer, how, partitions }).await?;
+    if how == AddMode::Verify && !runtime.sink.is_newest_connection(producer.id, connected_at) {
         return Err(TransactionError::OldConnection);
     }
     if !runtime.look(|stm| stm.has_space_for_pending(&offsets))? {
         return Err(TransactionError::NoMemory);
     }
     groups.forget_missing_topics(&mut offsets);
-    let writer = Writer::Transaction { producer_id: producer.id, producer_epoch: producer.epoch, verified };
+    let writer = Writer::Transaction { producer_id: producer.id, producer_epoch: producer.epoch, confirmed };
     let mut answer = runtime.step(|stm, now, effects| {
         let mut answer = stm.commit(now, CommitRequest { transactional: true, ..offsets }, effects);
         let records = std::mem::take(&mut effects.records);
@@ -67,14 +67,14 @@ pub(super) async fn commit(
 async fn verify(
     service: &TransactionService,
     runtime: &GroupRuntime,
-    request: Enlistment,
-) -> Result<Option<Verified>, TransactionError> {
+    request: AddPartitions,
+) -> Result<Option<TransactionConfirmed>, TransactionError> {
     let (partition, Producer { id, epoch }) = (runtime.log().partition(), request.producer);
     for _ in 0..VERIFICATIONS_MAX {
         let Some(guard) = partition.transaction_guard(id, epoch) else { return Ok(None) };
-        let opened_at = service.enlist_anywhere(request.clone()).await?;
+        let opened_at = service.add_partitions_anywhere(request.clone()).await?;
         if partition.is_valid(id, guard) {
-            return Ok(Some(Verified { guard, opened_at }));
+            return Ok(Some(TransactionConfirmed { guard, opened_at }));
         }
     }
     Err(TransactionError::Ending)

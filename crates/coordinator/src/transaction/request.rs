@@ -26,7 +26,7 @@ pub enum TransactionError {
     /// The request does not fit the state of the transaction.
     InvalidState,
     /// The partition is not part of an open transaction.
-    NotEnlisted,
+    PartitionNotAdded,
     /// The markers of the previous transaction are still being written. Retriable.
     Ending,
     /// The memory for transactions is used up. Retriable.
@@ -46,7 +46,7 @@ impl From<CoordinatorError> for TransactionError {
 
 /// The ways in which partitions come to be part of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Enlist {
+pub enum AddMode {
     /// The partitions are added. The transaction is opened if necessary.
     Add(TransactionVersion),
     /// The partitions must have been added before.
@@ -55,13 +55,13 @@ pub enum Enlist {
 
 /// A request that partitions be part of the producer's open transaction.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Enlistment {
+pub struct AddPartitions {
     /// The transactional id.
     pub id: String,
     /// The producer.
     pub producer: Producer,
     /// Whether the partitions are added or verified.
-    pub how: Enlist,
+    pub how: AddMode,
     /// The partitions.
     pub partitions: Partitions,
 }

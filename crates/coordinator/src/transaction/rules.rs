@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use ailurus_partition::Outcome;
 
-use super::request::{Enlist, Enlistment, TransactionError};
+use super::request::{AddMode, AddPartitions, TransactionError};
 use super::state::TransactionState::{Complete, Empty, Ongoing, Prepare};
 use super::state::{Partitions, Producer, Transaction, TransactionVersion};
 
@@ -67,14 +67,14 @@ impl Transaction {
     }
 
     /// Decides whether partitions are, or become, part of the open transaction.
-    pub(super) fn enlist(&self, request: &Enlistment, now_ms: i64) -> Decision {
+    pub(super) fn add_partitions(&self, request: &AddPartitions, now_ms: i64) -> Decision {
         self.check(request.producer)?;
         match (request.how, self.state) {
             (_, Ongoing) if self.contains(&request.partitions) => Ok(None),
-            (Enlist::Verify, _) if ailurus_rt::planted!("verify a write of a transaction that has ended") => Ok(None),
-            (Enlist::Verify, _) => Err(TransactionError::NotEnlisted),
-            (Enlist::Add(_), Prepare(_)) => Err(TransactionError::Ending),
-            (Enlist::Add(version), _) => Ok(Some(self.with_partitions(&request.partitions, version, now_ms))),
+            (AddMode::Verify, _) if ailurus_rt::planted!("verify a write of a transaction that has ended") => Ok(None),
+            (AddMode::Verify, _) => Err(TransactionError::PartitionNotAdded),
+            (AddMode::Add(_), Prepare(_)) => Err(TransactionError::Ending),
+            (AddMode::Add(version), _) => Ok(Some(self.with_partitions(&request.partitions, version, now_ms))),
         }
     }
 

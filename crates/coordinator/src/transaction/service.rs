@@ -16,7 +16,7 @@ use ailurus_stm::{Runtime, Tick, tick_of};
 use super::driver::{self, TransactionEffectSink, TransactionRuntime};
 use super::markers;
 use super::messages::{MarkerError, MarkerRequest, Request, Response};
-use super::request::{Enlistment, TransactionError};
+use super::request::{AddPartitions, TransactionError};
 use super::shard::TransactionShard;
 use super::state::{Transaction, TransactionState};
 use super::stm::{Effects, TransactionStm};
@@ -58,7 +58,9 @@ impl Service for TransactionService {
     fn serve(self: Rc<Self>, partition: TopicIdPartition, request: Request) -> LocalBoxFuture<Response> {
         Box::pin(async move {
             match request {
-                Request::Enlist(request, topics) => Response::Enlist(self.enlist_here(&request, &topics).await),
+                Request::AddPartitions(request, topics) => {
+                    Response::AddPartitions(self.add_partitions_here(&request, &topics).await)
+                }
                 Request::Mark(request) => Response::Mark(markers::write(&self.groups, partition, request).await),
             }
         })
@@ -86,8 +88,8 @@ impl TransactionService {
     }
 
     /// Asks the coordinator of a transaction, on whichever broker it is; see
-    /// [`TransactionShard::enlist`].
-    pub(super) async fn enlist_anywhere(&self, request: Enlistment) -> Result<Offset, TransactionError> {
+    /// [`TransactionShard::add_partitions`].
+    pub(super) async fn add_partitions_anywhere(&self, request: AddPartitions) -> Result<Offset, TransactionError> {
         let unavailable = CoordinatorError::CoordinatorNotAvailable;
         let _pass = self.gate.enter().map_err(|_| unavailable)?;
         let find = || self.shard.runtimes.partition_of(&request.id);
@@ -97,20 +99,24 @@ impl TransactionService {
         let partition = find().ok_or(TransactionError::UnknownProducer)?;
         let topics =
             request.partitions.keys().filter_map(|name| Some(self.cluster().state().topic(name)?.id)).collect();
-        match routing::ask_leader(self.parts(), partition, Request::Enlist(request, topics)).await {
-            Some(Response::Enlist(result)) => result,
+        match routing::ask_leader(self.parts(), partition, Request::AddPartitions(request, topics)).await {
+            Some(Response::AddPartitions(result)) => result,
             _ => Err(unavailable.into()),
         }
     }
 
-    /// Serves [`Request::Enlist`]. Transactions store the names of topics. If this broker still
-    /// knew a deleted topic of the same name, it would send the markers there.
-    async fn enlist_here(&self, request: &Enlistment, topics: &[TopicId]) -> Result<Offset, TransactionError> {
+    /// Serves [`Request::AddPartitions`]. Transactions store the names of topics. If this broker
+    /// still knew a deleted topic of the same name, it would send the markers there.
+    async fn add_partitions_here(
+        &self,
+        request: &AddPartitions,
+        topics: &[TopicId],
+    ) -> Result<Offset, TransactionError> {
         let are_known = topics.iter().all(|topic| self.cluster().state().topic_by_id(*topic).is_some());
         if !are_known && !self.cluster().catch_up().await {
             return Err(CoordinatorError::CoordinatorNotAvailable.into());
         }
-        self.shard.enlist(request, None).await
+        self.shard.add_partitions(request, None).await
     }
 
     /// Returns the time before which connections may carry a delayed EndTxn for a partition that

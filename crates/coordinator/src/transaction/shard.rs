@@ -14,7 +14,7 @@ use ailurus_model::{Offset, PartitionId};
 use ailurus_stm::{Now, Runtimes, Tick, until_space};
 
 use super::driver::{self, TransactionRuntime};
-use super::request::{Enlistment, TransactionError};
+use super::request::{AddPartitions, TransactionError};
 use super::stm::{Effects, Held, TransactionConfig, TransactionStm};
 use crate::error::CoordinatorError;
 
@@ -85,16 +85,16 @@ impl TransactionShard {
     /// Adds or verifies partitions. Returns the end of the coordinator's log at that moment. It
     /// lies after the Complete record of the previous transaction, and not after this one's
     /// Prepare.
-    pub(super) async fn enlist(
+    pub(super) async fn add_partitions(
         &self,
-        request: &Enlistment,
+        request: &AddPartitions,
         connected_at: Option<Tick>,
     ) -> Result<Offset, TransactionError> {
         let runtime = self.runtime_of(&request.id)?;
-        let enlist = |stm: &mut TransactionStm, now, _: &mut Range<i64>, effects: &mut Effects| {
-            stm.enlist(now, request, connected_at, effects).map(|()| runtime.log().end())
+        let add_partitions = |stm: &mut TransactionStm, now, _: &mut Range<i64>, effects: &mut Effects| {
+            stm.add_partitions(now, request, connected_at, effects).map(|()| runtime.log().end())
         };
-        self.decide(&request.id, enlist).await
+        self.decide(&request.id, add_partitions).await
     }
 
     /// Returns an unused producer id, or `None` if there is none and no controller.

@@ -19,7 +19,7 @@ use ailurus_rt::Limit;
 use ailurus_stm::{Now, Tick};
 
 use super::format::TransactionRecord;
-use super::request::{Enlistment, TransactionError};
+use super::request::{AddPartitions, TransactionError};
 use super::rules::{End, Init, new_producer};
 use super::state::{Producer, Transaction, TransactionState, TransactionVersion};
 use crate::codec::string_fits;
@@ -164,15 +164,15 @@ impl TransactionStm {
 
     /// Adds partitions to a transaction, or verifies them. `connected_at` is the time at which the
     /// request's connection was accepted, if the producer has sent the request to this broker.
-    pub(super) fn enlist(
+    pub(super) fn add_partitions(
         &mut self,
         now: Now,
-        request: &Enlistment,
+        request: &AddPartitions,
         connected_at: Option<Tick>,
         effects: &mut Effects,
     ) -> Result<(), TransactionError> {
         let slot = self.slots.get_mut(request.id.as_str()).ok_or(TransactionError::UnknownProducer)?;
-        let next = slot.transaction.enlist(request, now.unix_ms)?;
+        let next = slot.transaction.add_partitions(request, now.unix_ms)?;
         if let Some(next) = &next {
             let (bytes, most) = (partition_bytes(next), self.config.bytes_max);
             let more = bytes - partition_bytes(&slot.transaction);

@@ -13,7 +13,7 @@ use proptest::prelude::*;
 
 use super::rules::{End, Init};
 use super::stm::{Effects, Held, TransactionConfig, TransactionStm};
-use super::{Enlist, Enlistment, Partitions, Producer, Transaction, TransactionError, TransactionRecord};
+use super::{AddMode, AddPartitions, Partitions, Producer, Transaction, TransactionError, TransactionRecord};
 use super::{TransactionState, TransactionVersion};
 
 const CONFIG: TransactionConfig =
@@ -77,10 +77,10 @@ impl Coordinator {
                 return self.stm.end(now, id, (request, connected_at), &mut self.ids, effects).map(show);
             }
             [verb @ ("add" | "verify"), id, who, topic, ..] => {
-                let how = if verb == "add" { Enlist::Add(version) } else { Enlist::Verify };
+                let how = if verb == "add" { AddMode::Add(version) } else { AddMode::Verify };
                 let partitions = Partitions::from([(topic.to_owned(), [0].into())]);
-                let request = Enlistment { id: id.to_owned(), producer: producer(who).unwrap(), how, partitions };
-                self.stm.enlist(now, &request, Some(connected_at), effects)?;
+                let request = AddPartitions { id: id.to_owned(), producer: producer(who).unwrap(), how, partitions };
+                self.stm.add_partitions(now, &request, Some(connected_at), effects)?;
             }
             ["marked", id] => self.stm.complete(now, id, effects),
             ["after", ms] => {

@@ -2,7 +2,7 @@
 //! client's rights, and which partitions exist. The group coordinator does everything else.
 
 use ailurus_cluster::Cluster;
-use ailurus_coordinator::transaction::{Enlist, Producer, TransactionVersion, TransactionalCommit};
+use ailurus_coordinator::transaction::{AddMode, Producer, TransactionVersion, TransactionalCommit};
 use ailurus_coordinator::{
     CommitPartition, CommitRequest, CoordinatorError, FetchRequest, FetchedPartition, FetchedTopics,
     OffsetDeleteRequest, PartitionErrors,
@@ -196,7 +196,8 @@ pub(crate) async fn txn_offset_commit(
         ..CommitRequest::default()
     };
     let producer = Producer { id: body.producer_id, epoch: body.producer_epoch };
-    let how = if request.version() >= ADDS_VERSION_MIN { Enlist::Add(TransactionVersion::Two) } else { Enlist::Verify };
+    let how =
+        if request.version() >= ADDS_VERSION_MIN { AddMode::Add(TransactionVersion::Two) } else { AddMode::Verify };
     let commit = TransactionalCommit { id: body.transactional_id.to_string(), producer, how, offsets };
     let results = match request.transactions().commit_offsets(commit, request.connected_at()).await {
         Ok(results) => answers.filled(results),

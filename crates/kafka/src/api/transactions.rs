@@ -8,7 +8,7 @@ use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_cluster::state::is_internal;
 use ailurus_coordinator::Pattern;
 use ailurus_coordinator::transaction::{
-    Enlist, Enlistment, Partitions, Producer, Transaction, TransactionError, TransactionFilter, TransactionVersion,
+    AddMode, AddPartitions, Partitions, Producer, Transaction, TransactionError, TransactionFilter, TransactionVersion,
 };
 use ailurus_partition::Outcome;
 use ailurus_security::acl::{Operation, ResourceType};
@@ -142,8 +142,9 @@ async fn add(request: &Request, id: &str, producer: Producer, partitions: Partit
     if id.is_empty() {
         return ErrorCode::InvalidRequest;
     }
-    let enlistment = Enlistment { id: id.to_owned(), producer, how: Enlist::Add(TransactionVersion::One), partitions };
-    let added = request.transactions().add(enlistment, request.connected_at()).await;
+    let addition =
+        AddPartitions { id: id.to_owned(), producer, how: AddMode::Add(TransactionVersion::One), partitions };
+    let added = request.transactions().add(addition, request.connected_at()).await;
     added.map_or_else(|error| refusal(request, error, request.version() >= FENCED_VERSION_MIN), |()| ErrorCode::None)
 }
 

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_model::Offset;
 use ailurus_partition::append::Origin;
-use ailurus_partition::{AppendOutcome, CommittedRead, Marker, Outcome, Partition, ReadError, Refusal, Verified};
+use ailurus_partition::{
+    AppendOutcome, CommittedRead, Marker, Outcome, Partition, ReadError, Refusal, TransactionConfirmed,
+};
 use ailurus_record::{BatchBuilder, BatchHeader, Limits, VerifiedBatch, verify};
 use ailurus_replica::{AckOutcome, Receipt};
 use ailurus_rt as rt;
@@ -28,9 +30,12 @@ pub(crate) fn marker(producer_id: i64, producer_epoch: i16, outcome: Outcome) ->
 /// Appends a batch like a broker whose coordinator confirms every transaction.
 pub(crate) fn append_confirmed(partition: &Partition, batch: &VerifiedBatch) -> AppendOutcome {
     match partition.append(batch, Origin::Client, rt::unix_ms()) {
-        AppendOutcome::Refused(Refusal::Unverified(guard)) => {
-            partition.append_verified(batch, Origin::Client, rt::unix_ms(), Verified { guard, opened_at: Offset(10) })
-        }
+        AppendOutcome::Refused(Refusal::Unverified(guard)) => partition.append_confirmed(
+            batch,
+            Origin::Client,
+            rt::unix_ms(),
+            TransactionConfirmed { guard, opened_at: Offset(10) },
+        ),
         other => other,
     }
 }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use ailurus_model::Offset;
 use ailurus_partition::append::Origin;
 use ailurus_partition::{
-    AbortedTransaction, AppendOutcome, Guard, Marker, Outcome, Partition, ProducerBudget, Refusal, Verified,
+    AbortedTransaction, AppendOutcome, Guard, Marker, Outcome, Partition, ProducerBudget, Refusal, TransactionConfirmed,
 };
 use ailurus_record::VerifiedBatch;
 use ailurus_rt as rt;
@@ -49,7 +49,12 @@ fn append(partition: &Partition, batch: &VerifiedBatch) -> AppendOutcome {
 }
 
 fn append_with(partition: &Partition, batch: &VerifiedBatch, guard: Guard) -> AppendOutcome {
-    partition.append_verified(batch, Origin::Client, rt::unix_ms(), Verified { guard, opened_at: Offset(10) })
+    partition.append_confirmed(
+        batch,
+        Origin::Client,
+        rt::unix_ms(),
+        TransactionConfirmed { guard, opened_at: Offset(10) },
+    )
 }
 
 fn end(partition: &Partition, marker: Marker) -> AppendOutcome {
@@ -99,8 +104,8 @@ fn a_batch_never_joins_another_transaction() {
 fn the_batches_of_a_coordinator_have_epochs_but_no_sequence_numbers() {
     alone(async |partition| {
         let append = |epoch| partition.append(&batch(1, epoch, 0), Origin::Coordinator, rt::unix_ms());
-        let verified = Verified { guard: guard(append(3)), opened_at: Offset(0) };
-        receipt(partition.append_verified(&batch(1, 3, 0), Origin::Coordinator, rt::unix_ms(), verified));
+        let confirmed = TransactionConfirmed { guard: guard(append(3)), opened_at: Offset(0) };
+        receipt(partition.append_confirmed(&batch(1, 3, 0), Origin::Coordinator, rt::unix_ms(), confirmed));
         assert_eq!(receipt(append(3)).base, Offset(1));
         assert_eq!(refusal(append(2)), Refusal::ProducerFenced { current: 3 });
     });

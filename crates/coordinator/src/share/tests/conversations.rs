@@ -5,7 +5,7 @@ use std::ops::Range;
 use ailurus_model::Offset;
 use ailurus_stm::Tick;
 
-use crate::share::delivery::{Acknowledgement, AcquireMode, Demand, Holder, Verdict};
+use crate::share::delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Demand, Holder};
 use crate::share::progress::{Mark, Progress};
 use crate::share::window::{Rules, Window};
 
@@ -25,10 +25,16 @@ fn range(text: &str) -> Range<Offset> {
 }
 
 fn acknowledgement(words: &[&str]) -> Acknowledgement {
-    let verdicts = [Verdict::Gap, Verdict::Accept, Verdict::Release, Verdict::Reject, Verdict::Renew];
-    let verdict = verdicts.into_iter().find(|verdict| format!("{verdict:?}").eq_ignore_ascii_case(words[1]));
+    let ack_types = [
+        AcknowledgeType::Gap,
+        AcknowledgeType::Accept,
+        AcknowledgeType::Release,
+        AcknowledgeType::Reject,
+        AcknowledgeType::Renew,
+    ];
+    let ack_type = ack_types.into_iter().find(|ack_type| format!("{ack_type:?}").eq_ignore_ascii_case(words[1]));
     let offsets = range(words[0]);
-    Acknowledgement::new(offsets.start.0, offsets.end.0 - 1, vec![verdict.unwrap()]).unwrap()
+    Acknowledgement::new(offsets.start.0, offsets.end.0 - 1, vec![ack_type.unwrap()]).unwrap()
 }
 
 fn show(progress: &Progress) -> String {

@@ -5,7 +5,7 @@ use ailurus_stm::Tick;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 
-use crate::share::delivery::{Acknowledgement, AcquireMode, Acquired, Demand, Holder, Verdict};
+use crate::share::delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Acquired, Demand, Holder};
 use crate::share::progress::{Mark, Progress};
 use crate::share::window::{Rules, Window};
 
@@ -22,7 +22,7 @@ fn is_void(offset: usize) -> bool {
 enum Step {
     Fetch(Holder, AcquireMode, i64),
     /// Acknowledges offsets that begin this far after the start offset.
-    Acknowledge(Holder, usize, Vec<Verdict>),
+    Acknowledge(Holder, usize, Vec<AcknowledgeType>),
     Close(Holder),
     Wait(u64),
     MoveLogStart(usize),
@@ -32,11 +32,17 @@ enum Step {
 fn step() -> impl Strategy<Value = Step> {
     let holder = || (0..2u64).prop_map(Holder);
     let mode = prop::sample::select(&[AcquireMode::BatchOptimized, AcquireMode::RecordLimit][..]);
-    let verdicts = &[Verdict::Gap, Verdict::Accept, Verdict::Release, Verdict::Reject, Verdict::Renew][..];
-    let verdicts = prop::collection::vec(prop::sample::select(verdicts), 1..4);
+    let ack_types = &[
+        AcknowledgeType::Gap,
+        AcknowledgeType::Accept,
+        AcknowledgeType::Release,
+        AcknowledgeType::Reject,
+        AcknowledgeType::Renew,
+    ][..];
+    let ack_types = prop::collection::vec(prop::sample::select(ack_types), 1..4);
     prop_oneof![
         6 => (holder(), mode, 1..9i64).prop_map(|(holder, mode, records)| Step::Fetch(holder, mode, records)),
-        12 => (holder(), 0..12usize, verdicts).prop_map(|(holder, at, verdicts)| Step::Acknowledge(holder, at, verdicts)),
+        12 => (holder(), 0..12usize, ack_types).prop_map(|(holder, at, ack_types)| Step::Acknowledge(holder, at, ack_types)),
         1 => holder().prop_map(Step::Close),
         3 => (0..80u64).prop_map(Step::Wait),
         1 => (0..3usize).prop_map(Step::MoveLogStart),
@@ -115,27 +121,27 @@ impl Pair {
         }
     }
 
-    fn check_acknowledge(&mut self, holder: Holder, first: usize, verdicts: Vec<Verdict>) {
-        let records = &mut self.records[first..first + verdicts.len()];
-        let allows = |(record, verdict): (&Record, &Verdict)| {
-            record.is_held_by(holder) || (record.is_complete && *verdict == Verdict::Gap)
+    fn check_acknowledge(&mut self, holder: Holder, first: usize, ack_types: Vec<AcknowledgeType>) {
+        let records = &mut self.records[first..first + ack_types.len()];
+        let allows = |(record, ack_type): (&Record, &AcknowledgeType)| {
+            record.is_held_by(holder) || (record.is_complete && *ack_type == AcknowledgeType::Gap)
         };
-        let is_allowed = records.iter().zip(&verdicts).all(allows);
-        for (record, verdict) in records.iter_mut().zip(&verdicts).filter(|_| is_allowed) {
-            match verdict {
-                Verdict::Gap | Verdict::Accept | Verdict::Reject => record.complete(),
-                Verdict::Release => record.fail(),
-                Verdict::Renew => record.lock = Some((holder, self.now.plus_ms(RULES.lock_ms))),
+        let is_allowed = records.iter().zip(&ack_types).all(allows);
+        for (record, ack_type) in records.iter_mut().zip(&ack_types).filter(|_| is_allowed) {
+            match ack_type {
+                AcknowledgeType::Gap | AcknowledgeType::Accept | AcknowledgeType::Reject => record.complete(),
+                AcknowledgeType::Release => record.fail(),
+                AcknowledgeType::Renew => record.lock = Some((holder, self.now.plus_ms(RULES.lock_ms))),
             }
         }
-        let sent = Acknowledgement::new(first as i64, (first + verdicts.len() - 1) as i64, verdicts).unwrap();
+        let sent = Acknowledgement::new(first as i64, (first + ack_types.len() - 1) as i64, ack_types).unwrap();
         assert_eq!(self.window.acknowledge(self.now, RULES, holder, &[sent]).is_ok(), is_allowed);
     }
 
     fn take(&mut self, step: Step) {
         match step {
             Step::Fetch(holder, mode, records) => self.check_fetch(holder, mode, records),
-            Step::Acknowledge(holder, at, verdicts) => self.check_acknowledge(holder, self.start() + at, verdicts),
+            Step::Acknowledge(holder, at, ack_types) => self.check_acknowledge(holder, self.start() + at, ack_types),
             Step::Close(holder) => {
                 self.window.release(RULES, holder);
                 self.records.iter_mut().filter(|record| record.is_held_by(holder)).for_each(Record::fail);

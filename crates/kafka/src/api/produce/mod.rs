@@ -9,7 +9,7 @@
 //! refused, even if the request has been dropped by then. So the batches that wait at an owner
 //! never take more memory than was granted.
 
-mod enlist;
+mod add_partitions;
 mod owner;
 pub(super) mod recompress;
 mod response;
@@ -56,7 +56,8 @@ pub(crate) async fn produce(request: &mut Request, mut body: ProduceRequest) -> 
         return Produced::Close;
     }
     if items.iter().any(|item| item.batch.header.is_transactional()) {
-        items = Box::pin(enlist::enlist(request, transactional_id.as_deref(), items, &mut response)).await;
+        items =
+            Box::pin(add_partitions::add_partitions(request, transactional_id.as_deref(), items, &mut response)).await;
     }
     // The id is a slice of the frame, which must not stay in memory until the response.
     drop(transactional_id);

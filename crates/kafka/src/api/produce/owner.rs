@@ -121,7 +121,7 @@ async fn append_when_due(
 fn append(
     owner: &Cluster,
     partition: Option<Rc<Partition>>,
-    Item { batch, verified, .. }: &Item,
+    Item { batch, confirmed, .. }: &Item,
     acks: Acks,
     now: i64,
 ) -> Result<(Rc<Partition>, Appended), Failure> {
@@ -131,8 +131,8 @@ fn append(
         partition.refused(batch, now);
         return Err(Failure::of(ErrorCode::NotEnoughReplicas));
     }
-    let outcome = match verified {
-        Some(verified) => partition.append_verified(batch, Origin::Client, now, **verified),
+    let outcome = match confirmed {
+        Some(confirmed) => partition.append_confirmed(batch, Origin::Client, now, **confirmed),
         None => partition.append(batch, Origin::Client, now),
     };
     match outcome {

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use ailurus_cluster::Cluster;
 use ailurus_cluster::state::Topic;
 use ailurus_model::{Acks, PartitionId, TopicId, TopicIdPartition};
-use ailurus_partition::Verified;
+use ailurus_partition::TransactionConfirmed;
 use ailurus_record::{BatchHeader, Codec, Limits, VerifiedBatch, Workspace, verify_in};
 use ailurus_rt::{self as rt, Limit, Permit};
 use ailurus_security::acl::Operation;
@@ -24,7 +24,7 @@ pub(crate) struct Item {
     pub(crate) target: TopicIdPartition,
     pub(crate) batch: VerifiedBatch,
     /// The permission to open a transaction in the partition.
-    pub(crate) verified: Option<Box<Verified>>,
+    pub(crate) confirmed: Option<Box<TransactionConfirmed>>,
     /// Whether the topic has a `compression.type` other than `producer`.
     pub(crate) has_own_codec: bool,
 }
@@ -58,7 +58,7 @@ pub(crate) async fn accept(
             match accepted {
                 Ok((target, batch)) => {
                     let has_own_codec = found.as_ref().is_ok_and(|found| found.has_own_codec);
-                    items.push(Item { place, target, batch, verified: None, has_own_codec });
+                    items.push(Item { place, target, batch, confirmed: None, has_own_codec });
                 }
                 Err(failure) => fill(response, [(place, Err(failure))]),
             }

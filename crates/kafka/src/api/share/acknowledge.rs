@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_coordinator::share::{Acknowledgement, Holder, Verdict};
+use ailurus_coordinator::share::{AcknowledgeType, Acknowledgement, Holder};
 use ailurus_model::{ShardId, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
@@ -24,8 +24,14 @@ use crate::errors::{self, Explained};
 use crate::request::Request;
 use crate::shard::KafkaShard;
 
-/// The verdicts in the order of their numbers in the protocol.
-const VERDICTS: [Verdict; 5] = [Verdict::Gap, Verdict::Accept, Verdict::Release, Verdict::Reject, Verdict::Renew];
+/// The acknowledge types in the order of their numbers in the protocol.
+const ACKNOWLEDGE_TYPES: [AcknowledgeType; 5] = [
+    AcknowledgeType::Gap,
+    AcknowledgeType::Accept,
+    AcknowledgeType::Release,
+    AcknowledgeType::Reject,
+    AcknowledgeType::Renew,
+];
 
 /// The result of the acknowledgements of each partition.
 pub(super) type Outcomes = BTreeMap<TopicIdPartition, Result<(), Explained>>;
@@ -87,9 +93,10 @@ impl Acknowledgements {
 }
 
 fn parse(first: i64, last: i64, types: &[i8], may_renew: bool) -> Result<Acknowledgement, &'static str> {
-    let verdict = |number: &i8| VERDICTS.get(usize::try_from(*number).ok()?).copied();
-    let verdicts = types.iter().map(verdict).collect::<Option<_>>().ok_or("an acknowledgement has an unknown type")?;
-    match Acknowledgement::new(first, last, verdicts) {
+    let ack_type = |number: &i8| ACKNOWLEDGE_TYPES.get(usize::try_from(*number).ok()?).copied();
+    let ack_types =
+        types.iter().map(ack_type).collect::<Option<_>>().ok_or("an acknowledgement has an unknown type")?;
+    match Acknowledgement::new(first, last, ack_types) {
         None => Err("an acknowledgement needs a range of offsets, with one type for all or one for each"),
         Some(parsed) if parsed.renews() && !may_renew => Err("a lock is renewed, but IsRenewAck is not set"),
         Some(parsed) => Ok(parsed),

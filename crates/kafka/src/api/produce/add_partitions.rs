@@ -12,10 +12,10 @@ use std::rc::Rc;
 
 use ailurus_cluster::Cluster;
 use ailurus_coordinator::transaction::{
-    Enlist, Enlistment, Partitions, Producer, TransactionVersion, VERIFICATIONS_MAX,
+    AddMode, AddPartitions, Partitions, Producer, TransactionVersion, VERIFICATIONS_MAX,
 };
 use ailurus_model::TopicIdPartition;
-use ailurus_partition::{Guard, Partition, Verified};
+use ailurus_partition::{Guard, Partition, TransactionConfirmed};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::ProduceResponse;
@@ -34,7 +34,7 @@ const ADDS_VERSION_MIN: i16 = 12;
 
 /// Obtains the permissions that the transactional batches among `items` need. Enters the refused
 /// batches in `response`, and returns the others.
-pub(crate) async fn enlist(
+pub(crate) async fn add_partitions(
     request: &Request,
     id: Option<&str>,
     mut items: Vec<Item>,
@@ -73,10 +73,10 @@ fn producer_of(item: &Item) -> Option<Producer> {
 async fn unverified(cluster: &Cluster, producer: Producer, items: &[Item]) -> Vec<(usize, Guard)> {
     let transactional = items.iter().enumerate().filter(|(_, item)| producer_of(item).is_some());
     let (places, wanted): (Vec<_>, _) =
-        transactional.map(|(place, item)| (place, Ok((item.target, item.verified.as_deref().copied())))).unzip();
-    let guard = move |partition: Rc<Partition>, verified: Option<Verified>| {
-        let is_verified = verified.is_some_and(|verified| partition.is_valid(producer.id, verified.guard));
-        std::future::ready(Ok(partition.transaction_guard(producer.id, producer.epoch).filter(|_| !is_verified)))
+        transactional.map(|(place, item)| (place, Ok((item.target, item.confirmed.as_deref().copied())))).unzip();
+    let guard = move |partition: Rc<Partition>, confirmed: Option<TransactionConfirmed>| {
+        let is_confirmed = confirmed.is_some_and(|confirmed| partition.is_valid(producer.id, confirmed.guard));
+        std::future::ready(Ok(partition.transaction_guard(producer.id, producer.epoch).filter(|_| !is_confirmed)))
     };
     let guards = ask_leaders(cluster, wanted, None, guard).await;
     places.into_iter().zip(guards).filter_map(|(place, guard)| Some((place, guard.ok()??))).collect()
@@ -92,17 +92,18 @@ async fn verify(
     items: &mut Vec<Item>,
     response: &mut ProduceResponse,
 ) {
-    let how = if request.version() >= ADDS_VERSION_MIN { Enlist::Add(TransactionVersion::Two) } else { Enlist::Verify };
+    let how =
+        if request.version() >= ADDS_VERSION_MIN { AddMode::Add(TransactionVersion::Two) } else { AddMode::Verify };
     let partitions = named(request.cluster(), unverified.iter().map(|(place, _)| items[*place].target));
-    match request.transactions().enlist(Enlistment { id: id.to_owned(), producer, how, partitions }).await {
+    match request.transactions().add_partitions(AddPartitions { id: id.to_owned(), producer, how, partitions }).await {
         Ok(opened_at) => {
             for (place, guard) in unverified {
-                items[*place].verified = Some(Box::new(Verified { guard: *guard, opened_at }));
+                items[*place].confirmed = Some(Box::new(TransactionConfirmed { guard: *guard, opened_at }));
             }
         }
         Err(error) => {
             transactions::note_refusal(request, error);
-            let (code, message) = errors::of_enlistment(error, request.version() >= ABORTABLE_VERSION_MIN);
+            let (code, message) = errors::of_add_partitions(error, request.version() >= ABORTABLE_VERSION_MIN);
             let places: BTreeSet<Place> = unverified.iter().map(|(index, _)| items[*index].place).collect();
             let refused: Vec<Item> = items.extract_if(.., |item| places.contains(&item.place)).collect();
             fill(response, refused.iter().map(|item| (item.place, Err(Failure::because(code, message)))));

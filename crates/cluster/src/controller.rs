@@ -31,8 +31,8 @@ use std::time::Duration;
 
 use ailurus_base::sync::Notify;
 use ailurus_model::{Acks, NodeId, Offset, Revision, Term, TopicId};
-use ailurus_partition::append::Origin;
-use ailurus_partition::{AppendOutcome, Appended, Partition};
+use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::{AppendOutcome, AppendedBatch, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_replica::{AckOutcome, Receipt, Replica, ReplicaRole};
 use ailurus_rt as rt;
@@ -400,8 +400,8 @@ fn append(log: &Partition, bytes: &[u8]) -> Option<Receipt> {
     let mut batch = BatchBuilder::new();
     batch.push(now, None, Some(bytes), &[]);
     let batch = verify(batch.build(), &Limits::PRODUCE).expect("a batch that was just built is right");
-    match log.append(&batch, Origin::Coordinator, now) {
-        AppendOutcome::Appended(Appended { receipt, .. }) => Some(receipt),
+    match log.append(&batch, AppendOrigin::Coordinator, now) {
+        AppendOutcome::Appended(AppendedBatch { receipt, .. }) => Some(receipt),
         AppendOutcome::Duplicate(_) => unreachable!("the controller is no idempotent producer"),
         AppendOutcome::Refused(refusal) => {
             tracing::error!(?refusal, "the controller's log refused a change");

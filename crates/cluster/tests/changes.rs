@@ -14,7 +14,7 @@ use ailurus_cluster::plan::{NewTopic, TopicRefusal};
 use ailurus_cluster::{Cluster, ClusterOptions, node};
 use ailurus_model::{ShardId, Term};
 use ailurus_partition::AppendOutcome;
-use ailurus_partition::append::Origin;
+use ailurus_partition::append::AppendOrigin;
 use ailurus_record::{BatchBuilder, Limits, verify};
 use ailurus_rt::sim::{Sim, SimConfig, seeds};
 use ailurus_rt::{self as rt, Lane, Sharded};
@@ -265,7 +265,10 @@ fn a_partition_that_cannot_be_opened_can_be_deleted() {
             let mut batch = BatchBuilder::new();
             batch.push(rt::unix_ms(), None, Some(&[7; 400]), &[]);
             let batch = verify(batch.build(), &Limits::PRODUCE).unwrap();
-            assert!(matches!(partition.append(&batch, Origin::Client, rt::unix_ms()), AppendOutcome::Appended(_)));
+            assert!(matches!(
+                partition.append(&batch, AppendOrigin::Client, rt::unix_ms()),
+                AppendOutcome::Appended(_)
+            ));
         }
         // Wait until the records have been drained to a segment and the journal has recorded that.
         rt::sleep(Duration::from_secs(10)).await;

@@ -17,7 +17,7 @@ use ailurus_cluster::command::Command;
 use ailurus_cluster::plan::NewTopic;
 use ailurus_cluster::{Cluster, ClusterOptions, node};
 use ailurus_model::{Acks, Offset, PartitionId, TopicIdPartition};
-use ailurus_partition::append::Origin;
+use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{AppendOutcome, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_replica::AckOutcome;
@@ -114,7 +114,7 @@ async fn at_owner<R: Send + 'static, F: Future<Output = R> + 'static>(
 async fn produce(cluster: Sharded<Cluster>, topic: &str, partition: i32, bytes: Bytes) -> Option<i64> {
     at_owner(cluster, topic, partition, move |partition| async move {
         let batch = verify(bytes, &Limits::PRODUCE).unwrap();
-        match partition.append(&batch, Origin::Client, rt::unix_ms()) {
+        match partition.append(&batch, AppendOrigin::Client, rt::unix_ms()) {
             AppendOutcome::Appended(appended) | AppendOutcome::Duplicate(appended) => {
                 let outcome = partition.until_acked(appended.receipt, Acks::All).await;
                 (outcome == AckOutcome::Acked).then_some(appended.receipt.base.0)

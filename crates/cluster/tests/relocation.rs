@@ -12,7 +12,7 @@ use ailurus_cluster::plan::NewTopic;
 use ailurus_cluster::{Cluster, ClusterOptions, node};
 use ailurus_model::{Acks, Offset, PartitionId, ShardId};
 use ailurus_partition::AppendOutcome;
-use ailurus_partition::append::Origin;
+use ailurus_partition::append::AppendOrigin;
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_replica::AckOutcome;
 use ailurus_rt::sim::{DiskFaults, MachineConfig, World, WorldConfig, seeds};
@@ -69,7 +69,8 @@ async fn write(local: Rc<Cluster>, number: usize, known: Rc<RefCell<Known>>) {
             assert!(next >= acked, "{acked} records were acknowledged, and {next} are left");
             batch.push(rt::unix_ms(), None, Some(&next.to_be_bytes()), &[]);
             let batch = verify(batch.build(), &Limits::PRODUCE).unwrap();
-            let AppendOutcome::Appended(appended) = partition.append(&batch, Origin::Client, rt::unix_ms()) else {
+            let AppendOutcome::Appended(appended) = partition.append(&batch, AppendOrigin::Client, rt::unix_ms())
+            else {
                 panic!("refused")
             };
             assert_eq!(partition.until_acked(appended.receipt, Acks::All).await, AckOutcome::Acked);

@@ -15,7 +15,7 @@ use ailurus_cluster::command::{Command, ConfigChange, ConfigResource, HowToAlter
 use ailurus_cluster::plan::NewTopic;
 use ailurus_cluster::{Cluster, ClusterOptions, node};
 use ailurus_model::{Acks, Offset, PartitionId};
-use ailurus_partition::append::Origin;
+use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{AppendOutcome, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_rt::sim::{Outcome, Sim, SimConfig};
@@ -91,7 +91,7 @@ async fn append(cluster: Sharded<Cluster>, partition: i32, record: i64) {
         let mut batch = BatchBuilder::new();
         batch.push(rt::unix_ms(), None, Some(value(partition, record).as_bytes()), &[]);
         let batch = verify(batch.build(), &Limits::PRODUCE).unwrap();
-        match open.append(&batch, Origin::Client, rt::unix_ms()) {
+        match open.append(&batch, AppendOrigin::Client, rt::unix_ms()) {
             AppendOutcome::Appended(appended) => {
                 assert_eq!(appended.receipt.base, Offset(record));
                 open.until_acked(appended.receipt, Acks::All).await;

@@ -9,8 +9,10 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use ailurus_coordinator::format::consumer::Partitions;
-use ailurus_coordinator::{ConsumerHeartbeat, Effects, GroupState, GroupStm, JOIN_EPOCH, LEAVE_EPOCH, MemoryCatalog};
+use ailurus_coordinator::format::consumer::PartitionSet;
+use ailurus_coordinator::{
+    ConsumerHeartbeat, GroupEffects, GroupState, GroupStm, JOIN_EPOCH, LEAVE_EPOCH, MemoryCatalog,
+};
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use ailurus_stm::{Now, Tick};
 
@@ -28,7 +30,7 @@ struct Group {
     /// Number of topics to which each member subscribes.
     subscribed: usize,
     /// The epoch and the partitions of each member.
-    members: Vec<(i32, Partitions)>,
+    members: Vec<(i32, PartitionSet)>,
 }
 
 impl Group {
@@ -38,7 +40,7 @@ impl Group {
             catalog.set(&format!("topic-{topic}"), TopicId(topic as u128 + 1), (PARTITIONS / topics) as i32);
         }
         let stm = GroupStm::new(Rc::default()).with_catalog(catalog);
-        Group { stm, assignor, topics, subscribed, members: vec![(JOIN_EPOCH, Partitions::new()); MEMBERS] }
+        Group { stm, assignor, topics, subscribed, members: vec![(JOIN_EPOCH, PartitionSet::new()); MEMBERS] }
     }
 
     /// Sends a heartbeat. Returns the time that the state machine took, and the number of its
@@ -56,7 +58,7 @@ impl Group {
             owned: Some(self.members[member].1.clone()),
             ..ConsumerHeartbeat::default()
         };
-        let (began, mut effects) = (Instant::now(), Effects::default());
+        let (began, mut effects) = (Instant::now(), GroupEffects::default());
         let reply = self.stm.consumer_heartbeat(NOW, request, &mut effects).expect("the member follows the protocol");
         let records = std::mem::take(&mut effects.records);
         records.iter().for_each(|record| drop(std::hint::black_box(record.encode())));

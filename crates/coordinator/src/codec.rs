@@ -142,15 +142,16 @@ pub(crate) fn string_fits(text: &str) -> bool {
 const STRING_BYTES_MAX: usize = i16::MAX as usize;
 
 /// Reads Kafka's primitive types in both encodings.
-pub(crate) struct Reader<'a> {
+pub(crate) struct RecordDecoder<'a> {
     rest: &'a [u8],
     flexible: bool,
 }
 
-impl<'a> Reader<'a> {
-    /// Creates a reader for the encoding with lengths of fixed size. See [`Reader::version`].
+impl<'a> RecordDecoder<'a> {
+    /// Creates a reader for the encoding with lengths of fixed size. See
+    /// [`RecordDecoder::version`].
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
-        Reader { rest: bytes, flexible: false }
+        RecordDecoder { rest: bytes, flexible: false }
     }
 
     pub(crate) fn take(&mut self, field: &'static str, needed: usize) -> Result<&'a [u8], FormatError> {
@@ -257,13 +258,13 @@ impl<'a> Reader<'a> {
     /// of them changes the meaning of the fields before (KIP-915).
     pub(crate) fn tags(
         &mut self,
-        mut take: impl FnMut(u32, Reader<'_>) -> Result<(), FormatError>,
+        mut take: impl FnMut(u32, RecordDecoder<'_>) -> Result<(), FormatError>,
     ) -> Result<(), FormatError> {
         if self.flexible {
             for _ in 0..self.uvarint("tagged fields")? {
                 let tag = self.uvarint("tag")?;
                 let size = self.uvarint("tag size")? as usize;
-                take(tag, Reader { rest: self.take("tagged field", size)?, flexible: true })?;
+                take(tag, RecordDecoder { rest: self.take("tagged field", size)?, flexible: true })?;
             }
         }
         Ok(())

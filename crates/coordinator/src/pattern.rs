@@ -16,21 +16,21 @@ const STATE_BYTES: usize = 32;
 
 /// A compiled regular expression.
 #[derive(Clone, Debug)]
-pub struct Pattern {
+pub struct RegexPattern {
     regex: Regex,
     /// An upper bound for the size of `regex`, in bytes.
     bytes: usize,
 }
 
-impl Pattern {
+impl RegexPattern {
     /// Compiles an expression into at most `bytes_max`, which is `max.regex.bytes`. Its default
     /// suffices for about 8,000 literal characters, and limits the time for matching the longest
     /// topic name to some milliseconds.
     ///
     /// # Errors
     /// A message for users if the expression is malformed or too large.
-    pub fn compile(expression: &str, bytes_max: usize) -> Result<Pattern, String> {
-        Pattern::translate(expression, bytes_max).map_err(|error| match error {
+    pub fn compile(expression: &str, bytes_max: usize) -> Result<RegexPattern, String> {
+        RegexPattern::translate(expression, bytes_max).map_err(|error| match error {
             RegexError::Malformed(reason) => format!("the regular expression is not valid: {reason}"),
             RegexError::TooLarge => {
                 let reason = format!("the regular expression needs more than {bytes_max} bytes; raise max.regex.bytes");
@@ -43,28 +43,28 @@ impl Pattern {
     /// Compiles an expression that a group has stored, whatever limit applied then. The log of a
     /// group may also have expressions that only `regex_lite` accepts, and their members must keep
     /// their topics.
-    pub(crate) fn compile_stored(expression: &str) -> Option<Pattern> {
-        let as_written = |_| Pattern::build(&without_quotes(expression), COMPILED_BYTES_MAX);
-        Pattern::translate(expression, COMPILED_BYTES_MAX).or_else(as_written).ok()
+    pub(crate) fn compile_stored(expression: &str) -> Option<RegexPattern> {
+        let as_written = |_| RegexPattern::build(&without_quotes(expression), COMPILED_BYTES_MAX);
+        RegexPattern::translate(expression, COMPILED_BYTES_MAX).or_else(as_written).ok()
     }
 
-    fn translate(expression: &str, bytes_max: usize) -> Result<Pattern, RegexError> {
-        Pattern::build(&re2::translate(expression, bytes_max)?.text, bytes_max)
+    fn translate(expression: &str, bytes_max: usize) -> Result<RegexPattern, RegexError> {
+        RegexPattern::build(&re2::translate(expression, bytes_max)?.text, bytes_max)
     }
 
     /// Compiles a well-formed expression in the syntax of `regex_lite`.
-    fn build(expression: &str, bytes_max: usize) -> Result<Pattern, RegexError> {
+    fn build(expression: &str, bytes_max: usize) -> Result<RegexPattern, RegexError> {
         let (whole, mut bytes) = (format!(r"\A(?:{expression})\z"), COMPILED_BYTES_FIRST.min(bytes_max));
         loop {
             match re2::build(&whole, bytes) {
                 Err(RegexError::TooLarge) if bytes < bytes_max => bytes = bytes_max.min(8 * bytes),
-                built => return built.map(|regex| Pattern { regex, bytes }),
+                built => return built.map(|regex| RegexPattern { regex, bytes }),
             }
         }
     }
 
     /// Returns an upper bound for the work of compiling the expression, in the unit of
-    /// [`Pattern::work`].
+    /// [`RegexPattern::work`].
     pub fn compile_work(&self) -> usize {
         self.bytes
     }
@@ -119,7 +119,11 @@ mod tests {
             (r"\\Q", r"\Q", true),
         ];
         for (expression, name, expected) in cases {
-            assert_eq!(Pattern::compile(expression, BYTES_MAX).unwrap().matches(name), expected, "{expression} {name}");
+            assert_eq!(
+                RegexPattern::compile(expression, BYTES_MAX).unwrap().matches(name),
+                expected,
+                "{expression} {name}"
+            );
         }
     }
 
@@ -153,7 +157,7 @@ mod tests {
         ];
         for (expression, matching, other) in cases {
             let pattern =
-                Pattern::compile(expression, BYTES_MAX).unwrap_or_else(|error| panic!("{expression}: {error}"));
+                RegexPattern::compile(expression, BYTES_MAX).unwrap_or_else(|error| panic!("{expression}: {error}"));
             assert!(pattern.matches(matching) && !pattern.matches(other), "{expression}");
         }
     }
@@ -164,7 +168,7 @@ mod tests {
             a{2,1} a{1,99999999999} (a)\1 \8 \ \E \Z \C \u0041 \h \x4 \x{} \x{+1} \x{110000} \p \pé \p{} \p{Alpha}
             \p{greek} (?=a) (?<=a)b (?x)a (?u)a (?i-)a (?--i)a (?P<>a) (?P<a.b>a) (?P<n>a)(?<n>b) (?P=n)";
         for expression in cases.split_whitespace() {
-            assert!(Pattern::compile(expression, BYTES_MAX).is_err(), "{expression}");
+            assert!(RegexPattern::compile(expression, BYTES_MAX).is_err(), "{expression}");
         }
     }
 
@@ -175,20 +179,20 @@ mod tests {
         cases.extend(["((a{100}){100}){100}".to_owned(), format!("a{}", "*(?i)".repeat(10_000))]);
         cases.push(format!("{}a{}", "(".repeat(10_000), ")".repeat(10_000)));
         for expression in cases {
-            assert!(Pattern::compile(&expression, BYTES_MAX).is_err(), "{expression}");
+            assert!(RegexPattern::compile(&expression, BYTES_MAX).is_err(), "{expression}");
         }
     }
 
     #[test]
     fn an_expression_that_needs_a_raised_limit_still_matches_once_it_is_stored() {
         let expression = format!("{}|b", "a".repeat(70_000));
-        assert!(Pattern::compile(&expression, BYTES_MAX).unwrap_err().contains("max.regex.bytes"));
-        assert!(Pattern::compile(&expression, COMPILED_BYTES_MAX).unwrap().matches("b"));
-        assert!(Pattern::compile_stored(&expression).unwrap().matches("b"));
+        assert!(RegexPattern::compile(&expression, BYTES_MAX).unwrap_err().contains("max.regex.bytes"));
+        assert!(RegexPattern::compile(&expression, COMPILED_BYTES_MAX).unwrap().matches("b"));
+        assert!(RegexPattern::compile_stored(&expression).unwrap().matches("b"));
     }
 
     #[test]
     fn a_stored_expression_that_re2j_refuses_still_matches() {
-        assert!(Pattern::compile_stored(r"(?x) \Qa.\E \u0062").unwrap().matches("a.b"));
+        assert!(RegexPattern::compile_stored(r"(?x) \Qa.\E \u0062").unwrap().matches("a.b"));
     }
 }

@@ -14,10 +14,10 @@ use std::time::Duration;
 use ailurus_cluster::command::{Command, Reply, TopicRef};
 use ailurus_cluster::plan::NewTopic;
 use ailurus_cluster::{Cluster, ClusterOptions, OFFSETS_TOPIC, node};
-use ailurus_coordinator::format::{CommittedOffset, Record};
+use ailurus_coordinator::format::{CommittedOffset, GroupRecord};
 use ailurus_coordinator::{
-    CommitPartition, CommitRequest, CoordinatorError, FetchRequest, GroupState, Groups, HeartbeatRequest, JoinReply,
-    JoinRequest, LeaveRequest, LeavingMember, ListFilter, Protocol, SyncReply, SyncRequest,
+    CommitPartition, CommitRequest, CoordinatorError, FetchRequest, GroupState, Groups, HeartbeatRequest, JoinProtocol,
+    JoinReply, JoinRequest, LeaveRequest, LeavingMember, ListFilter, SyncReply, SyncRequest,
 };
 use ailurus_model::{PartitionId, TopicId};
 use ailurus_partition::Partition;
@@ -129,7 +129,10 @@ fn join(group: &str, member_id: &str) -> JoinRequest {
         session_timeout_ms: 10_000,
         rebalance_timeout_ms: 30_000,
         protocol_type: "consumer".to_owned(),
-        protocols: vec![Protocol { name: "range".to_owned(), metadata: Bytes::from_static(b"\0\0\0\0\0\x01\0\x01t") }],
+        protocols: vec![JoinProtocol {
+            name: "range".to_owned(),
+            metadata: Bytes::from_static(b"\0\0\0\0\0\x01\0\x01t"),
+        }],
         ..JoinRequest::default()
     }
 }
@@ -692,7 +695,7 @@ fn one_commit() -> u64 {
         expire_timestamp: None,
         topic_id: TopicId(1),
     };
-    let record = Record::Offset { group: group_in(0), topic: "t".to_owned(), partition: 1, value: Some(value) };
+    let record = GroupRecord::Offset { group: group_in(0), topic: "t".to_owned(), partition: 1, value: Some(value) };
     let (key, value) = record.encode();
     let mut batch = BatchBuilder::new();
     batch.push(1, Some(&key), value.as_deref(), &[]);

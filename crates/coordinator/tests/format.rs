@@ -3,11 +3,12 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-use ailurus_coordinator::Protocol;
+use ailurus_coordinator::JoinProtocol;
 use ailurus_coordinator::format::consumer::{
-    ClassicProfile, ConsumerRecord, Current, GroupEpoch, Matches, Profile, Progress, Subscription, TargetEpoch,
+    ClassicProfile, ConsumerRecord, ConsumerSubscription, CurrentAssignment, GroupEpoch, Matches, MemberProfile,
+    MemberState, TargetEpoch,
 };
-use ailurus_coordinator::format::{CommittedOffset, FormatError, GroupMetadata, MemberMetadata, Record};
+use ailurus_coordinator::format::{CommittedOffset, FormatError, GroupMetadata, GroupRecord, MemberMetadata};
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use bytes::Bytes;
 use proptest::collection::vec;
@@ -27,22 +28,22 @@ fn unhex(text: &str) -> Vec<u8> {
     (0..text.len()).step_by(2).map(|at| u8::from_str_radix(&text[at..at + 2], 16).unwrap()).collect()
 }
 
-fn decode(name: &str) -> Record {
+fn decode(name: &str) -> GroupRecord {
     let (key, value) = golden(name);
-    Record::decode(&key, value.as_deref()).unwrap().unwrap()
+    GroupRecord::decode(&key, value.as_deref()).unwrap().unwrap()
 }
 
 /// Checks that the encoded record equals the corpus byte for byte.
 #[track_caller]
-fn assert_written(name: &str, record: &Record) {
+fn assert_written(name: &str, record: &GroupRecord) {
     let (key, value) = golden(name);
     let (our_key, our_value) = record.encode();
     assert_eq!(our_key, key, "key of {name}");
     assert_eq!(our_value.as_deref(), value.as_deref(), "value of {name}");
 }
 
-fn offset(value: Option<CommittedOffset>) -> Record {
-    Record::Offset { group: "g-1".to_owned(), topic: "orders".to_owned(), partition: 3, value }
+fn offset(value: Option<CommittedOffset>) -> GroupRecord {
+    GroupRecord::Offset { group: "g-1".to_owned(), topic: "orders".to_owned(), partition: 3, value }
 }
 
 fn committed(leader_epoch: i32, expire_timestamp: Option<i64>) -> CommittedOffset {
@@ -61,8 +62,8 @@ fn committed_to_incarnation() -> CommittedOffset {
     CommittedOffset { topic_id: TopicId(0x0123456789abcdef0011223344556677), ..committed(7, None) }
 }
 
-fn group(value: Option<GroupMetadata>) -> Record {
-    Record::Group { group: "g-1".to_owned(), value }
+fn group(value: Option<GroupMetadata>) -> GroupRecord {
+    GroupRecord::Group { group: "g-1".to_owned(), value }
 }
 
 fn metadata() -> GroupMetadata {
@@ -144,14 +145,15 @@ fn records_have_the_bytes_that_kafka_writes() {
     assert_written("group-empty-3", &group(Some(empty)));
 }
 
-fn consumer(record: ConsumerRecord) -> Record {
-    Record::Consumer { group: "g-1".into(), record }
+fn consumer(record: ConsumerRecord) -> GroupRecord {
+    GroupRecord::Consumer { group: "g-1".into(), record }
 }
 
 fn current(epochs: [i32; 3]) -> ConsumerRecord {
     let assigned = [(partition(7, 0), epochs[0]), (partition(7, 2), epochs[1])].into();
     let revoking = [(partition(9, 3), epochs[2])].into();
-    let current = Current { epoch: 4, previous_epoch: 3, progress: Progress::Revoking, assigned, revoking };
+    let current =
+        CurrentAssignment { epoch: 4, previous_epoch: 3, progress: MemberState::Revoking, assigned, revoking };
     ConsumerRecord::Current("m".into(), Some(current))
 }
 
@@ -162,18 +164,18 @@ fn partition(topic: u128, number: i32) -> TopicIdPartition {
 #[test]
 fn records_of_consumer_groups_equal_those_of_kafka() {
     let names = || ["a".to_owned(), "b".to_owned()].into();
-    let profile = Profile {
+    let profile = MemberProfile {
         instance_id: Some("i".to_owned()),
         client_id: "c1".to_owned(),
         client_host: "/10.0.0.1".to_owned(),
-        subscription: Subscription { names: names(), regex: Some("o.*".to_owned()), principal: None }.into(),
+        subscription: ConsumerSubscription { names: names(), regex: Some("o.*".to_owned()), principal: None }.into(),
         rebalance_timeout_ms: 300_000,
         assignor: Some("range".to_owned()),
-        ..Profile::default()
+        ..MemberProfile::default()
     };
-    let protocols = vec![Protocol { name: "range".to_owned(), metadata: Bytes::from_static(&[1, 2]) }];
-    let classic = Profile {
-        subscription: Subscription { names: names(), ..Subscription::default() }.into(),
+    let protocols = vec![JoinProtocol { name: "range".to_owned(), metadata: Bytes::from_static(&[1, 2]) }];
+    let classic = MemberProfile {
+        subscription: ConsumerSubscription { names: names(), ..ConsumerSubscription::default() }.into(),
         assignor: None,
         classic: Some(ClassicProfile { session_timeout_ms: 45_000, protocols }),
         ..profile.clone()
@@ -199,10 +201,11 @@ fn records_of_consumer_groups_equal_those_of_kafka() {
 #[test]
 fn the_principal_of_a_subscription_is_stored() {
     let (regex, principal) = (Some("o.*".to_owned()), Some("User:alice".to_owned()));
-    let subscription = Subscription { regex, principal, ..Subscription::default() }.into();
-    let record = consumer(ConsumerRecord::Profile("m".into(), Some(Profile { subscription, ..Profile::default() })));
+    let subscription = ConsumerSubscription { regex, principal, ..ConsumerSubscription::default() }.into();
+    let record =
+        consumer(ConsumerRecord::Profile("m".into(), Some(MemberProfile { subscription, ..MemberProfile::default() })));
     let (key, value) = record.encode();
-    assert_eq!(Record::decode(&key, value.as_deref()), Ok(Some(record)));
+    assert_eq!(GroupRecord::decode(&key, value.as_deref()), Ok(Some(record)));
 }
 
 #[test]
@@ -212,14 +215,14 @@ fn partitions_without_an_epoch_have_that_of_their_member() {
 
 #[test]
 fn records_of_other_coordinators_are_recognised() {
-    assert_eq!(Record::decode(&[0, 4, 0, 1, b'g'], Some(&[0, 0])), Ok(None));
-    assert_eq!(Record::decode(&[0x7f, 0xff], None), Ok(None));
+    assert_eq!(GroupRecord::decode(&[0, 4, 0, 1, b'g'], Some(&[0, 0])), Ok(None));
+    assert_eq!(GroupRecord::decode(&[0x7f, 0xff], None), Ok(None));
 }
 
 #[test]
 fn the_error_names_an_unknown_version() {
     let (key, _) = golden("offset-value-3");
-    let error = Record::decode(&key, Some(&[0, 5, 0, 0])).unwrap_err();
+    let error = GroupRecord::decode(&key, Some(&[0, 5, 0, 0])).unwrap_err();
     assert_eq!(error, FormatError::Version { what: "offset value", version: 5, max: 4 });
     assert_eq!(error.to_string(), "offset value has version 5; 0 to 4 are known");
 }
@@ -230,10 +233,10 @@ fn every_truncated_record_is_an_error() {
         let (key, value) = golden(name);
         let value = value.unwrap();
         for length in 0..value.len() {
-            assert!(Record::decode(&key, Some(&value[..length])).is_err(), "{name} cut to {length}");
+            assert!(GroupRecord::decode(&key, Some(&value[..length])).is_err(), "{name} cut to {length}");
         }
         for length in 0..key.len() {
-            assert!(Record::decode(&key[..length], Some(&value)).is_err(), "key of {name} cut to {length}");
+            assert!(GroupRecord::decode(&key[..length], Some(&value)).is_err(), "key of {name} cut to {length}");
         }
     }
 }
@@ -288,10 +291,10 @@ prop_compose! {
     }
 }
 
-fn any_record() -> impl Strategy<Value = Record> {
+fn any_record() -> impl Strategy<Value = GroupRecord> {
     let offset = (".{0,9}", ".{0,9}", any::<i32>(), option::of(any_offset()))
-        .prop_map(|(group, topic, partition, value)| Record::Offset { group, topic, partition, value });
-    let group = (".{0,9}", option::of(any_group())).prop_map(|(group, value)| Record::Group { group, value });
+        .prop_map(|(group, topic, partition, value)| GroupRecord::Offset { group, topic, partition, value });
+    let group = (".{0,9}", option::of(any_group())).prop_map(|(group, value)| GroupRecord::Group { group, value });
     prop_oneof![offset, group]
 }
 
@@ -299,7 +302,7 @@ proptest! {
     #[test]
     fn encoded_records_are_decoded_unchanged(record in any_record()) {
         let (key, value) = record.encode();
-        prop_assert_eq!(Record::decode(&key, value.as_deref()), Ok(Some(record)));
+        prop_assert_eq!(GroupRecord::decode(&key, value.as_deref()), Ok(Some(record)));
     }
 
     #[test]
@@ -311,7 +314,7 @@ proptest! {
     ) {
         let key = [vec![0, kind], key].concat();
         let value = [vec![0, version], value].concat();
-        let _ = Record::decode(&key, Some(&value));
+        let _ = GroupRecord::decode(&key, Some(&value));
     }
 
     #[test]
@@ -320,6 +323,6 @@ proptest! {
         let mut value = value.unwrap();
         let at = at.index(value.len());
         value[at] = with;
-        let _ = Record::decode(&key, Some(&value));
+        let _ = GroupRecord::decode(&key, Some(&value));
     }
 }

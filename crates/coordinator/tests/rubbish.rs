@@ -7,12 +7,13 @@
 use std::rc::Rc;
 
 use ailurus_coordinator::format::consumer::{
-    ClassicProfile, ConsumerRecord, Current, GroupEpoch, Profile, Progress, Subscription, TargetEpoch,
+    ClassicProfile, ConsumerRecord, ConsumerSubscription, CurrentAssignment, GroupEpoch, MemberProfile, MemberState,
+    TargetEpoch,
 };
-use ailurus_coordinator::format::{CommittedOffset, FormatError, GroupMetadata, MemberMetadata, Record};
+use ailurus_coordinator::format::{CommittedOffset, FormatError, GroupMetadata, GroupRecord, MemberMetadata};
 use ailurus_coordinator::{
-    ConsumerHeartbeat, Effects, GroupConfig, GroupStm, JoinRequest, LeaveRequest, LeavingMember, MemoryCatalog,
-    Protocol, SyncRequest, Token,
+    ConsumerHeartbeat, GroupCoordinatorConfig, GroupEffects, GroupStm, JoinProtocol, JoinRequest, LeaveRequest,
+    LeavingMember, MemoryCatalog, ReplyToken, SyncRequest,
 };
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use ailurus_stm::{Now, Tick};
@@ -55,7 +56,7 @@ fn any_group() -> impl Strategy<Value = GroupMetadata> {
     )
 }
 
-fn any_record() -> impl Strategy<Value = Record> {
+fn any_record() -> impl Strategy<Value = GroupRecord> {
     let offset =
         (any::<i64>(), any::<i64>(), option::of(any::<i64>())).prop_map(|(offset, time, expire)| CommittedOffset {
             offset,
@@ -65,14 +66,15 @@ fn any_record() -> impl Strategy<Value = Record> {
             expire_timestamp: expire.filter(|expire| *expire != -1),
             topic_id: TopicId::NONE,
         });
-    let offset = (any::<i32>(), option::of(offset)).prop_map(|(partition, value)| Record::Offset {
+    let offset = (any::<i32>(), option::of(offset)).prop_map(|(partition, value)| GroupRecord::Offset {
         group: "g".to_owned(),
         topic: "t".to_owned(),
         partition,
         value,
     });
-    let group = option::weighted(0.9, any_group()).prop_map(|value| Record::Group { group: "g".to_owned(), value });
-    let consumer = any_consumer_record().prop_map(|record| Record::Consumer { group: "g".into(), record });
+    let group =
+        option::weighted(0.9, any_group()).prop_map(|value| GroupRecord::Group { group: "g".to_owned(), value });
+    let consumer = any_consumer_record().prop_map(|record| GroupRecord::Consumer { group: "g".into(), record });
     prop_oneof![4 => group, 1 => offset, 8 => consumer]
 }
 
@@ -81,27 +83,24 @@ fn any_consumer_record() -> impl Strategy<Value = ConsumerRecord> {
     let epoch = || prop_oneof![Just(i32::MAX), Just(i32::MIN), -2..3];
     let partition = |(topic, number)| TopicIdPartition { topic: TopicId(topic), partition: PartitionId(number) };
     let held = move || btree_map((1..3u128, -1..4).prop_map(partition), epoch(), 0..4);
-    let profile = (any_member(), any::<bool>(), any::<bool>()).prop_map(|(member, is_classic, has_regex)| Profile {
-        instance_id: member.instance_id,
-        subscription: Rc::new(Subscription {
-            names: ["t".to_owned()].into(),
-            regex: has_regex.then(|| "[".to_owned()),
-            principal: (has_regex && !is_classic).then(|| "User:a".to_owned()),
-        }),
-        rebalance_timeout_ms: member.rebalance_timeout_ms,
-        classic: is_classic.then(|| ClassicProfile {
-            session_timeout_ms: member.session_timeout_ms,
-            protocols: vec![Protocol { name: "range".to_owned(), metadata: member.subscription }],
-        }),
-        ..Profile::default()
-    });
-    let progress = prop::sample::select(&[Progress::Stable, Progress::Revoking, Progress::Waiting][..]);
-    let current = (epoch(), progress, held(), held()).prop_map(|(epoch, progress, assigned, revoking)| Current {
-        epoch,
-        previous_epoch: 0,
-        progress,
-        assigned,
-        revoking,
+    let profile =
+        (any_member(), any::<bool>(), any::<bool>()).prop_map(|(member, is_classic, has_regex)| MemberProfile {
+            instance_id: member.instance_id,
+            subscription: Rc::new(ConsumerSubscription {
+                names: ["t".to_owned()].into(),
+                regex: has_regex.then(|| "[".to_owned()),
+                principal: (has_regex && !is_classic).then(|| "User:a".to_owned()),
+            }),
+            rebalance_timeout_ms: member.rebalance_timeout_ms,
+            classic: is_classic.then(|| ClassicProfile {
+                session_timeout_ms: member.session_timeout_ms,
+                protocols: vec![JoinProtocol { name: "range".to_owned(), metadata: member.subscription }],
+            }),
+            ..MemberProfile::default()
+        });
+    let progress = prop::sample::select(&[MemberState::Stable, MemberState::Revoking, MemberState::Waiting][..]);
+    let current = (epoch(), progress, held(), held()).prop_map(|(epoch, progress, assigned, revoking)| {
+        CurrentAssignment { epoch, previous_epoch: 0, progress, assigned, revoking }
     });
     let target = held().prop_map(|held| held.into_keys().collect());
     prop_oneof![
@@ -118,13 +117,13 @@ fn now(tick: u64) -> Now {
 }
 
 /// Runs an operation like the driver, with a log that accepts and can encode all records.
-fn carry_out(stm: &mut GroupStm, tick: u64, verb: impl FnOnce(&mut GroupStm, &mut Effects)) {
-    let mut effects = Effects::default();
+fn carry_out(stm: &mut GroupStm, tick: u64, verb: impl FnOnce(&mut GroupStm, &mut GroupEffects)) {
+    let mut effects = GroupEffects::default();
     verb(stm, &mut effects);
     let records = std::mem::take(&mut effects.records);
     for record in &records {
         let (key, value) = record.encode();
-        assert_eq!(Record::decode(&key, value.as_deref()).as_ref(), Ok(&Some(record.clone())));
+        assert_eq!(GroupRecord::decode(&key, value.as_deref()).as_ref(), Ok(&Some(record.clone())));
     }
     stm.appended(now(tick), &records, &mut effects);
 }
@@ -137,7 +136,10 @@ fn join(instance: Option<&str>, id: &str, rebalance_timeout_ms: i32) -> JoinRequ
         session_timeout_ms: 6_000,
         rebalance_timeout_ms,
         protocol_type: "consumer".to_owned(),
-        protocols: vec![Protocol { name: "range".to_owned(), metadata: Bytes::from_static(b"\0\0\0\0\0\x01\0\x01t") }],
+        protocols: vec![JoinProtocol {
+            name: "range".to_owned(),
+            metadata: Bytes::from_static(b"\0\0\0\0\0\x01\0\x01t"),
+        }],
         ..JoinRequest::default()
     }
 }
@@ -164,17 +166,17 @@ proptest! {
     ) {
         let catalog = Rc::new(MemoryCatalog::default());
         catalog.set("t", TopicId(1), 3);
-        let mut stm = GroupStm::new(Rc::new(GroupConfig { max_size: 3, ..GroupConfig::default() })).with_catalog(catalog);
+        let mut stm = GroupStm::new(Rc::new(GroupCoordinatorConfig { max_size: 3, ..GroupCoordinatorConfig::default() })).with_catalog(catalog);
         for record in &records {
             let (key, value) = record.encode();
-            match Record::decode(&key, value.as_deref()) {
+            match GroupRecord::decode(&key, value.as_deref()) {
                 Ok(record) => stm.load(now(0), &record.unwrap()),
                 Err(error) => prop_assert!(matches!(error, FormatError::Twice { .. }), "{error}"),
             }
         }
         carry_out(&mut stm, 0, |stm, effects| stm.loaded(now(0), effects));
         let mut token = 0;
-        let mut tokens = || { token += 1; Token(token) };
+        let mut tokens = || { token += 1; ReplyToken(token) };
         for (instance, id, patience) in rejoins {
             let request = join(instance, id, patience * 5_000);
             let (joins, syncs) = (tokens(), tokens());
@@ -205,7 +207,7 @@ proptest! {
     fn random_values_never_cause_a_panic(version in 0u8..5, key in any::<bool>(), bytes in vec(any::<u8>(), 0..200)) {
         let key: &[u8] = if key { b"\0\x02\0\x01g" } else { b"\0\x01\0\x01g\0\x01t\0\0\0\0" };
         let value: Vec<u8> = [0, version].into_iter().chain(bytes).collect();
-        if let Ok(Some(record)) = Record::decode(key, Some(&value)) {
+        if let Ok(Some(record)) = GroupRecord::decode(key, Some(&value)) {
             let mut stm = GroupStm::new(Rc::default());
             stm.load(now(0), &record);
             carry_out(&mut stm, 0, |stm, effects| stm.loaded(now(0), effects));
@@ -227,7 +229,7 @@ fn a_string_that_cannot_be_encoded_is_refused() {
         value.extend([0, 0, 0, 1, 0, 0]);
         value.extend([0xff; 8]);
         value.extend([1, 0]);
-        Record::decode(b"\0\x02\0\x01g", Some(&value))
+        GroupRecord::decode(b"\0\x02\0\x01g", Some(&value))
     };
     with(32_767).unwrap().unwrap().encode();
     assert_eq!(with(32_768), Err(FormatError::TooLong { field: "protocol type", length: 32_768, max: 32_767 }));

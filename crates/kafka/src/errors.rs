@@ -7,7 +7,7 @@ use ailurus_cluster::plan::TopicRefusal;
 use ailurus_coordinator::CoordinatorError;
 use ailurus_coordinator::share::ShareError;
 use ailurus_coordinator::transaction::{MarkerError, TransactionError};
-use ailurus_partition::{EpochMismatch, ProposeError, ReadError, Refusal};
+use ailurus_partition::{AppendRefusal, EpochMismatch, PartitionReadError, ProposeError};
 use ailurus_record::RecordError;
 use ailurus_replica::AckOutcome;
 use ailurus_settings::AlterError;
@@ -127,14 +127,14 @@ pub(crate) fn of_share_fetch(error: ShareError) -> Explained {
 }
 
 /// Returns the code for a read that failed.
-pub(crate) fn of_read(error: ReadError) -> ErrorCode {
+pub(crate) fn of_read(error: PartitionReadError) -> ErrorCode {
     match error {
-        ReadError::OutOfRange => ErrorCode::OffsetOutOfRange,
-        ReadError::NotLeader => ErrorCode::NotLeaderOrFollower,
+        PartitionReadError::OutOfRange => ErrorCode::OffsetOutOfRange,
+        PartitionReadError::NotLeader => ErrorCode::NotLeaderOrFollower,
         // Clients report this error to the application. After KAFKA_STORAGE_ERROR they would retry
         // for ever.
-        ReadError::Damaged { .. } => ErrorCode::CorruptMessage,
-        ReadError::Storage => ErrorCode::KafkaStorageError,
+        PartitionReadError::Damaged { .. } => ErrorCode::CorruptMessage,
+        PartitionReadError::Storage => ErrorCode::KafkaStorageError,
     }
 }
 
@@ -161,54 +161,54 @@ pub(crate) fn of_record(error: &RecordError) -> Explained {
 
 /// Returns the code for a batch that the partition refused to append, and an explanation if the
 /// code alone is not enough.
-pub(crate) fn of_append(refusal: &Refusal) -> (ErrorCode, Option<String>) {
+pub(crate) fn of_append(refusal: &AppendRefusal) -> (ErrorCode, Option<String>) {
     let (code, reason) = match refusal {
-        Refusal::NotLeader => return (ErrorCode::NotLeaderOrFollower, None),
-        Refusal::Offline => return (ErrorCode::KafkaStorageError, None),
-        Refusal::TooLarge { size, max } => {
+        AppendRefusal::NotLeader => return (ErrorCode::NotLeaderOrFollower, None),
+        AppendRefusal::Offline => return (ErrorCode::KafkaStorageError, None),
+        AppendRefusal::TooLarge { size, max } => {
             (ErrorCode::MessageTooLarge, format!("the batch has {size} bytes, the topic's max.message.bytes is {max}"))
         }
-        Refusal::InvalidRecord(reason) => (ErrorCode::InvalidRecord, (*reason).into()),
+        AppendRefusal::InvalidRecord(reason) => (ErrorCode::InvalidRecord, (*reason).into()),
         // A marker or an election has voided the confirmation. The next attempt asks again.
-        Refusal::Unverified(_) => {
+        AppendRefusal::Unverified(_) => {
             (ErrorCode::NotEnoughReplicas, "the coordinator has not confirmed that the transaction is open".into())
         }
-        Refusal::TransactionOpen => (
+        AppendRefusal::TransactionOpen => (
             ErrorCode::InvalidTxnState,
             "the batch is not transactional, but its producer has an open transaction".into(),
         ),
-        Refusal::TooManyTransactions => (
+        AppendRefusal::TooManyTransactions => (
             ErrorCode::NotEnoughReplicas,
             "the broker has no memory for a further open transaction until others have ended".into(),
         ),
-        Refusal::CoordinatorFenced { current } => {
+        AppendRefusal::CoordinatorFenced { current } => {
             (ErrorCode::TransactionCoordinatorFenced, format!("the current epoch of the coordinator is {current}"))
         }
-        Refusal::KeyMissing { .. } => {
+        AppendRefusal::KeyMissing { .. } => {
             (ErrorCode::InvalidRecord, "a compacted topic needs a key in every record".into())
         }
-        Refusal::InvalidTimestamp { timestamp } => (
+        AppendRefusal::InvalidTimestamp { timestamp } => (
             ErrorCode::InvalidTimestamp,
             format!(
                 "timestamp {timestamp} is outside message.timestamp.before.max.ms and message.timestamp.after.max.ms, \
                  or message.timestamp.difference.max.ms"
             ),
         ),
-        Refusal::OutOfOrderSequence { expected, got } => {
+        AppendRefusal::OutOfOrderSequence { expected, got } => {
             (ErrorCode::OutOfOrderSequenceNumber, format!("the next sequence must be {expected}, not {got}"))
         }
-        Refusal::MayOvertake => (
+        AppendRefusal::MayOvertake => (
             ErrorCode::NotLeaderOrFollower,
             "an earlier batch is missing; send all unacknowledged batches again, oldest first".into(),
         ),
-        Refusal::ProducerFenced { current } => {
+        AppendRefusal::ProducerFenced { current } => {
             (ErrorCode::InvalidProducerEpoch, format!("the current epoch of the producer is {current}"))
         }
-        Refusal::Stalled => (
+        AppendRefusal::Stalled => (
             ErrorCode::NotEnoughReplicas,
             "too many earlier records of the partition wait for a majority of its replicas".into(),
         ),
-        Refusal::DiskFull => (
+        AppendRefusal::DiskFull => (
             ErrorCode::KafkaStorageError,
             "the disk has less than storage.min.free.bytes left; appends resume when enough space is free".into(),
         ),

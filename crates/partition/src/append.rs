@@ -9,11 +9,11 @@ use ailurus_storage::{Entry, StorageError};
 
 use crate::Partition;
 use crate::producers::{ProducerBatch, SequenceCheck, is_ahead};
-use crate::transactions::{Guard, TransactionConfirmed};
+use crate::transactions::{TransactionConfirmed, VerificationGuard};
 
 /// The origin of an append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Origin {
+pub enum AppendOrigin {
     /// A producer that is connected over the network.
     Client,
     /// A coordinator of this broker, which writes its own state. Its sequence numbers are ignored.
@@ -24,17 +24,17 @@ pub enum Origin {
 #[derive(Debug)]
 pub enum AppendOutcome {
     /// The batch was added to the log. [`Partition::until_acked`] waits until it is acknowledged.
-    Appended(Appended),
+    Appended(AppendedBatch),
     /// The log already contains the batch. [`Partition::until_acked`] waits until the original is
     /// acknowledged.
-    Duplicate(Appended),
+    Duplicate(AppendedBatch),
     /// The batch was refused, and the partition is unchanged.
-    Refused(Refusal),
+    Refused(AppendRefusal),
 }
 
 /// The position of a batch in the log.
 #[derive(Clone, Copy, Debug)]
-pub struct Appended {
+pub struct AppendedBatch {
     /// The receipt, with which the caller waits for the acknowledgement.
     pub receipt: Receipt,
     /// The timestamp that the broker set, in milliseconds since 1970, if the topic uses
@@ -46,7 +46,7 @@ pub struct Appended {
 
 /// The reason why a batch was refused.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Refusal {
+pub enum AppendRefusal {
     /// MESSAGE_TOO_LARGE.
     TooLarge {
         /// Size of the batch in bytes, as it was sent.
@@ -58,7 +58,7 @@ pub enum Refusal {
     InvalidRecord(&'static str),
     /// The batch would open a transaction. The caller asks the coordinator, and then passes the
     /// guard to [`Partition::append_confirmed`].
-    Unverified(Guard),
+    Unverified(VerificationGuard),
     /// INVALID_TXN_STATE: the batch is not transactional, but its producer has an open transaction.
     TransactionOpen,
     /// NOT_ENOUGH_REPLICAS: there is no memory for a further open transaction until others end.
@@ -113,18 +113,18 @@ impl Partition {
     ///
     /// The CRC and the structure of the batch have already been verified
     /// ([`ailurus_record::verify`]).
-    pub fn append(&self, batch: &VerifiedBatch, origin: Origin, now_ms: i64) -> AppendOutcome {
+    pub fn append(&self, batch: &VerifiedBatch, origin: AppendOrigin, now_ms: i64) -> AppendOutcome {
         self.check_and_append(batch, origin, now_ms, None)
     }
 
     /// Like [`Partition::append`], for a batch whose transaction the coordinator has confirmed.
     ///
-    /// The batch is [`Refusal::Unverified`] again if the guard is no longer valid, or if a
+    /// The batch is [`AppendRefusal::Unverified`] again if the guard is no longer valid, or if a
     /// transaction of an older epoch still waits for its marker.
     pub fn append_confirmed(
         &self,
         batch: &VerifiedBatch,
-        origin: Origin,
+        origin: AppendOrigin,
         now_ms: i64,
         confirmed: TransactionConfirmed,
     ) -> AppendOutcome {
@@ -133,32 +133,32 @@ impl Partition {
     }
 
     /// Returns a guard, unless the producer has an open transaction here in this epoch.
-    pub fn transaction_guard(&self, producer_id: i64, epoch: i16) -> Option<Guard> {
+    pub fn transaction_guard(&self, producer_id: i64, epoch: i16) -> Option<VerificationGuard> {
         let is_open = self.producers().transactions().of(producer_id).is_some_and(|open| open.epoch == epoch);
         (!is_open && !ailurus_rt::planted!("accept a transactional batch without verification")).then(|| self.guard())
     }
 
     /// Returns whether this replica has led since the guard was made, and has appended no marker of
     /// the producer.
-    pub fn is_valid(&self, producer_id: i64, guard: Guard) -> bool {
+    pub fn is_valid(&self, producer_id: i64, guard: VerificationGuard) -> bool {
         self.is_leader()
             && guard.term == self.leader_epoch()
             && self.producers().unmarked_from(producer_id) <= guard.end
     }
 
-    fn guard(&self) -> Guard {
-        Guard { term: self.leader_epoch(), end: self.replica().next_offset() }
+    fn guard(&self) -> VerificationGuard {
+        VerificationGuard { term: self.leader_epoch(), end: self.replica().next_offset() }
     }
 
     fn check_and_append(
         &self,
         batch: &VerifiedBatch,
-        origin: Origin,
+        origin: AppendOrigin,
         now_ms: i64,
         confirmed: Option<&TransactionConfirmed>,
     ) -> AppendOutcome {
         if !self.is_leader() {
-            return AppendOutcome::Refused(Refusal::NotLeader);
+            return AppendOutcome::Refused(AppendRefusal::NotLeader);
         }
         let config = self.config();
         if let Err(refusal) = admissible(batch, origin, &config, now_ms) {
@@ -166,13 +166,14 @@ impl Partition {
         }
         if let Some(producer) = &ProducerBatch::of(&batch.header) {
             let is_transactional = batch.header.is_transactional();
-            if origin == Origin::Client
+            if origin == AppendOrigin::Client
                 && let Some(outcome) = self.check_sequence(producer, is_transactional, now_ms)
             {
                 return outcome;
             }
             if let Err(refusal) = self.check_transaction(producer, is_transactional, confirmed) {
-                if origin == Origin::Client && matches!(refusal, Refusal::Unverified(_) | Refusal::TooManyTransactions)
+                if origin == AppendOrigin::Client
+                    && matches!(refusal, AppendRefusal::Unverified(_) | AppendRefusal::TooManyTransactions)
                 {
                     // Later batches of the producer must not be appended before this one.
                     self.note_refused(producer, now_ms);
@@ -203,7 +204,7 @@ impl Partition {
             SequenceCheck::Duplicate { base, last, timestamp } => {
                 ailurus_rt::rare!("partition: a producer repeats a batch");
                 assert!(base <= last && last < self.replica().next_offset(), "a remembered batch is in the log");
-                return Some(AppendOutcome::Duplicate(Appended {
+                return Some(AppendOutcome::Duplicate(AppendedBatch {
                     receipt: self.replica().receipt_of(base, last),
                     log_append_time: stamp_time(&self.config(), timestamp),
                     is_transactional,
@@ -212,18 +213,18 @@ impl Partition {
             SequenceCheck::MayOvertake => {
                 ailurus_rt::rare!("partition: a batch would overtake a refused one");
                 self.note_refused(batch, now_ms);
-                Refusal::MayOvertake
+                AppendRefusal::MayOvertake
             }
             SequenceCheck::OutOfOrder { expected } => {
                 let got = batch.first_sequence;
                 let follows_unverified = is_transactional && self.producers().awaits_older(batch);
                 if is_ahead(got, expected) && (follows_unverified || self.awaits_resends()) {
-                    Refusal::MayOvertake
+                    AppendRefusal::MayOvertake
                 } else {
-                    Refusal::OutOfOrderSequence { expected, got }
+                    AppendRefusal::OutOfOrderSequence { expected, got }
                 }
             }
-            SequenceCheck::Fenced { current } => Refusal::ProducerFenced { current },
+            SequenceCheck::Fenced { current } => AppendRefusal::ProducerFenced { current },
         };
         Some(AppendOutcome::Refused(refusal))
     }
@@ -235,22 +236,22 @@ impl Partition {
         batch: &ProducerBatch,
         is_transactional: bool,
         confirmed: Option<&TransactionConfirmed>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), AppendRefusal> {
         let (producers, id) = (self.producers(), batch.producer_id);
         let open = producers.transactions().of(id);
         if !is_transactional {
-            return if open.is_some() { Err(Refusal::TransactionOpen) } else { Ok(()) };
+            return if open.is_some() { Err(AppendRefusal::TransactionOpen) } else { Ok(()) };
         }
         if let Some(current) = producers.epoch_of(id).filter(|current| batch.producer_epoch < *current) {
-            return Err(Refusal::ProducerFenced { current });
+            return Err(AppendRefusal::ProducerFenced { current });
         }
         let is_valid = confirmed.map(|confirmed| self.is_valid(id, confirmed.guard));
         match (open, is_valid) {
             (Some(open), None | Some(true)) if open.epoch == batch.producer_epoch => Ok(()),
-            (None, _) if !self.admits_transaction() => Err(Refusal::TooManyTransactions),
+            (None, _) if !self.admits_transaction() => Err(AppendRefusal::TooManyTransactions),
             (None, Some(true)) => Ok(()),
             (None, _) if ailurus_rt::planted!("accept a transactional batch without verification") => Ok(()),
-            _ => Err(Refusal::Unverified(self.guard())),
+            _ => Err(AppendRefusal::Unverified(self.guard())),
         }
     }
 
@@ -268,7 +269,12 @@ impl Partition {
         self.producers_changed();
     }
 
-    fn enqueue(&self, batch: &VerifiedBatch, log_append_time: Option<i64>, now_ms: i64) -> Result<Appended, Refusal> {
+    fn enqueue(
+        &self,
+        batch: &VerifiedBatch,
+        log_append_time: Option<i64>,
+        now_ms: i64,
+    ) -> Result<AppendedBatch, AppendRefusal> {
         let replica = self.replica();
         let base = replica.next_offset();
         let last = base.plus(i64::from(batch.header.last_offset_delta));
@@ -282,7 +288,7 @@ impl Partition {
             self.producers_changed();
         }
         self.count_append(&header);
-        Ok(Appended { receipt, log_append_time, is_transactional: batch.header.is_transactional() })
+        Ok(AppendedBatch { receipt, log_append_time, is_transactional: batch.header.is_transactional() })
     }
 
     /// Waits until the batch is acknowledged at the level that `acks` requests.
@@ -292,24 +298,29 @@ impl Partition {
 }
 
 /// Makes the checks that do not need the producer state.
-fn admissible(batch: &VerifiedBatch, origin: Origin, config: &TopicConfig, now_ms: i64) -> Result<(), Refusal> {
+fn admissible(
+    batch: &VerifiedBatch,
+    origin: AppendOrigin,
+    config: &TopicConfig,
+    now_ms: i64,
+) -> Result<(), AppendRefusal> {
     let header = &batch.header;
-    if origin == Origin::Client && header.base_offset != 0 {
-        return Err(Refusal::InvalidRecord("the base offset of a batch that is produced must be 0"));
+    if origin == AppendOrigin::Client && header.base_offset != 0 {
+        return Err(AppendRefusal::InvalidRecord("the base offset of a batch that is produced must be 0"));
     }
     if header.is_transactional() && (!header.has_producer() || header.producer_epoch < 0) {
-        return Err(Refusal::InvalidRecord("a transactional batch needs the id and the epoch of a producer"));
+        return Err(AppendRefusal::InvalidRecord("a transactional batch needs the id and the epoch of a producer"));
     }
     let (size, max) = (header.size_in_bytes(), config.max_message_bytes as usize);
-    if origin == Origin::Client && size > max {
-        return Err(Refusal::TooLarge { size, max });
+    if origin == AppendOrigin::Client && size > max {
+        return Err(AppendRefusal::TooLarge { size, max });
     }
     if config.cleanup_policy.compact
         && let Some(record) = batch.first_null_key
     {
-        return Err(Refusal::KeyMissing { record });
+        return Err(AppendRefusal::KeyMissing { record });
     }
-    if origin == Origin::Client && config.message_timestamp_type == TimestampType::CreateTime {
+    if origin == AppendOrigin::Client && config.message_timestamp_type == TimestampType::CreateTime {
         timestamps_near(batch, config, now_ms)?;
     }
     Ok(())
@@ -317,13 +328,13 @@ fn admissible(batch: &VerifiedBatch, origin: Origin, config: &TopicConfig, now_m
 
 /// Checks the timestamps against `message.timestamp.before.max.ms` and
 /// `message.timestamp.after.max.ms` (KIP-937).
-fn timestamps_near(batch: &VerifiedBatch, config: &TopicConfig, now_ms: i64) -> Result<(), Refusal> {
+fn timestamps_near(batch: &VerifiedBatch, config: &TopicConfig, now_ms: i64) -> Result<(), AppendRefusal> {
     let oldest = now_ms.saturating_sub(config.message_timestamp_before_max_ms);
     let newest = now_ms.saturating_add(config.message_timestamp_after_max_ms);
     for (timestamp, _) in [batch.min_timestamp, batch.max_timestamp] {
         // -1 means that the record has no timestamp.
         if timestamp != -1 && (timestamp < oldest || timestamp > newest) {
-            return Err(Refusal::InvalidTimestamp { timestamp });
+            return Err(AppendRefusal::InvalidTimestamp { timestamp });
         }
     }
     Ok(())
@@ -333,11 +344,11 @@ fn stamp_time(config: &TopicConfig, time: i64) -> Option<i64> {
     (config.message_timestamp_type == TimestampType::LogAppendTime).then_some(time)
 }
 
-pub(crate) fn refusal(refused: ProposeError) -> Refusal {
+pub(crate) fn refusal(refused: ProposeError) -> AppendRefusal {
     match refused {
-        ProposeError::NotLeader => Refusal::NotLeader,
-        ProposeError::Log(StorageError::Full) => Refusal::DiskFull,
-        ProposeError::Log(StorageError::Stalled) => Refusal::Stalled,
-        ProposeError::Log(_) => Refusal::Offline,
+        ProposeError::NotLeader => AppendRefusal::NotLeader,
+        ProposeError::Log(StorageError::Full) => AppendRefusal::DiskFull,
+        ProposeError::Log(StorageError::Stalled) => AppendRefusal::Stalled,
+        ProposeError::Log(_) => AppendRefusal::Offline,
     }
 }

@@ -18,7 +18,7 @@ const STANDSTILL_MAX: Duration = Duration::from_secs(5);
 
 /// The batches that wait for one partition.
 #[derive(Default)]
-pub(crate) struct Backlog {
+pub(crate) struct AppendBacklog {
     /// The numbers of the slots, which ascend in the order of arrival.
     slots: RefCell<BTreeSet<u64>>,
     /// The end of the committed records, and when a slot first saw it.
@@ -27,12 +27,12 @@ pub(crate) struct Backlog {
 
 /// The place of one batch in a backlog. Later batches wait until it is dropped.
 pub struct BacklogSlot {
-    backlog: Rc<Backlog>,
+    backlog: Rc<AppendBacklog>,
     replica: Rc<Replica>,
     number: u64,
 }
 
-impl Backlog {
+impl AppendBacklog {
     /// Returns a slot if a batch that arrives now must wait.
     pub(crate) fn enter(self: &Rc<Self>, replica: &Rc<Replica>) -> Option<BacklogSlot> {
         let mut slots = self.slots.borrow_mut();

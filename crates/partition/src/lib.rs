@@ -28,9 +28,9 @@ pub mod transactions;
 
 pub use ailurus_replica::{LeadError, ProposeError, Waiter, WaiterRegistration};
 pub use ailurus_storage::{Background, Damage};
-pub use append::{AppendOutcome, Appended, Refusal};
+pub use append::{AppendOutcome, AppendRefusal, AppendedBatch};
 pub use backlog::BacklogSlot;
-pub use partition::{COPIES_INTERVAL, EpochMismatch, OpenError, Partition, PartitionInTransit, Traffic};
+pub use partition::{COPIES_INTERVAL, EpochMismatch, Partition, PartitionInTransit, PartitionOpenError, Traffic};
 pub use producer_budget::ProducerBudget;
-pub use read::{AbortedTransaction, CommittedRead, OffsetAt, Read, ReadError};
-pub use transactions::{Guard, Marker, Outcome, TransactionConfirmed};
+pub use read::{AbortedTransaction, BatchesRead, CommittedRead, OffsetAt, PartitionReadError};
+pub use transactions::{Outcome, TransactionConfirmed, TransactionMarker, VerificationGuard};

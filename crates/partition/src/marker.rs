@@ -6,8 +6,8 @@ use ailurus_replica::{AckOutcome, Receipt};
 use ailurus_storage::Entry;
 
 use crate::Partition;
-use crate::append::{AppendOutcome, Appended, Refusal, refusal};
-use crate::transactions::Marker;
+use crate::append::{AppendOutcome, AppendRefusal, AppendedBatch, refusal};
+use crate::transactions::TransactionMarker;
 
 impl Partition {
     /// Appends a marker, which ends the open transaction of its producer and raises the producer's
@@ -18,7 +18,7 @@ impl Partition {
     ///
     /// The limits for clients do not apply: a marker is accepted on a full disk, and in a stalled
     /// log if it ends a transaction.
-    pub fn append_marker(&self, marker: &Marker, now_ms: i64) -> AppendOutcome {
+    pub fn append_marker(&self, marker: &TransactionMarker, now_ms: i64) -> AppendOutcome {
         if let Err(refusal) = self.check_marker(marker) {
             return AppendOutcome::Refused(refusal);
         }
@@ -28,11 +28,11 @@ impl Partition {
             ailurus_rt::rare!("partition: a marker of an earlier transaction arrives late");
             let last = self.replica().next_offset().plus(-1);
             let receipt = self.replica().receipt_of(last, last);
-            return AppendOutcome::Duplicate(Appended { receipt, log_append_time: None, is_transactional: true });
+            return AppendOutcome::Duplicate(AppendedBatch { receipt, log_append_time: None, is_transactional: true });
         }
         if open.is_none() && self.replica().log().is_stalled() {
             // Otherwise the retries of a coordinator would let the log grow without a limit.
-            return AppendOutcome::Refused(Refusal::Stalled);
+            return AppendOutcome::Refused(AppendRefusal::Stalled);
         }
         self.enqueue_marker(marker, now_ms).map_or_else(AppendOutcome::Refused, AppendOutcome::Appended)
     }
@@ -46,25 +46,25 @@ impl Partition {
         self.replica().until_flushed_by_majority(receipt).await
     }
 
-    fn check_marker(&self, marker: &Marker) -> Result<(), Refusal> {
+    fn check_marker(&self, marker: &TransactionMarker) -> Result<(), AppendRefusal> {
         if !self.is_leader() {
-            return Err(Refusal::NotLeader);
+            return Err(AppendRefusal::NotLeader);
         }
         if marker.producer_id < 0 || marker.producer_epoch < 0 {
-            return Err(Refusal::InvalidRecord("a marker needs the id and the epoch of a producer"));
+            return Err(AppendRefusal::InvalidRecord("a marker needs the id and the epoch of a producer"));
         }
         let producers = self.producers();
         if let Some(current) = producers.epoch_of(marker.producer_id).filter(|epoch| marker.producer_epoch < *epoch) {
-            return Err(Refusal::ProducerFenced { current });
+            return Err(AppendRefusal::ProducerFenced { current });
         }
         let current = producers.coordinator_epoch_of(marker.producer_id);
         match marker.coordinator_epoch {
-            epoch if (0..current).contains(&epoch) => Err(Refusal::CoordinatorFenced { current }),
+            epoch if (0..current).contains(&epoch) => Err(AppendRefusal::CoordinatorFenced { current }),
             _ => Ok(()),
         }
     }
 
-    fn enqueue_marker(&self, marker: &Marker, now_ms: i64) -> Result<Appended, Refusal> {
+    fn enqueue_marker(&self, marker: &TransactionMarker, now_ms: i64) -> Result<AppendedBatch, AppendRefusal> {
         let replica = self.replica();
         let offset = replica.next_offset();
         let builder = BatchBuilder::new().at(offset, replica.term());
@@ -77,6 +77,6 @@ impl Partition {
         self.producers_mut().replay_marker(&header, record, replica.committed_end(), now_ms);
         self.producers_changed();
         self.count_append(&header);
-        Ok(Appended { receipt, log_append_time, is_transactional: true })
+        Ok(AppendedBatch { receipt, log_append_time, is_transactional: true })
     }
 }

@@ -15,8 +15,8 @@ use ailurus_settings::TopicConfig;
 use ailurus_storage::segment::Body;
 use ailurus_storage::{Log, Lookahead, StorageError};
 
-use crate::backlog::{Backlog, BacklogSlot};
-use crate::producer_budget::{ProducerBudget, Share};
+use crate::backlog::{AppendBacklog, BacklogSlot};
+use crate::producer_budget::{BudgetShare, ProducerBudget};
 use crate::producers::{self, ProducerView, Producers};
 use crate::transactions::OPEN_TRANSACTIONS_MAX;
 
@@ -29,7 +29,7 @@ const RESEND_TIME: Duration = Duration::from_secs(10);
 /// producer state.
 #[derive(Debug, thiserror::Error)]
 #[error("the log could not be read: {0}")]
-pub struct OpenError(#[from] ailurus_storage::ReadError);
+pub struct PartitionOpenError(#[from] ailurus_storage::ReadError);
 
 /// The leader epoch in a client's request differs from the partition's (KIP-320).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -76,7 +76,7 @@ pub struct Partition {
     replica: Rc<Replica>,
     config: RefCell<Rc<TopicConfig>>,
     state: Rc<LogObserver>,
-    backlog: Rc<Backlog>,
+    backlog: Rc<AppendBacklog>,
     stats: Cell<PartitionStats>,
     /// The markers that the last consumer of old records has found ahead of its position.
     pub(crate) lookahead: Cell<Option<Box<Lookahead>>>,
@@ -86,7 +86,7 @@ pub struct Partition {
 struct LogObserver {
     producers: Rc<RefCell<Producers>>,
     /// The part of the shard's budget that `producers` takes.
-    share: OnceCell<Rc<Share>>,
+    share: OnceCell<Rc<BudgetShare>>,
     /// When batches of producers may last have been refused, or lost with a leader.
     interrupted_at: Cell<Option<rt::Instant>>,
     traffic: Cell<Traffic>,
@@ -161,13 +161,13 @@ impl Partition {
     /// nothing before its replica leads. See [`ReplicaHost::open`] for `founders`.
     ///
     /// # Errors
-    /// [`OpenError`].
+    /// [`PartitionOpenError`].
     pub async fn open(
         log: Rc<Log>,
         host: &ReplicaHost,
         founders: &[Voter],
         config: Rc<TopicConfig>,
-    ) -> Result<Rc<Partition>, OpenError> {
+    ) -> Result<Rc<Partition>, PartitionOpenError> {
         let (producers, is_news) = rebuild(&log).await?;
         let state = LogObserver::attach(producers, &log);
         if is_news {
@@ -238,8 +238,12 @@ impl Partition {
     /// [`Partition::lead`].
     ///
     /// # Errors
-    /// [`OpenError`].
-    pub async fn open_alone(log: Rc<Log>, node: NodeId, config: Rc<TopicConfig>) -> Result<Rc<Partition>, OpenError> {
+    /// [`PartitionOpenError`].
+    pub async fn open_alone(
+        log: Rc<Log>,
+        node: NodeId,
+        config: Rc<TopicConfig>,
+    ) -> Result<Rc<Partition>, PartitionOpenError> {
         let own = Voter { node, replica: log.id().replica };
         Partition::open(log, &ReplicaHost::isolated(node), &[own], config).await
     }

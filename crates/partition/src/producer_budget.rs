@@ -22,11 +22,11 @@ pub struct ProducerBudget {
     known: Cell<usize>,
     /// The part of `known` that has an open transaction.
     open: Cell<usize>,
-    shares: RefCell<Vec<Weak<Share>>>,
+    shares: RefCell<Vec<Weak<BudgetShare>>>,
 }
 
 /// The part of the budget that one partition uses.
-pub(crate) struct Share {
+pub(crate) struct BudgetShare {
     budget: Rc<ProducerBudget>,
     producers: Rc<RefCell<Producers>>,
     /// Number of producers that may be forgotten.
@@ -49,8 +49,8 @@ impl ProducerBudget {
     }
 
     /// Counts `producers` in the budget until the returned share is dropped.
-    pub(crate) fn share(self: &Rc<Self>, producers: &Rc<RefCell<Producers>>) -> Rc<Share> {
-        let share = Rc::new(Share {
+    pub(crate) fn share(self: &Rc<Self>, producers: &Rc<RefCell<Producers>>) -> Rc<BudgetShare> {
+        let share = Rc::new(BudgetShare {
             budget: self.clone(),
             producers: producers.clone(),
             known: Cell::new(0),
@@ -61,7 +61,7 @@ impl ProducerBudget {
         share
     }
 
-    fn add(&self, share: &Rc<Share>) {
+    fn add(&self, share: &Rc<BudgetShare>) {
         let mut shares = self.shares.borrow_mut();
         if shares.len() == shares.capacity() {
             // The shares of deleted partitions are removed before the list grows.
@@ -72,7 +72,7 @@ impl ProducerBudget {
 
     fn forget_some(&self) {
         self.shares.borrow_mut().retain(|share| share.strong_count() > 0);
-        let shares: Vec<Rc<Share>> = self.shares.borrow().iter().filter_map(Weak::upgrade).collect();
+        let shares: Vec<Rc<BudgetShare>> = self.shares.borrow().iter().filter_map(Weak::upgrade).collect();
         let wanted = (self.most - self.most / FORGOTTEN_PART).saturating_sub(self.open.get());
         let kept_with = |each: usize| shares.iter().map(|share| share.known.get().min(each)).sum::<usize>();
         // Find the highest limit per partition with which all partitions together are within the
@@ -89,7 +89,7 @@ impl ProducerBudget {
     }
 }
 
-impl Share {
+impl BudgetShare {
     /// Updates the budget after the partition may have added producers. Forgets producers if the
     /// limit is exceeded.
     pub(crate) fn update(&self) {
@@ -117,7 +117,7 @@ impl Share {
     }
 }
 
-impl Drop for Share {
+impl Drop for BudgetShare {
     fn drop(&mut self) {
         self.set(0, 0);
     }
@@ -132,7 +132,7 @@ mod tests {
 
     struct Partition {
         producers: Rc<RefCell<Producers>>,
-        share: Rc<Share>,
+        share: Rc<BudgetShare>,
     }
 
     impl Partition {

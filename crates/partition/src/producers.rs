@@ -46,7 +46,7 @@ use ailurus_record::{BatchHeader, MarkerRecord};
 use ailurus_rt::Limit;
 
 use crate::fields::take;
-use crate::transactions::{Transaction, Transactions};
+use crate::transactions::{PartitionTransaction, PartitionTransactions};
 
 /// Stands for no sequence number: the first of a marker, and the last of an epoch without batches.
 const NO_SEQUENCE: i32 = -1;
@@ -68,7 +68,8 @@ const _: () = assert!(BATCHES_KEPT <= u8::MAX as usize);
 pub(crate) const PRODUCER_BYTES: u64 = 400;
 // A queue grows to a power of two.
 const _: () = assert!(
-    size_of::<Producer>() + BATCHES_KEPT.next_power_of_two() * size_of::<KeptBatch>() <= PRODUCER_BYTES as usize
+    size_of::<ProducerStateEntry>() + BATCHES_KEPT.next_power_of_two() * size_of::<KeptBatch>()
+        <= PRODUCER_BYTES as usize
 );
 
 /// Maximum number of producers per partition, beyond which the least recently active ones are
@@ -153,7 +154,7 @@ struct KeptBatch {
 const _: () = assert!(size_of::<KeptBatch>() == 32);
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-struct Producer {
+struct ProducerStateEntry {
     /// Time of the last append in milliseconds since 1970, for the expiry.
     last_append_ms: i64,
     /// Never empty. See the [module documentation](self) for which batches are kept.
@@ -162,7 +163,7 @@ struct Producer {
 
 /// The oldest batch of a producer that was refused since its last append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Refused {
+struct RefusedBatch {
     epoch: i16,
     first_sequence: i32,
     /// Time of the refusal in milliseconds since 1970.
@@ -189,18 +190,18 @@ pub struct ProducerView {
 /// All producers of one partition.
 #[derive(Default, Clone, PartialEq, Eq, Debug)]
 pub struct Producers {
-    by_id: BTreeMap<i64, Producer>,
+    by_id: BTreeMap<i64, ProducerStateEntry>,
     /// For the last batch of each producer without an open transaction, the batch's last offset and
     /// the producer's id. Gives the order in which producers are forgotten.
     by_last: BTreeMap<Offset, i64>,
     /// The batches of forgotten producers are before this offset. Not stored in checkpoints,
     /// because it matters only to guards, which end with their term.
     forgotten_below: Offset,
-    transactions: Transactions,
+    transactions: PartitionTransactions,
     /// Whether the log may lack batches that were acknowledged.
     incomplete: bool,
     /// By producer id. Not stored in checkpoints, because the producers send these batches again.
-    refused: BTreeMap<i64, Refused>,
+    refused: BTreeMap<i64, RefusedBatch>,
 }
 
 impl ProducerBatch {
@@ -254,11 +255,11 @@ impl Producers {
         self.forgotten_below = self.forgotten_below.max(last.next());
     }
 
-    pub(crate) fn transactions(&self) -> &Transactions {
+    pub(crate) fn transactions(&self) -> &PartitionTransactions {
         &self.transactions
     }
 
-    /// See [`Transactions::confirm`].
+    /// See [`PartitionTransactions::confirm`].
     pub(crate) fn confirm_transaction(&mut self, producer_id: i64, opened_at: Offset) {
         self.transactions.confirm(producer_id, opened_at);
     }
@@ -353,7 +354,8 @@ impl Producers {
     /// Records that a batch was refused and that its producer will send it again. Later batches
     /// must not be accepted before it.
     pub fn refused(&mut self, batch: &ProducerBatch, now_ms: i64) {
-        let refused = Refused { epoch: batch.producer_epoch, first_sequence: batch.first_sequence, refused_ms: now_ms };
+        let refused =
+            RefusedBatch { epoch: batch.producer_epoch, first_sequence: batch.first_sequence, refused_ms: now_ms };
         match self.refused.get_mut(&batch.producer_id) {
             Some(oldest) if oldest.is_older_than(&refused) => {}
             Some(oldest) => *oldest = refused,
@@ -382,9 +384,9 @@ impl Producers {
     }
 
     fn join_transaction(&mut self, header: &BatchHeader, now_ms: i64) {
-        let transaction = Transaction::new(Offset(header.base_offset), header.producer_epoch, now_ms);
+        let transaction = PartitionTransaction::new(Offset(header.base_offset), header.producer_epoch, now_ms);
         let unmarked_from = self.unmarked_from(header.producer_id);
-        self.transactions.begin(header.producer_id, Transaction { unmarked_from, ..transaction });
+        self.transactions.begin(header.producer_id, PartitionTransaction { unmarked_from, ..transaction });
     }
 
     /// Like [`Producers::replay`], for a marker.
@@ -392,7 +394,7 @@ impl Producers {
         let (producer_id, offset) = (header.producer_id, header.last_offset());
         self.transactions.end(producer_id, offset, marker.outcome);
         self.transactions.settle(committed);
-        let last_sequence = match self.by_id.get(&producer_id).map(Producer::last) {
+        let last_sequence = match self.by_id.get(&producer_id).map(ProducerStateEntry::last) {
             Some(last) if last.epoch == header.producer_epoch => last.last_sequence,
             Some(_) => NO_SEQUENCE,
             None => UNKNOWN_SEQUENCE,
@@ -428,7 +430,7 @@ impl Producers {
         let producer = self
             .by_id
             .entry(producer_id)
-            .or_insert_with(|| Producer { last_append_ms: now_ms, batches: VecDeque::new() });
+            .or_insert_with(|| ProducerStateEntry { last_append_ms: now_ms, batches: VecDeque::new() });
         producer.last_append_ms = now_ms;
         if let Some(before) = producer.batches.back() {
             assert!(before.last < last, "a batch that ends at {last} follows one that ends at {}", before.last);
@@ -497,7 +499,7 @@ impl Producers {
     /// `producer.id.expiration.ms`), unless they have an open transaction.
     pub fn expire(&mut self, now_ms: i64, expiration_ms: i64) {
         let transactions = &self.transactions;
-        let is_expired = |id: &i64, producer: &mut Producer| {
+        let is_expired = |id: &i64, producer: &mut ProducerStateEntry| {
             now_ms - producer.last_append_ms >= expiration_ms && transactions.of(*id).is_none()
         };
         for (_, producer) in self.by_id.extract_if(.., is_expired) {
@@ -517,7 +519,7 @@ impl Producers {
 
     /// Returns the producers for DescribeProducers, ordered by id.
     pub fn describe(&self) -> Vec<ProducerView> {
-        let view = |(id, producer): (&i64, &Producer)| {
+        let view = |(id, producer): (&i64, &ProducerStateEntry)| {
             let last = producer.last();
             ProducerView {
                 producer_id: *id,
@@ -544,17 +546,17 @@ impl Producers {
     }
 }
 
-impl Refused {
+impl RefusedBatch {
     /// Returns whether the producer sends this batch again before `other`. After [`SILENCE_MS`] it
     /// does not send it any more.
-    fn is_older_than(&self, other: &Refused) -> bool {
+    fn is_older_than(&self, other: &RefusedBatch) -> bool {
         let is_repeated = other.refused_ms - self.refused_ms < SILENCE_MS;
         self.epoch > other.epoch
             || (self.epoch == other.epoch && is_repeated && is_ahead(other.first_sequence, self.first_sequence))
     }
 }
 
-impl Producer {
+impl ProducerStateEntry {
     fn last(&self) -> &KeptBatch {
         self.batches.back().expect("a known producer has appended a batch")
     }
@@ -578,8 +580,8 @@ impl Producer {
             .find(|kept| kept.first_sequence == batch.first_sequence && kept.last_sequence == batch.last_sequence)
     }
 
-    /// Forgets the batches that [`Producer::recent`] can no longer return, because the log is never
-    /// truncated below `committed`.
+    /// Forgets the batches that [`ProducerStateEntry::recent`] can no longer return, because the
+    /// log is never truncated below `committed`.
     fn trim(&mut self, committed: Offset) {
         let is_committed = |batch: &KeptBatch| batch.last < committed;
         while let Some(next) = self.batches.get(1)
@@ -678,10 +680,10 @@ pub fn decode(bytes: &[u8]) -> Option<Producers> {
                 if is_transactional { i32::from_le_bytes(take(&mut rest)?) } else { NO_COORDINATOR };
             batches.push_back(KeptBatch { last, timestamp, first_sequence, last_sequence, coordinator_epoch, epoch });
         }
-        producers.by_id.insert(id, (kept > 0).then_some(Producer { last_append_ms, batches })?);
+        producers.by_id.insert(id, (kept > 0).then_some(ProducerStateEntry { last_append_ms, batches })?);
     }
     if is_transactional {
-        producers.transactions = Transactions::decode(&mut rest)?;
+        producers.transactions = PartitionTransactions::decode(&mut rest)?;
     }
     producers.order_by_last();
     rest.is_empty().then_some(producers)

@@ -13,7 +13,7 @@ const LOOKAHEAD_KEPT_MAX: usize = 4096;
 
 /// Batches, and the positions that a fetch response contains.
 #[derive(Debug)]
-pub struct Read {
+pub struct BatchesRead {
     /// Whole batches as they are stored. The first one contains the requested offset.
     pub batches: Vec<Bytes>,
     /// Total size of the batches in bytes.
@@ -28,7 +28,7 @@ pub struct Read {
 #[derive(Debug)]
 pub struct CommittedRead {
     /// The batches, including markers and the batches of aborted transactions.
-    pub read: Read,
+    pub read: BatchesRead,
     /// The last stable offset at the time of the read. All batches are before it.
     pub last_stable: Offset,
     /// The aborted transactions among the batches, ordered by their first offset.
@@ -48,7 +48,7 @@ pub struct AbortedTransaction {
 
 /// The reason why a read failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum ReadError {
+pub enum PartitionReadError {
     /// OFFSET_OUT_OF_RANGE: the offset is below the log start or above the log's end.
     OutOfRange,
     /// NOT_LEADER_OR_FOLLOWER: this replica is not the leader, and cannot answer in its place.
@@ -83,8 +83,13 @@ impl Partition {
     /// On a follower, the end of its committed records takes the place of the high watermark.
     ///
     /// # Errors
-    /// [`ReadError`].
-    pub async fn read(&self, from: Offset, max_bytes: usize, at_least_one: bool) -> Result<Read, ReadError> {
+    /// [`PartitionReadError`].
+    pub async fn read(
+        &self,
+        from: Offset,
+        max_bytes: usize,
+        at_least_one: bool,
+    ) -> Result<BatchesRead, PartitionReadError> {
         self.read_below(from, Offset(i64::MAX), max_bytes, at_least_one).await
     }
 
@@ -92,15 +97,15 @@ impl Partition {
     /// batches were aborted.
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// [`PartitionReadError`].
     pub async fn read_committed(
         &self,
         from: Offset,
         max_bytes: usize,
         at_least_one: bool,
-    ) -> Result<CommittedRead, ReadError> {
+    ) -> Result<CommittedRead, PartitionReadError> {
         loop {
-            let last_stable = self.fetchable_stable_end().ok_or(ReadError::NotLeader)?;
+            let last_stable = self.fetchable_stable_end().ok_or(PartitionReadError::NotLeader)?;
             let index = self.producers().transactions().aborts_within(&(from..last_stable));
             let revision = (!index.is_empty()).then(|| self.replica().log().revision());
             let read = self.read_below(from, last_stable, max_bytes, at_least_one).await?;
@@ -115,7 +120,11 @@ impl Partition {
         }
     }
 
-    async fn aborted_among(&self, batches: &[Bytes], index: &AbortIndex) -> Result<Vec<AbortedTransaction>, ReadError> {
+    async fn aborted_among(
+        &self,
+        batches: &[Bytes],
+        index: &AbortIndex,
+    ) -> Result<Vec<AbortedTransaction>, PartitionReadError> {
         let mut lookahead = self.lookahead.take().unwrap_or_default();
         let aborted = lookahead.aborted_among(self.replica().log(), batches, index).await;
         if lookahead.count() <= LOOKAHEAD_KEPT_MAX {
@@ -132,7 +141,7 @@ impl Partition {
         self.high_watermark().map(|high_watermark| self.stable_below(high_watermark))
     }
 
-    /// Returns the last stable offset that belongs to the high watermark of a [`Read`].
+    /// Returns the last stable offset that belongs to the high watermark of a [`BatchesRead`].
     pub fn stable_below(&self, high_watermark: Offset) -> Offset {
         let producers = self.producers();
         let stable = match producers.transactions() {
@@ -149,15 +158,16 @@ impl Partition {
         below: Offset,
         max_bytes: usize,
         at_least_one: bool,
-    ) -> Result<Read, ReadError> {
-        let (log_start, high_watermark) = (self.log_start(), self.fetchable_end().ok_or(ReadError::NotLeader)?);
+    ) -> Result<BatchesRead, PartitionReadError> {
+        let (log_start, high_watermark) =
+            (self.log_start(), self.fetchable_end().ok_or(PartitionReadError::NotLeader)?);
         let below = below.min(high_watermark);
         // Offsets between the high watermark and the log's end are valid, but there is nothing to
         // read yet.
         if from < log_start || from > self.replica().next_offset() {
             return Err(self.read_error(&storage::ReadError::OutOfRange));
         }
-        let mut read = Read { batches: Vec::new(), bytes: 0, high_watermark, log_start };
+        let mut read = BatchesRead { batches: Vec::new(), bytes: 0, high_watermark, log_start };
         if from >= below || (max_bytes == 0 && !at_least_one) {
             self.replica().log().reader().note_consumer(from, from);
             return Ok(read);
@@ -216,8 +226,8 @@ impl Partition {
     /// below the high watermark.
     ///
     /// # Errors
-    /// [`ReadError`].
-    pub async fn offset_for_time(&self, timestamp: i64) -> Result<Option<OffsetAt>, ReadError> {
+    /// [`PartitionReadError`].
+    pub async fn offset_for_time(&self, timestamp: i64) -> Result<Option<OffsetAt>, PartitionReadError> {
         let found = self.replica().log().reader().find_by_time(timestamp, self.readable_end()?).await;
         Ok(found.map_err(|error| self.read_error(&error))?.map(at))
     }
@@ -225,8 +235,8 @@ impl Partition {
     /// Returns the record with the largest timestamp (KIP-734), or `None` if the log is empty.
     ///
     /// # Errors
-    /// [`ReadError`].
-    pub async fn offset_of_max_timestamp(&self) -> Result<Option<OffsetAt>, ReadError> {
+    /// [`PartitionReadError`].
+    pub async fn offset_of_max_timestamp(&self) -> Result<Option<OffsetAt>, PartitionReadError> {
         let found = self.replica().log().reader().max_timestamp(self.readable_end()?).await;
         Ok(found.map_err(|error| self.read_error(&error))?.map(at))
     }
@@ -241,25 +251,25 @@ impl Partition {
         self.fetchable_end().map(|end| self.stable_below(end))
     }
 
-    fn readable_end(&self) -> Result<Offset, ReadError> {
-        self.high_watermark().ok_or(ReadError::NotLeader)
+    fn readable_end(&self) -> Result<Offset, PartitionReadError> {
+        self.high_watermark().ok_or(PartitionReadError::NotLeader)
     }
 
-    fn read_error(&self, error: &storage::ReadError) -> ReadError {
+    fn read_error(&self, error: &storage::ReadError) -> PartitionReadError {
         match error {
             // The replica has left during the read.
-            _ if self.replica().role() == ReplicaRole::Offline => ReadError::NotLeader,
+            _ if self.replica().role() == ReplicaRole::Offline => PartitionReadError::NotLeader,
             // The leader may have the records.
             storage::ReadError::OutOfRange | storage::ReadError::Damaged(_) if !self.is_leader() => {
-                ReadError::NotLeader
+                PartitionReadError::NotLeader
             }
-            storage::ReadError::OutOfRange => ReadError::OutOfRange,
-            storage::ReadError::Damaged(damage) if self.replica().may_repair(damage) => ReadError::Storage,
+            storage::ReadError::OutOfRange => PartitionReadError::OutOfRange,
+            storage::ReadError::Damaged(damage) if self.replica().may_repair(damage) => PartitionReadError::Storage,
             // Not logged here: the cluster logs each damaged range once, with the topic's name.
-            storage::ReadError::Damaged(damage) => ReadError::Damaged { from: damage.from, to: damage.to },
+            storage::ReadError::Damaged(damage) => PartitionReadError::Damaged { from: damage.from, to: damage.to },
             error => {
                 tracing::error!(partition = %self.id(), %error, "a read failed");
-                ReadError::Storage
+                PartitionReadError::Storage
             }
         }
     }

@@ -7,8 +7,9 @@
 //!
 //! A batch that arrives after the marker of its transaction would open a transaction that no
 //! coordinator ever ends. So a transaction is opened only after its coordinator has confirmed it.
-//! The marker may arrive between this answer and the append. A [`Guard`] detects that: it is the
-//! position of the log before the question, and is invalid if a marker of the producer follows it.
+//! The marker may arrive between this answer and the append. A [`VerificationGuard`] detects that:
+//! it is the position of the log before the question, and is invalid if a marker of the producer
+//! follows it.
 //!
 //! # Truncations
 //!
@@ -30,7 +31,7 @@ pub const OPEN_TRANSACTIONS_MAX: usize = 200_000;
 
 /// The decision about a transaction, as it is sent to each of its partitions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Marker {
+pub struct TransactionMarker {
     /// The producer's id.
     pub producer_id: i64,
     /// The producer's epoch. It may be higher than that of the transaction's batches.
@@ -46,7 +47,7 @@ pub struct Marker {
 
 /// The position of a partition before its leader asks a coordinator about a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Guard {
+pub struct VerificationGuard {
     pub(crate) term: Term,
     /// The end of the log.
     pub(crate) end: Offset,
@@ -56,14 +57,14 @@ pub struct Guard {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TransactionConfirmed {
     /// The guard that was made before the coordinator was asked.
-    pub guard: Guard,
+    pub guard: VerificationGuard,
     /// The position in the coordinator's log at which the transaction was open.
     pub opened_at: Offset,
 }
 
 /// A transaction that has records in the partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Transaction {
+pub(crate) struct PartitionTransaction {
     /// The offset of its first record.
     pub(crate) first: Offset,
     /// The producer epoch of its batches.
@@ -79,63 +80,63 @@ pub(crate) struct Transaction {
 
 /// A transaction whose marker may still be truncated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Ended {
+struct EndedTransaction {
     producer_id: i64,
-    transaction: Transaction,
+    transaction: PartitionTransaction,
     marker: Offset,
     outcome: Outcome,
 }
 
 /// All transactions of one partition.
 #[derive(Default, Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Transactions {
+pub(crate) struct PartitionTransactions {
     /// By producer id.
-    open: BTreeMap<i64, Transaction>,
+    open: BTreeMap<i64, PartitionTransaction>,
     /// The first offset and the producer of each open transaction.
     by_first: BTreeSet<(Offset, i64)>,
     /// Ordered by the offset of the marker.
-    ended: VecDeque<Ended>,
+    ended: VecDeque<EndedTransaction>,
     aborts: AbortIndex,
 }
 
-impl Transaction {
+impl PartitionTransaction {
     /// Returns a transaction that no coordinator has confirmed to this replica.
-    pub(crate) fn new(first: Offset, epoch: i16, since_ms: i64) -> Transaction {
-        Transaction { first, epoch, unmarked_from: first, opened_at: None, since_ms }
+    pub(crate) fn new(first: Offset, epoch: i16, since_ms: i64) -> PartitionTransaction {
+        PartitionTransaction { first, epoch, unmarked_from: first, opened_at: None, since_ms }
     }
 }
 
-impl Ended {
+impl EndedTransaction {
     fn abort(&self) -> Option<Abort> {
         let abort = Abort { producer_id: self.producer_id, first: self.transaction.first, marker: self.marker };
         (self.outcome == Outcome::Abort).then_some(abort)
     }
 }
 
-impl Transactions {
+impl PartitionTransactions {
     /// Returns whether there is nothing to remember.
     pub(crate) fn is_empty(&self) -> bool {
         self.open.is_empty() && self.ended.is_empty() && self.aborts.is_empty()
     }
 
     /// Returns the open transaction of a producer.
-    pub(crate) fn of(&self, producer_id: i64) -> Option<&Transaction> {
+    pub(crate) fn of(&self, producer_id: i64) -> Option<&PartitionTransaction> {
         self.open.get(&producer_id)
     }
 
     /// Returns the open transactions with the ids of their producers.
-    pub(crate) fn open(&self) -> impl ExactSizeIterator<Item = (&i64, &Transaction)> {
+    pub(crate) fn open(&self) -> impl ExactSizeIterator<Item = (&i64, &PartitionTransaction)> {
         self.open.iter()
     }
 
     /// Returns the open transaction that holds back the last stable offset.
-    pub(crate) fn oldest(&self) -> Option<&Transaction> {
+    pub(crate) fn oldest(&self) -> Option<&PartitionTransaction> {
         self.of(self.by_first.first()?.1)
     }
 
     /// Opens a transaction. If the producer has an open one, the marker between them was lost to
     /// damage, and the two become one.
-    pub(crate) fn begin(&mut self, producer_id: i64, transaction: Transaction) {
+    pub(crate) fn begin(&mut self, producer_id: i64, transaction: PartitionTransaction) {
         let open = self.open.entry(producer_id).or_insert(transaction);
         open.epoch = open.epoch.max(transaction.epoch);
         self.by_first.insert((open.first, producer_id));
@@ -152,7 +153,7 @@ impl Transactions {
     pub(crate) fn end(&mut self, producer_id: i64, marker: Offset, outcome: Outcome) {
         if let Some(transaction) = self.open.remove(&producer_id) {
             self.by_first.remove(&(transaction.first, producer_id));
-            self.ended.push_back(Ended { producer_id, transaction, marker, outcome });
+            self.ended.push_back(EndedTransaction { producer_id, transaction, marker, outcome });
         }
     }
 
@@ -186,7 +187,7 @@ impl Transactions {
     pub(crate) fn forget_before(&mut self, start: Offset) {
         if !self.is_empty() {
             let aborts = AbortIndex::new(Unlisted { deleted_below: start, ..Unlisted::default() });
-            *self = Transactions { aborts, ..Transactions::default() };
+            *self = PartitionTransactions { aborts, ..PartitionTransactions::default() };
         }
     }
 
@@ -198,14 +199,14 @@ impl Transactions {
         undecided.fold(oldest, |oldest, ended| oldest.min(ended.transaction.first))
     }
 
-    /// Like [`Transactions::stable_below`], for a replica that may be catching up.
+    /// Like [`PartitionTransactions::stable_below`], for a replica that may be catching up.
     pub(crate) fn known_stable_below(&self, end: Offset) -> Offset {
         self.stable_below(end).min(self.aborts.complete_below(end))
     }
 
     /// Returns what is known about the aborted transactions that have records in `range`.
     pub(crate) fn aborts_within(&self, range: &Range<Offset>) -> AbortIndex {
-        let unsettled = self.ended.iter().filter_map(Ended::abort);
+        let unsettled = self.ended.iter().filter_map(EndedTransaction::abort);
         self.aborts.within(range, unsettled)
     }
 
@@ -219,19 +220,19 @@ impl Transactions {
     ///
     /// For a replica that catches up, `end` may lie far back. Committed transactions that were open
     /// there are missing, which is harmless: their records may be read.
-    fn at(&self, end: Offset) -> Transactions {
+    fn at(&self, end: Offset) -> PartitionTransactions {
         let mut earlier = self.clone();
         earlier.settle(end);
         earlier.truncate(end);
         for abort in earlier.aborts.split_off(end).into_iter().filter(|abort| abort.first < end) {
-            earlier.begin(abort.producer_id, Transaction::new(abort.first, 0, ailurus_rt::unix_ms()));
+            earlier.begin(abort.producer_id, PartitionTransaction::new(abort.first, 0, ailurus_rt::unix_ms()));
         }
         earlier
     }
 
     /// Appends the state at the offset `committed` to `out`; see `docs/formats/producer-state.md`.
     pub(crate) fn encode(&self, committed: Offset, out: &mut Vec<u8>) {
-        let Transactions { open, aborts, .. } = self.at(committed);
+        let PartitionTransactions { open, aborts, .. } = self.at(committed);
         out.extend((open.len() as u32).to_le_bytes());
         for (producer_id, transaction) in open {
             out.extend(producer_id.to_le_bytes());
@@ -247,13 +248,13 @@ impl Transactions {
         }
     }
 
-    /// Reads what [`Transactions::encode`] wrote. Returns `None` if the bytes are invalid.
-    pub(crate) fn decode(rest: &mut &[u8]) -> Option<Transactions> {
+    /// Reads what [`PartitionTransactions::encode`] wrote. Returns `None` if the bytes are invalid.
+    pub(crate) fn decode(rest: &mut &[u8]) -> Option<PartitionTransactions> {
         let word = |rest: &mut &[u8]| take(rest).map(i64::from_le_bytes);
-        let mut transactions = Transactions::default();
+        let mut transactions = PartitionTransactions::default();
         for _ in 0..u32::from_le_bytes(take(rest)?) {
             let (producer_id, first, epoch) = (word(rest)?, Offset(word(rest)?), i16::from_le_bytes(take(rest)?));
-            transactions.begin(producer_id, Transaction::new(first, epoch, word(rest)?));
+            transactions.begin(producer_id, PartitionTransaction::new(first, epoch, word(rest)?));
         }
         let (below, span, deleted_below) = (Offset(word(rest)?), word(rest)?, Offset(word(rest)?));
         let mut aborts = AbortIndex::new(Unlisted { below, span, deleted_below });
@@ -261,6 +262,6 @@ impl Transactions {
             let abort = Abort { producer_id: word(rest)?, first: Offset(word(rest)?), marker: Offset(word(rest)?) };
             aborts.listed().last().is_none_or(|last| last.marker < abort.marker).then(|| aborts.push(abort))?;
         }
-        Some(Transactions { aborts, ..transactions })
+        Some(PartitionTransactions { aborts, ..transactions })
     }
 }

@@ -8,8 +8,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_model::{Acks, NodeId, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, TopicId, TopicIdPartition};
-use ailurus_partition::append::Origin;
-use ailurus_partition::{AppendOutcome, Partition, Refusal};
+use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::{AppendOutcome, AppendRefusal, Partition};
 use ailurus_record::{BatchBuilder, Limits, VerifiedBatch, verify};
 use ailurus_replica::{AckOutcome, Receipt};
 use ailurus_rt as rt;
@@ -29,7 +29,7 @@ fn batch(first: i32, count: i32) -> VerifiedBatch {
 }
 
 fn appended(partition: &Partition, batch: &VerifiedBatch) -> Receipt {
-    match partition.append(batch, Origin::Client, rt::unix_ms()) {
+    match partition.append(batch, AppendOrigin::Client, rt::unix_ms()) {
         AppendOutcome::Appended(appended) => appended.receipt,
         other => panic!("{other:?}"),
     }
@@ -82,8 +82,11 @@ fn a_truncated_suffix_restores_the_earlier_state() {
             assert_eq!(waiter.await, AckOutcome::Truncated);
             // The receipt of a batch that was kept is still valid.
             assert_eq!(partition.until_acked(kept, Acks::All).await, AckOutcome::Acked);
-            let refused = partition.append(&batch(5, 1), Origin::Client, rt::unix_ms());
-            assert!(matches!(refused, AppendOutcome::Refused(Refusal::OutOfOrderSequence { expected: 2, got: 5 })));
+            let refused = partition.append(&batch(5, 1), AppendOrigin::Client, rt::unix_ms());
+            assert!(matches!(
+                refused,
+                AppendOutcome::Refused(AppendRefusal::OutOfOrderSequence { expected: 2, got: 5 })
+            ));
             let again = appended(&partition, &batch(2, 1));
             assert_eq!(again.base, Offset(2));
             assert_eq!(partition.until_acked(again, Acks::All).await, AckOutcome::Acked);
@@ -96,7 +99,7 @@ fn a_truncated_suffix_restores_the_earlier_state() {
         sim.run(|| async {
             let (_storage, partition) = open().await;
             assert_eq!(values(&partition).await, ["record 0", "record 1", "record 2"]);
-            let duplicate = partition.append(&batch(2, 1), Origin::Client, rt::unix_ms());
+            let duplicate = partition.append(&batch(2, 1), AppendOrigin::Client, rt::unix_ms());
             assert!(matches!(duplicate, AppendOutcome::Duplicate(found) if found.receipt.base == Offset(2)));
             appended(&partition, &batch(3, 1));
         })
@@ -112,8 +115,8 @@ fn only_a_leader_checks_sequence_numbers() {
         let (_storage, partition) = open().await;
         appended(&partition, &batch(0, 2));
         let refused_without_verdict = |batch: &VerifiedBatch| {
-            let outcome = partition.append(batch, Origin::Client, rt::unix_ms());
-            assert!(matches!(outcome, AppendOutcome::Refused(Refusal::NotLeader)), "{outcome:?}");
+            let outcome = partition.append(batch, AppendOrigin::Client, rt::unix_ms());
+            assert!(matches!(outcome, AppendOutcome::Refused(AppendRefusal::NotLeader)), "{outcome:?}");
         };
         partition.resign();
         for batch in [batch(0, 2), batch(2, 1), batch(7, 1)] {
@@ -123,7 +126,10 @@ fn only_a_leader_checks_sequence_numbers() {
         partition.replica().lead().unwrap();
         refused_without_verdict(&batch(0, 2));
         partition.replica().until_leader().await.unwrap();
-        assert!(matches!(partition.append(&batch(0, 2), Origin::Client, rt::unix_ms()), AppendOutcome::Duplicate(_)));
+        assert!(matches!(
+            partition.append(&batch(0, 2), AppendOrigin::Client, rt::unix_ms()),
+            AppendOutcome::Duplicate(_)
+        ));
     })
     .finished();
 }

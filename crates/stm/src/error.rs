@@ -1,6 +1,6 @@
 //! The errors of a state machine's runtime, and replies that such an error can replace.
 
-use ailurus_partition::Refusal;
+use ailurus_partition::AppendRefusal;
 
 /// The reason why a runtime could not serve a request, or could not store its records.
 ///
@@ -24,23 +24,23 @@ pub enum StmError {
     Rejected,
 }
 
-impl From<Refusal> for StmError {
-    fn from(refusal: Refusal) -> Self {
+impl From<AppendRefusal> for StmError {
+    fn from(refusal: AppendRefusal) -> Self {
         match refusal {
-            Refusal::NotLeader | Refusal::MayOvertake => StmError::NotLeader,
-            Refusal::DiskFull
-            | Refusal::Offline
-            | Refusal::Stalled
-            | Refusal::Unverified(_)
-            | Refusal::TooManyTransactions => StmError::Unavailable,
-            Refusal::ProducerFenced { .. } => StmError::ProducerFenced,
-            Refusal::TooLarge { .. }
-            | Refusal::InvalidRecord(_)
-            | Refusal::TransactionOpen
-            | Refusal::CoordinatorFenced { .. }
-            | Refusal::KeyMissing { .. }
-            | Refusal::InvalidTimestamp { .. }
-            | Refusal::OutOfOrderSequence { .. } => StmError::Rejected,
+            AppendRefusal::NotLeader | AppendRefusal::MayOvertake => StmError::NotLeader,
+            AppendRefusal::DiskFull
+            | AppendRefusal::Offline
+            | AppendRefusal::Stalled
+            | AppendRefusal::Unverified(_)
+            | AppendRefusal::TooManyTransactions => StmError::Unavailable,
+            AppendRefusal::ProducerFenced { .. } => StmError::ProducerFenced,
+            AppendRefusal::TooLarge { .. }
+            | AppendRefusal::InvalidRecord(_)
+            | AppendRefusal::TransactionOpen
+            | AppendRefusal::CoordinatorFenced { .. }
+            | AppendRefusal::KeyMissing { .. }
+            | AppendRefusal::InvalidTimestamp { .. }
+            | AppendRefusal::OutOfOrderSequence { .. } => StmError::Rejected,
         }
     }
 }

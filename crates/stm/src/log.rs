@@ -5,9 +5,10 @@ use std::fmt;
 use std::rc::Rc;
 
 use ailurus_model::{Acks, Offset, Term};
-use ailurus_partition::append::Origin;
+use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{
-    AppendOutcome, Background, Marker, Outcome, Partition, ReadError, Refusal, TransactionConfirmed,
+    AppendOutcome, AppendRefusal, Background, Outcome, Partition, PartitionReadError, TransactionConfirmed,
+    TransactionMarker,
 };
 use ailurus_record::{BatchBuilder, BatchHeader, Limits, RecordError, read_records, verify};
 use ailurus_replica::{AckOutcome, Receipt};
@@ -51,7 +52,7 @@ pub enum Loaded<R> {
 
 /// The writer in whose name records are appended.
 #[derive(Clone, Copy)]
-pub enum Writer {
+pub enum StmWriter {
     /// The coordinator itself.
     Coordinator,
     /// A producer's transaction. It needs a permission unless it is open in this partition.
@@ -77,7 +78,7 @@ pub struct StmLog {
 }
 
 /// The result of appending the records of a decision.
-pub struct Appended {
+pub struct AppendedRecords {
     /// Number of records that were appended. These are always the first ones.
     pub count: usize,
     /// The reason why the remaining records were refused.
@@ -89,7 +90,7 @@ pub struct Appended {
 pub(crate) enum LoadError {
     /// The partition could not be read.
     #[error("reading at offset {0} failed: {1:?}")]
-    Read(Offset, ReadError),
+    Read(Offset, PartitionReadError),
     /// The header of a batch is malformed.
     #[error(transparent)]
     Batch(#[from] RecordError),
@@ -139,12 +140,12 @@ impl StmLog {
     }
 
     /// Appends the records in order, without waiting for their commit.
-    pub(crate) fn append(&self, records: &[impl LogRecord], unix_ms: i64) -> Appended {
-        self.append_as(Writer::Coordinator, records, unix_ms)
+    pub(crate) fn append(&self, records: &[impl LogRecord], unix_ms: i64) -> AppendedRecords {
+        self.append_as(StmWriter::Coordinator, records, unix_ms)
     }
 
     /// Appends a marker, without waiting for its commit.
-    pub fn append_marker(&self, marker: &Marker, unix_ms: i64) -> AppendOutcome {
+    pub fn append_marker(&self, marker: &TransactionMarker, unix_ms: i64) -> AppendOutcome {
         let outcome = self.partition.append_marker(marker, unix_ms);
         if let AppendOutcome::Appended(appended) = &outcome {
             self.last.set(Some(appended.receipt));
@@ -153,15 +154,15 @@ impl StmLog {
     }
 
     /// Appends the records in order in the name of `writer`, without waiting for their commit.
-    pub fn append_as(&self, writer: Writer, records: &[impl LogRecord], unix_ms: i64) -> Appended {
-        let mut done = Appended { count: 0, refused: None };
+    pub fn append_as(&self, writer: StmWriter, records: &[impl LogRecord], unix_ms: i64) -> AppendedRecords {
+        let mut done = AppendedRecords { count: 0, refused: None };
         for (count, batch) in batches(writer, records, unix_ms) {
             let batch = verify(batch, &Limits::default()).expect("a batch that was just built is right");
             let outcome = match writer {
-                Writer::Transaction { confirmed: Some(confirmed), .. } => {
-                    self.partition.append_confirmed(&batch, Origin::Coordinator, unix_ms, confirmed)
+                StmWriter::Transaction { confirmed: Some(confirmed), .. } => {
+                    self.partition.append_confirmed(&batch, AppendOrigin::Coordinator, unix_ms, confirmed)
                 }
-                _ => self.partition.append(&batch, Origin::Coordinator, unix_ms),
+                _ => self.partition.append(&batch, AppendOrigin::Coordinator, unix_ms),
             };
             match outcome {
                 AppendOutcome::Appended(appended) => {
@@ -170,7 +171,7 @@ impl StmLog {
                 }
                 AppendOutcome::Duplicate(_) => unreachable!("a coordinator is no idempotent producer"),
                 AppendOutcome::Refused(refusal) => {
-                    if refusal != Refusal::NotLeader {
+                    if refusal != AppendRefusal::NotLeader {
                         tracing::warn!(partition = %self.partition.id(), ?refusal, "coordinator state could not be stored");
                     }
                     done.refused = Some(refusal.into());
@@ -201,8 +202,8 @@ impl StmLog {
             let seen = self.partition.replica().moved().notified();
             let read = self.partition.read(next, LOAD_BYTES, true).await;
             let read = match read {
-                _ if !self.leads() => return Err(LoadError::Read(next, ReadError::NotLeader)),
-                Err(ReadError::Damaged { from, to }) => {
+                _ if !self.leads() => return Err(LoadError::Read(next, PartitionReadError::NotLeader)),
+                Err(PartitionReadError::Damaged { from, to }) => {
                     let partition = self.partition.id();
                     tracing::error!(%partition, %from, %to, "coordinator state is damaged: the changes stored there are lost");
                     next = to;
@@ -263,12 +264,12 @@ fn decode<R: LogRecord>(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Opti
 }
 
 /// Splits the records into batches. Each batch comes with its number of records.
-fn batches(writer: Writer, records: &[impl LogRecord], unix_ms: i64) -> impl Iterator<Item = (usize, Bytes)> {
+fn batches(writer: StmWriter, records: &[impl LogRecord], unix_ms: i64) -> impl Iterator<Item = (usize, Bytes)> {
     let mut rest = records;
     std::iter::from_fn(move || {
         let mut batch = match writer {
-            Writer::Coordinator => BatchBuilder::new(),
-            Writer::Transaction { producer_id, producer_epoch, .. } => {
+            StmWriter::Coordinator => BatchBuilder::new(),
+            StmWriter::Transaction { producer_id, producer_epoch, .. } => {
                 BatchBuilder::new().producer(producer_id, producer_epoch, 0).transactional()
             }
         };
@@ -300,7 +301,7 @@ mod tests {
     #[test]
     fn many_records_become_several_batches_in_order() {
         let all: Vec<_> = (0..5_000).map(tombstone).collect();
-        let batches: Vec<_> = batches(Writer::Coordinator, &all, 7).collect();
+        let batches: Vec<_> = batches(StmWriter::Coordinator, &all, 7).collect();
         assert!(batches.len() > 3, "1 MB in {} batches", batches.len());
         let mut read = Vec::new();
         for (count, batch) in batches {
@@ -317,7 +318,7 @@ mod tests {
 
     #[test]
     fn no_batch_is_built_without_records() {
-        assert_eq!(batches(Writer::Coordinator, &[] as &[Put], 7).count(), 0);
+        assert_eq!(batches(StmWriter::Coordinator, &[] as &[Put], 7).count(), 0);
     }
 
     fn append(log: &StmLog, records: &[Put]) -> Receipt {

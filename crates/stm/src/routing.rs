@@ -26,7 +26,7 @@ const SERVE_TIME_MAX: Duration = Duration::from_secs(3);
 const CALL_TIME_MAX: Duration = Duration::from_secs(4);
 
 /// The part of a service on one shard.
-pub trait Service: Sized + 'static {
+pub trait LeaderService: Sized + 'static {
     /// The channel between brokers that this service uses alone.
     const CHANNEL: Channel;
     /// Maximum size of one encoded response, in bytes. A connection reserves this much for each
@@ -48,13 +48,13 @@ pub trait Service: Sized + 'static {
     fn serve(self: Rc<Self>, partition: TopicIdPartition, request: Self::Request) -> LocalBoxFuture<Self::Response>;
 }
 
-type Requests<S> = Vec<(TopicIdPartition, <S as Service>::Request)>;
+type Requests<S> = Vec<(TopicIdPartition, <S as LeaderService>::Request)>;
 
 /// The responses in the order of the requests. `None` if there was no leader or no response.
-type Responses<S> = Vec<Option<<S as Service>::Response>>;
+type Responses<S> = Vec<Option<<S as LeaderService>::Response>>;
 
 /// Serves the requests of other brokers that arrive at this shard, until the service's gate closes.
-pub fn listen<S: Service>(parts: Sharded<S>) {
+pub fn listen<S: LeaderService>(parts: Sharded<S>) {
     let local = parts.local();
     let service = Rc::downgrade(&local);
     local.cluster().rpc().on_requests(S::CHANNEL, move |connection, request, _| {
@@ -68,7 +68,7 @@ pub fn listen<S: Service>(parts: Sharded<S>) {
 }
 
 /// Stops the service on all shards, whose gates must be closed.
-pub async fn stop<S: Service>(parts: Sharded<S>) {
+pub async fn stop<S: LeaderService>(parts: Sharded<S>) {
     // The calls of dropped requests may still be in the queues between shards. A call from each
     // shard to all shards in the same lane arrives behind them.
     parts.map_async(Lane::Cluster, move |_| async move { parts.map(Lane::Kafka, |_| ()).await }).await;
@@ -76,7 +76,7 @@ pub async fn stop<S: Service>(parts: Sharded<S>) {
 }
 
 /// Sends one request to the leader of `partition`. Does not try again.
-pub async fn ask_leader<S: Service>(
+pub async fn ask_leader<S: LeaderService>(
     parts: Sharded<S>,
     partition: TopicIdPartition,
     request: S::Request,
@@ -86,7 +86,7 @@ pub async fn ask_leader<S: Service>(
 
 /// Sends each request to the broker that this shard knows as the leader of its partition. Does not
 /// try again.
-pub async fn ask_leaders<S: Service>(parts: Sharded<S>, requests: Requests<S>) -> Responses<S> {
+pub async fn ask_leaders<S: LeaderService>(parts: Sharded<S>, requests: Requests<S>) -> Responses<S> {
     let cluster = parts.local().cluster().clone();
     let mut responses: Responses<S> = requests.iter().map(|_| None).collect();
     let mut by_leader: BTreeMap<_, (Vec<usize>, Requests<S>)> = BTreeMap::new();
@@ -116,7 +116,7 @@ pub async fn ask_leaders<S: Service>(parts: Sharded<S>, requests: Requests<S>) -
 
 /// Makes a call after `delay`, and returns a call without responses in its place. Only the
 /// simulator causes this.
-fn make_later<S: Service>(
+fn make_later<S: LeaderService>(
     parts: Sharded<S>,
     delay: Duration,
     call: LocalBoxFuture<Responses<S>>,
@@ -133,7 +133,7 @@ fn make_later<S: Service>(
 }
 
 /// Sends each request to the shard of this broker that has a replica of its partition.
-pub async fn ask_here<S: Service>(parts: Sharded<S>, requests: Requests<S>) -> Responses<S> {
+pub async fn ask_here<S: LeaderService>(parts: Sharded<S>, requests: Requests<S>) -> Responses<S> {
     let cluster = parts.local().cluster().clone();
     cluster.until_relocated(|paused| requests.iter().any(|(partition, _)| *partition == paused)).await;
     let mut responses: Responses<S> = requests.iter().map(|_| None).collect();
@@ -151,7 +151,7 @@ fn leader_of(cluster: &Cluster, partition: TopicIdPartition) -> Option<(NodeId, 
     Some((node, cluster.status(partition).and_then(|status| status.shard_on(node)).unwrap_or_default()))
 }
 
-async fn ask_broker<S: Service>(
+async fn ask_broker<S: LeaderService>(
     cluster: Rc<Cluster>,
     node: NodeId,
     shard: ShardId,
@@ -172,13 +172,13 @@ async fn ask_broker<S: Service>(
     response.await.and_then(|response| postcard::from_bytes(&response.head).ok()).unwrap_or_default()
 }
 
-async fn serve_encoded<S: Service>(parts: Sharded<S>, request: Received) -> Option<Content> {
+async fn serve_encoded<S: LeaderService>(parts: Sharded<S>, request: Received) -> Option<Content> {
     let requests = postcard::from_bytes(&request.head).ok()?;
     drop(request);
     Some(encode(&ask_here(parts, requests).await))
 }
 
-async fn serve_all<S: Service>(service: Rc<S>, requests: Requests<S>) -> Responses<S> {
+async fn serve_all<S: LeaderService>(service: Rc<S>, requests: Requests<S>) -> Responses<S> {
     let Ok(_pass) = service.gate().enter() else { return Vec::new() };
     let serve = |(partition, request)| -> LocalBoxFuture<_> {
         let served = service.clone().serve(partition, request);

@@ -71,7 +71,7 @@ pub struct Runtime<S: Stm> {
     /// The impure state that receives the effects of decisions.
     pub sink: S::EffectSink,
     log: StmLog,
-    state: RefCell<State<S>>,
+    state: RefCell<RuntimeState<S>>,
     /// Bytes that were read to load the state.
     loaded_bytes: Cell<u64>,
     /// Notified when the next deadline has become earlier.
@@ -82,7 +82,7 @@ pub struct Runtime<S: Stm> {
     tasks: RefCell<Vec<rt::Task<()>>>,
 }
 
-enum State<S> {
+enum RuntimeState<S> {
     Loading,
     Ready(S),
     Closed,
@@ -95,7 +95,7 @@ impl<S: Stm> Runtime<S> {
         Rc::new(Runtime {
             sink,
             log: StmLog::new(partition),
-            state: RefCell::new(State::Loading),
+            state: RefCell::new(RuntimeState::Loading),
             loaded_bytes: Cell::new(0),
             alarm: Notify::new(),
             alarm_at: Cell::new(None),
@@ -143,7 +143,7 @@ impl<S: Stm> Runtime<S> {
 
     /// Begins to serve requests and deadlines with the loaded state machine.
     pub fn serve(self: &Rc<Self>, stm: S) {
-        *self.state.borrow_mut() = State::Ready(stm);
+        *self.state.borrow_mut() = RuntimeState::Ready(stm);
         self.spawn(rt::TaskClass::Kafka, self.clone().keep_time());
     }
 
@@ -154,13 +154,13 @@ impl<S: Stm> Runtime<S> {
 
     /// Returns whether the state is still being read from the log.
     pub fn is_loading(&self) -> bool {
-        matches!(*self.state.borrow(), State::Loading)
+        matches!(*self.state.borrow(), RuntimeState::Loading)
     }
 
     /// Returns true if the runtime was started for this incarnation of the open `partition` and for
     /// the term in which it leads now, and has not closed itself.
     pub(crate) fn serves(&self, partition: &Rc<Partition>) -> bool {
-        self.log.is_on(partition) && !matches!(*self.state.borrow(), State::Closed)
+        self.log.is_on(partition) && !matches!(*self.state.borrow(), RuntimeState::Closed)
     }
 
     /// Returns whether this broker still leads the partition, as a majority has confirmed since
@@ -181,7 +181,7 @@ impl<S: Stm> Runtime<S> {
     }
 
     fn drop_state(&self, error: StmError) {
-        if let State::Ready(stm) = self.state.replace(State::Closed) {
+        if let RuntimeState::Ready(stm) = self.state.replace(RuntimeState::Closed) {
             S::deliver(&self.sink, stm.close(error.into()), None);
         }
     }
@@ -204,15 +204,15 @@ impl<S: Stm> Runtime<S> {
     /// Reads the state without waiting for commits.
     pub fn look<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, S::Error> {
         match &*self.state.borrow() {
-            State::Ready(stm) if self.log.leads() => Ok(look(stm)),
-            State::Loading => Err(StmError::Loading.into()),
-            State::Ready(_) => {
+            RuntimeState::Ready(stm) if self.log.leads() => Ok(look(stm)),
+            RuntimeState::Loading => Err(StmError::Loading.into()),
+            RuntimeState::Ready(_) => {
                 // The partition lost its leadership, and may have regained it in a later term. Then
                 // the state must be loaded again.
                 self.attention.notify_all();
                 Err(StmError::NotLeader.into())
             }
-            State::Closed => Err(StmError::NotLeader.into()),
+            RuntimeState::Closed => Err(StmError::NotLeader.into()),
         }
     }
 
@@ -251,7 +251,7 @@ impl<S: Stm> Runtime<S> {
     pub fn step<R>(&self, step: impl FnOnce(&mut S, Now, &mut S::Effects) -> R) -> Result<R, S::Error> {
         self.check_serving()?;
         let mut state = self.state.borrow_mut();
-        let State::Ready(stm) = &mut *state else { return Err(StmError::NotLeader.into()) };
+        let RuntimeState::Ready(stm) = &mut *state else { return Err(StmError::NotLeader.into()) };
         let mut effects = S::Effects::default();
         let result = step(stm, now(), &mut effects);
         let deadline = stm.next_deadline();

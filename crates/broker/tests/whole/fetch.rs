@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use ailurus_kafka::testing::MISFITS_MAX;
 use ailurus_model::Offset;
-use ailurus_partition::append::Origin;
-use ailurus_partition::{AppendOutcome, Marker, Outcome, TransactionConfirmed};
+use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::{AppendOutcome, Outcome, TransactionConfirmed, TransactionMarker};
 use ailurus_record::{BatchBuilder, Batches, Limits, verify};
 use ailurus_rt::{self as rt, Instant};
 use ailurus_wire::ErrorCode;
@@ -236,14 +236,19 @@ async fn open_transaction(broker: Broker) {
         batch.push(rt::unix_ms(), None, Some(b"open"), &[]);
         let verified = TransactionConfirmed { guard: partition.transaction_guard(7, 0).unwrap(), opened_at: Offset(0) };
         let batch = verify(batch.build(), &Limits::PRODUCE).unwrap();
-        partition.append_confirmed(&batch, Origin::Client, rt::unix_ms(), verified)
+        partition.append_confirmed(&batch, AppendOrigin::Client, rt::unix_ms(), verified)
     };
     assert!(matches!(broker.at_owner("t", 0, append).await, AppendOutcome::Appended(_)));
 }
 
 async fn abort_transaction(broker: Broker) {
-    let marker =
-        Marker { producer_id: 7, producer_epoch: 0, coordinator_epoch: 3, outcome: Outcome::Abort, decided_at: None };
+    let marker = TransactionMarker {
+        producer_id: 7,
+        producer_epoch: 0,
+        coordinator_epoch: 3,
+        outcome: Outcome::Abort,
+        decided_at: None,
+    };
     let outcome = broker.at_owner("t", 0, move |partition| partition.append_marker(&marker, rt::unix_ms())).await;
     assert!(matches!(outcome, AppendOutcome::Appended(_)));
 }

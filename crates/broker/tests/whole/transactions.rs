@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ailurus_client::{Client, ClientConfig, Target};
-use ailurus_coordinator::transaction::Producer;
+use ailurus_coordinator::transaction::ProducerIdAndEpoch;
 use ailurus_record::BatchBuilder;
 use ailurus_rt as rt;
 use ailurus_wire::add_offsets_to_txn::AddOffsetsToTxnRequest;
@@ -77,7 +77,7 @@ impl To {
     }
 
     /// Creates the topic "t" with one partition, and initializes the producer of the id "x".
-    async fn start(self) -> Producer {
+    async fn start(self) -> ProducerIdAndEpoch {
         let topic =
             CreatableTopic { name: "t".into(), num_partitions: 1, replication_factor: -1, ..Default::default() };
         let create = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
@@ -87,26 +87,31 @@ impl To {
         self.init().await
     }
 
-    async fn init(self) -> Producer {
+    async fn init(self) -> ProducerIdAndEpoch {
         let (transactional_id, transaction_timeout_ms) = (Some("x".into()), TIMEOUT.as_millis() as i32);
         let request = InitProducerIdRequest { transactional_id, transaction_timeout_ms, ..Default::default() };
         let response = self.call(4, &request, |it| it.error_code).await;
         assert_eq!(response.error_code, OK);
-        Producer { id: response.producer_id, epoch: response.producer_epoch }
+        ProducerIdAndEpoch { id: response.producer_id, epoch: response.producer_epoch }
     }
 
-    async fn produce(self, version: i16, producer: Producer, sequence: i32) -> ErrorCode {
+    async fn produce(self, version: i16, producer: ProducerIdAndEpoch, sequence: i32) -> ErrorCode {
         let code = |it: &ailurus_wire::produce::ProduceResponse| it.responses[0].partition_responses[0].error_code;
         code(&self.call(version, &produce(producer, sequence), code).await)
     }
 
-    async fn end(self, version: i16, producer: Producer, committed: bool) -> Result<Producer, ErrorCode> {
+    async fn end(
+        self,
+        version: i16,
+        producer: ProducerIdAndEpoch,
+        committed: bool,
+    ) -> Result<ProducerIdAndEpoch, ErrorCode> {
         let response = self.call(version, &end(producer, committed), |it| it.error_code).await;
-        let next = Producer { id: response.producer_id, epoch: response.producer_epoch };
+        let next = ProducerIdAndEpoch { id: response.producer_id, epoch: response.producer_epoch };
         if response.error_code == OK { Ok(next) } else { Err(response.error_code) }
     }
 
-    async fn send_offset(self, version: i16, producer: Producer, committed_offset: i64) -> ErrorCode {
+    async fn send_offset(self, version: i16, producer: ProducerIdAndEpoch, committed_offset: i64) -> ErrorCode {
         let partitions = vec![TxnOffsetCommitRequestPartition { committed_offset, ..Default::default() }];
         let request = TxnOffsetCommitRequest {
             transactional_id: "x".into(),
@@ -146,7 +151,7 @@ impl To {
     }
 }
 
-fn produce(producer: Producer, sequence: i32) -> ProduceRequest {
+fn produce(producer: ProducerIdAndEpoch, sequence: i32) -> ProduceRequest {
     let mut batch = BatchBuilder::new().producer(producer.id, producer.epoch, sequence).transactional();
     batch.push(rt::unix_ms(), None, Some(b"value"), &[]);
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.build()) }];
@@ -154,7 +159,7 @@ fn produce(producer: Producer, sequence: i32) -> ProduceRequest {
     ProduceRequest { transactional_id: Some("x".into()), acks: -1, timeout_ms: 5_000, topic_data }
 }
 
-fn add(producer: Producer, topics: &[&str]) -> AddPartitionsToTxnRequest {
+fn add(producer: ProducerIdAndEpoch, topics: &[&str]) -> AddPartitionsToTxnRequest {
     let topic = |name: &&str| AddPartitionsToTxnTopic { name: (*name).into(), partitions: vec![0] };
     AddPartitionsToTxnRequest {
         v3_and_below_transactional_id: "x".into(),
@@ -165,16 +170,16 @@ fn add(producer: Producer, topics: &[&str]) -> AddPartitionsToTxnRequest {
     }
 }
 
-async fn added(broker: Broker, version: i16, producer: Producer, topics: &[&str]) -> Vec<ErrorCode> {
+async fn added(broker: Broker, version: i16, producer: ProducerIdAndEpoch, topics: &[&str]) -> Vec<ErrorCode> {
     let results = broker.call(version, &add(producer, topics)).await.results_by_topic_v3_and_below;
     results.iter().map(|topic| topic.results_by_partition[0].partition_error_code).collect()
 }
 
-fn end(producer: Producer, committed: bool) -> EndTxnRequest {
+fn end(producer: ProducerIdAndEpoch, committed: bool) -> EndTxnRequest {
     EndTxnRequest { transactional_id: "x".into(), producer_id: producer.id, producer_epoch: producer.epoch, committed }
 }
 
-fn on_one<F: Future<Output = ()>>(test: impl Fn(Broker, To, Producer) -> F + Copy + 'static) {
+fn on_one<F: Future<Output = ()>>(test: impl Fn(Broker, To, ProducerIdAndEpoch) -> F + Copy + 'static) {
     on_shards_with(2, SETTINGS, move |broker| async move {
         test(broker, To::One(broker), To::One(broker).start().await).await
     });
@@ -213,7 +218,7 @@ fn the_next_transaction_waits_for_the_markers_and_is_not_refused() {
             producer.epoch += 1;
         }
         to.until_state("CompleteCommit").await;
-        let late = Producer { epoch: producer.epoch - 1, ..producer };
+        let late = ProducerIdAndEpoch { epoch: producer.epoch - 1, ..producer };
         assert_eq!(to.produce(12, late, 1).await, ErrorCode::InvalidProducerEpoch);
         assert_eq!(to.last_stable().await, 40);
     });
@@ -338,7 +343,7 @@ fn a_transaction_outlives_its_coordinators() {
             }
             trio.kill(coordinator);
             rt::sleep(Duration::from_millis(1)).await;
-            assert_eq!(to.end(5, producer, true).await, Ok(Producer { epoch: 1, ..producer }));
+            assert_eq!(to.end(5, producer, true).await, Ok(ProducerIdAndEpoch { epoch: 1, ..producer }));
             to.until_state("CompleteCommit").await;
             assert_eq!(to.stable_offset().await, 7);
             assert!(to.last_stable().await >= 2);

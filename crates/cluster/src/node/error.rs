@@ -21,7 +21,7 @@ pub enum NodeStartError {
     Identity(#[from] IdentityError),
     /// The controller's log could not be opened.
     #[error("the controller's log could not be opened: {0}")]
-    Open(#[from] ailurus_partition::OpenError),
+    Open(#[from] ailurus_partition::PartitionOpenError),
     /// This broker could not become the controller.
     #[error("the controller could not become the leader of its log: {0}")]
     Lead(#[from] ailurus_partition::LeadError),

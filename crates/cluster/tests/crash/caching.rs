@@ -8,7 +8,7 @@ use std::cell::Cell;
 
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_cluster::command::{ConfigChange, ConfigResource, HowToAlter, Reply};
-use ailurus_partition::Refusal;
+use ailurus_partition::AppendRefusal;
 use ailurus_settings::{Alteration, Operation};
 
 use super::*;
@@ -295,10 +295,10 @@ async fn pipelined(cluster: Sharded<Cluster>, pipeline: Rc<RefCell<Pipeline>>, i
             let mut pipeline = pipeline.borrow_mut();
             match outcome {
                 Ok(()) => pipeline.pending.retain(|pending| *pending != sequence),
-                Err(Refusal::MayOvertake) => {}
+                Err(AppendRefusal::MayOvertake) => {}
                 // Clients send this batch again, except if it is the oldest one. In that case they
                 // report an error.
-                Err(Refusal::OutOfOrderSequence { .. }) => {
+                Err(AppendRefusal::OutOfOrderSequence { .. }) => {
                     assert_ne!(pipeline.pending[0], sequence, "producer {id}: its oldest batch is out of order");
                 }
                 Err(other) => panic!("{other:?}"),
@@ -389,7 +389,7 @@ fn an_idempotent_producer_continues_after_lost_records() {
             })
             .await
         };
-        assert_eq!(append(5).await, Some(Refusal::MayOvertake), "an older one may be on its way");
+        assert_eq!(append(5).await, Some(AppendRefusal::MayOvertake), "an older one may be on its way");
         assert_eq!(append(5).await, None, "it comes first again");
         assert_eq!(append(6).await, None);
         node::stop(cluster).await;

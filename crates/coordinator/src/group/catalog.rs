@@ -17,7 +17,7 @@ use ailurus_settings::GroupConfig;
 
 /// The facts about a topic that an assignment depends on.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct TopicFacts {
+pub struct CatalogTopic {
     /// The topic's id.
     pub id: TopicId,
     /// The topic's name.
@@ -28,7 +28,7 @@ pub struct TopicFacts {
     pub revision: Revision,
 }
 
-impl TopicFacts {
+impl CatalogTopic {
     /// Returns the partition with this number, if the topic has it.
     pub fn partition(&self, number: i32) -> Option<TopicIdPartition> {
         (0..self.partitions)
@@ -44,13 +44,13 @@ pub trait Catalog {
     fn revision(&self) -> Revision;
 
     /// Returns the topic with this name.
-    fn topic(&self, name: &str) -> Option<TopicFacts>;
+    fn topic(&self, name: &str) -> Option<CatalogTopic>;
 
     /// Returns the topic with this id.
-    fn topic_by_id(&self, id: TopicId) -> Option<TopicFacts>;
+    fn topic_by_id(&self, id: TopicId) -> Option<CatalogTopic>;
 
     /// Returns the first `count` topics whose names sort after `name`, ordered by name.
-    fn topics_after(&self, name: &str, count: usize) -> Vec<TopicFacts>;
+    fn topics_after(&self, name: &str, count: usize) -> Vec<CatalogTopic>;
 
     /// Returns whether a client may describe a topic.
     fn may_describe(&self, caller: Caller<'_>, topic: &str) -> bool;
@@ -64,15 +64,15 @@ impl Catalog for Cluster {
         self.state().revision()
     }
 
-    fn topic(&self, name: &str) -> Option<TopicFacts> {
+    fn topic(&self, name: &str) -> Option<CatalogTopic> {
         self.state().topic(name).map(facts)
     }
 
-    fn topic_by_id(&self, id: TopicId) -> Option<TopicFacts> {
+    fn topic_by_id(&self, id: TopicId) -> Option<CatalogTopic> {
         self.state().topic_by_id(id).map(facts)
     }
 
-    fn topics_after(&self, name: &str, count: usize) -> Vec<TopicFacts> {
+    fn topics_after(&self, name: &str, count: usize) -> Vec<CatalogTopic> {
         self.state().topics_after(name).take(count).map(facts).collect()
     }
 
@@ -85,8 +85,8 @@ impl Catalog for Cluster {
     }
 }
 
-fn facts(topic: &Topic) -> TopicFacts {
-    TopicFacts {
+fn facts(topic: &Topic) -> CatalogTopic {
+    CatalogTopic {
         id: topic.id,
         name: topic.name.clone(),
         partitions: i32::try_from(topic.partitions.len()).expect("a topic has at most i32::MAX partitions"),
@@ -98,14 +98,14 @@ fn facts(topic: &Topic) -> TopicFacts {
 #[derive(Default, Debug)]
 pub struct MemoryCatalog {
     revision: Cell<Revision>,
-    topics: RefCell<BTreeMap<Rc<str>, TopicFacts>>,
+    topics: RefCell<BTreeMap<Rc<str>, CatalogTopic>>,
     config: RefCell<Rc<GroupConfig>>,
 }
 
 impl MemoryCatalog {
     /// Creates a topic, or replaces the topic with this name.
     pub fn set(&self, name: &str, id: TopicId, partitions: i32) {
-        let topic = TopicFacts { id, name: Rc::from(name), partitions, revision: self.advance() };
+        let topic = CatalogTopic { id, name: Rc::from(name), partitions, revision: self.advance() };
         self.topics.borrow_mut().insert(topic.name.clone(), topic);
     }
 
@@ -131,15 +131,15 @@ impl Catalog for MemoryCatalog {
         self.revision.get()
     }
 
-    fn topic(&self, name: &str) -> Option<TopicFacts> {
+    fn topic(&self, name: &str) -> Option<CatalogTopic> {
         self.topics.borrow().get(name).cloned()
     }
 
-    fn topic_by_id(&self, id: TopicId) -> Option<TopicFacts> {
+    fn topic_by_id(&self, id: TopicId) -> Option<CatalogTopic> {
         self.topics.borrow().values().find(|topic| topic.id == id).cloned()
     }
 
-    fn topics_after(&self, name: &str, count: usize) -> Vec<TopicFacts> {
+    fn topics_after(&self, name: &str, count: usize) -> Vec<CatalogTopic> {
         let topics = self.topics.borrow();
         let after = topics.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
         after.take(count).map(|(_, topic)| topic.clone()).collect()

@@ -8,7 +8,7 @@ use crate::group::assignor::Assignor;
 /// Settings of the group coordinator. Fields are named after Kafka's settings, and `Default` has
 /// Kafka's defaults.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct GroupConfig {
+pub struct GroupCoordinatorConfig {
     /// `group.min.session.timeout.ms`.
     pub min_session_timeout_ms: i32,
     /// `group.max.session.timeout.ms`.
@@ -67,9 +67,9 @@ pub(crate) fn admits_memory(fits: bool) -> bool {
     Limit::GroupMemory.admits(fits, "the memory for members, offsets and share sessions is used up")
 }
 
-impl Default for GroupConfig {
+impl Default for GroupCoordinatorConfig {
     fn default() -> Self {
-        GroupConfig {
+        GroupCoordinatorConfig {
             min_session_timeout_ms: 6_000,
             max_session_timeout_ms: 1_800_000,
             initial_rebalance_delay_ms: 3_000,

@@ -15,12 +15,12 @@ use ailurus_stm::{Runtimes, until_space};
 
 use crate::error::CoordinatorError;
 use crate::group::assignor::Assignor;
-use crate::group::config::GroupConfig;
+use crate::group::config::GroupCoordinatorConfig;
 use crate::group::driver::{self, GroupRuntime, is_there};
-use crate::group::event_log::GroupLog;
+use crate::group::event_log::GroupEventLog;
 use crate::group::request::CommitRequest;
 use crate::group::stm::GroupStm;
-use crate::share::budget::Budget;
+use crate::share::budget::GroupBudget;
 
 /// Limit for the time that a commit waits for this shard to apply the cluster state that another
 /// shard has already applied. This normally takes one or two messages between shards. A longer wait
@@ -28,23 +28,23 @@ use crate::share::budget::Budget;
 const REVISION_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The coordinator on one shard. Used through [`crate::Groups`].
-pub struct Coordinator {
+pub struct GroupCoordinator {
     cluster: Rc<Cluster>,
     runtimes: Runtimes<GroupStm>,
     /// Memory used by all groups of this shard, in bytes.
     held: Rc<Cell<u64>>,
-    events: Rc<GroupLog>,
+    events: Rc<GroupEventLog>,
     reconciler: Cell<Option<rt::Task<()>>>,
     gate: rt::Gate,
 }
 
-impl Coordinator {
+impl GroupCoordinator {
     pub(crate) fn new(cluster: Rc<Cluster>) -> Self {
-        Coordinator {
+        GroupCoordinator {
             runtimes: Runtimes::new(cluster.clone(), OFFSETS_TOPIC),
             cluster,
             held: Rc::default(),
-            events: Rc::new(GroupLog::new()),
+            events: Rc::new(GroupEventLog::new()),
             reconciler: Cell::new(None),
             gate: rt::Gate::new(),
         }
@@ -72,8 +72,8 @@ impl Coordinator {
     }
 
     /// Returns the memory of this shard's groups.
-    pub(crate) fn budget(&self) -> Budget {
-        Budget::new(self.held.clone(), self.cluster.limits().group_bytes)
+    pub(crate) fn budget(&self) -> GroupBudget {
+        GroupBudget::new(self.held.clone(), self.cluster.limits().group_bytes)
     }
 
     /// Returns the partition that stores this group, or `None` if `__consumer_offsets` does not
@@ -103,7 +103,10 @@ impl Coordinator {
 
     fn begin(&self, partition: Rc<Partition>) -> Rc<GroupRuntime> {
         let group_bytes_max = self.cluster.limits().group_bytes;
-        let config = Rc::new(GroupConfig { group_bytes_max, ..GroupConfig::from(&*self.cluster.settings()) });
+        let config = Rc::new(GroupCoordinatorConfig {
+            group_bytes_max,
+            ..GroupCoordinatorConfig::from(&*self.cluster.settings())
+        });
         let (held, events, attention) = (self.held.clone(), self.events.clone(), self.runtimes.attention());
         driver::start(partition, config, held, events, attention, self.cluster.clone())
     }
@@ -171,9 +174,9 @@ impl Coordinator {
     }
 }
 
-impl From<&BrokerConfig> for GroupConfig {
+impl From<&BrokerConfig> for GroupCoordinatorConfig {
     fn from(settings: &BrokerConfig) -> Self {
-        GroupConfig {
+        GroupCoordinatorConfig {
             min_session_timeout_ms: settings.group_min_session_timeout_ms,
             max_session_timeout_ms: settings.group_max_session_timeout_ms,
             initial_rebalance_delay_ms: u64::try_from(settings.group_initial_rebalance_delay_ms).unwrap_or(0),
@@ -190,7 +193,7 @@ impl From<&BrokerConfig> for GroupConfig {
             offsets_retention_ms: i64::from(settings.offsets_retention_minutes) * 60_000,
             offsets_retention_check_interval_ms: u64::try_from(settings.offsets_retention_check_interval_ms)
                 .unwrap_or(1),
-            ..GroupConfig::default()
+            ..GroupCoordinatorConfig::default()
         }
     }
 }

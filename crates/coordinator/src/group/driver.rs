@@ -20,11 +20,11 @@ use bytes::Bytes;
 
 use crate::codec::FormatError;
 use crate::error::CoordinatorError;
-use crate::group::config::GroupConfig;
-use crate::group::effects::{Answer, Effects};
-use crate::group::event_log::GroupLog;
-use crate::group::format::Record;
-use crate::group::request::Token;
+use crate::group::config::GroupCoordinatorConfig;
+use crate::group::effects::{GroupEffects, ParkedReply};
+use crate::group::event_log::GroupEventLog;
+use crate::group::format::GroupRecord;
+use crate::group::request::ReplyToken;
 use crate::group::stm::GroupStm;
 
 /// Delay before a state machine asks again for a controller that confirms the deletion of topics.
@@ -33,16 +33,16 @@ const CATCH_UP_RETRY: Duration = Duration::from_millis(100);
 /// Number of transactional producers whose newest connection a state machine remembers.
 const CONNECTIONS_MAX: usize = 1000;
 
-type Parked = oneshot::Sender<(Answer, Option<Receipt>)>;
+type Parked = oneshot::Sender<(ParkedReply, Option<Receipt>)>;
 
 /// The runtime of the groups of one partition.
 pub(crate) type GroupRuntime = Runtime<GroupStm>;
 
 /// The impure state that receives the effects of a [`GroupStm`].
 pub struct GroupEffectSink {
-    config: Rc<GroupConfig>,
-    events: Rc<GroupLog>,
-    parked: RefCell<HashMap<Token, Parked>>,
+    config: Rc<GroupCoordinatorConfig>,
+    events: Rc<GroupEventLog>,
+    parked: RefCell<HashMap<ReplyToken, Parked>>,
     next_token: Cell<u64>,
     /// Names of topics that were deleted while the state machine was loading.
     deleted_meanwhile: RefCell<BTreeSet<Rc<str>>>,
@@ -66,25 +66,25 @@ impl GroupEffectSink {
     }
 }
 
-impl LogRecord for Record {
+impl LogRecord for GroupRecord {
     type Error = FormatError;
 
     fn encode(&self) -> (Bytes, Option<Bytes>) {
-        Record::encode(self)
+        GroupRecord::encode(self)
     }
 
     fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, FormatError> {
-        Record::decode(key, value)
+        GroupRecord::decode(key, value)
     }
 }
 
 impl Stm for GroupStm {
-    type Record = Record;
-    type Effects = Effects;
+    type Record = GroupRecord;
+    type Effects = GroupEffects;
     type EffectSink = GroupEffectSink;
     type Error = CoordinatorError;
 
-    fn load(&mut self, now: Now, loaded: Loaded<Record>) {
+    fn load(&mut self, now: Now, loaded: Loaded<GroupRecord>) {
         match loaded {
             Loaded::Record(record) => GroupStm::load(self, now, &record),
             Loaded::Pending(producer_id, record) => self.replay_pending(producer_id, record),
@@ -92,15 +92,21 @@ impl Stm for GroupStm {
         }
     }
 
-    fn take_records(effects: &mut Effects) -> Vec<Record> {
+    fn take_records(effects: &mut GroupEffects) -> Vec<GroupRecord> {
         std::mem::take(&mut effects.records)
     }
 
-    fn appended(&mut self, now: Now, records: &[Record], effects: &mut Effects) {
+    fn appended(&mut self, now: Now, records: &[GroupRecord], effects: &mut GroupEffects) {
         GroupStm::appended(self, now, records, effects);
     }
 
-    fn append_failed(&mut self, now: Now, records: &[Record], error: CoordinatorError, effects: &mut Effects) {
+    fn append_failed(
+        &mut self,
+        now: Now,
+        records: &[GroupRecord],
+        error: CoordinatorError,
+        effects: &mut GroupEffects,
+    ) {
         effects.answers.iter_mut().for_each(|(_, answer)| answer.refuse(error));
         GroupStm::append_failed(self, now, records, error, effects);
     }
@@ -109,16 +115,16 @@ impl Stm for GroupStm {
         GroupStm::next_deadline(self)
     }
 
-    fn on_time(&mut self, now: Now, effects: &mut Effects) {
+    fn on_time(&mut self, now: Now, effects: &mut GroupEffects) {
         GroupStm::on_time(self, now, effects);
     }
 
-    fn close(self, error: CoordinatorError) -> Effects {
+    fn close(self, error: CoordinatorError) -> GroupEffects {
         GroupStm::close(self, error)
     }
 
     /// Writes the events to the broker's log output, and passes the answers to the parked requests.
-    fn deliver(sink: &GroupEffectSink, effects: Effects, last: Option<Receipt>) {
+    fn deliver(sink: &GroupEffectSink, effects: GroupEffects, last: Option<Receipt>) {
         effects.events.iter().for_each(|event| sink.events.write(event));
         for (token, answer) in effects.answers {
             let sender = sink.parked.borrow_mut().remove(&token).expect("a token is answered once");
@@ -131,9 +137,9 @@ impl Stm for GroupStm {
 /// see [`GroupStm::forget_topics`]. For `held`, see [`GroupStm::with_held`].
 pub(crate) fn start(
     partition: Rc<Partition>,
-    config: Rc<GroupConfig>,
+    config: Rc<GroupCoordinatorConfig>,
     held: Rc<Cell<u64>>,
-    events: Rc<GroupLog>,
+    events: Rc<GroupEventLog>,
     attention: Rc<Notify>,
     cluster: Rc<Cluster>,
 ) -> Rc<GroupRuntime> {
@@ -191,9 +197,9 @@ fn abort_orphans(runtime: &GroupRuntime, stm: &mut GroupStm) {
 /// for that reply.
 pub(crate) async fn ask_parked(
     runtime: &GroupRuntime,
-    verb: impl FnOnce(&mut GroupStm, Now, Token, &mut Effects),
-) -> Result<Answer, CoordinatorError> {
-    let token = Token(runtime.sink.next_token.get());
+    verb: impl FnOnce(&mut GroupStm, Now, ReplyToken, &mut GroupEffects),
+) -> Result<ParkedReply, CoordinatorError> {
+    let token = ReplyToken(runtime.sink.next_token.get());
     runtime.sink.next_token.set(token.0 + 1);
     let (sender, receiver) = oneshot::channel();
     runtime.sink.parked.borrow_mut().insert(token, sender);
@@ -233,8 +239,9 @@ pub(crate) fn note_deleted(runtime: &GroupRuntime, names: impl Iterator<Item = R
 pub(crate) async fn forget_topics(runtime: &GroupRuntime, gone: impl Fn(&str, TopicId) -> bool, before: u64) {
     let Ok(groups) = runtime.look(GroupStm::group_ids) else { return };
     for group in groups {
-        let forget =
-            |stm: &mut GroupStm, now, effects: &mut Effects| stm.forget_topics(now, &group, &gone, before, effects);
+        let forget = |stm: &mut GroupStm, now, effects: &mut GroupEffects| {
+            stm.forget_topics(now, &group, &gone, before, effects)
+        };
         if runtime.carry_out(forget).is_err() {
             return;
         }
@@ -247,7 +254,7 @@ pub(crate) fn is_there(cluster: &Cluster, name: &str, id: TopicId) -> bool {
     cluster.state().topic(name).is_some_and(|topic| id == TopicId::NONE || id == topic.id)
 }
 
-/// Returns whether [`GroupStm::has_unknown_topics`] is true for any group of `state machine`.
+/// Returns whether [`GroupStm::has_unknown_topics`] is true for any group of `stm`.
 async fn has_unknown_topics(stm: &GroupStm, topics: impl Fn(&str, TopicId) -> bool) -> bool {
     for group in stm.group_ids() {
         if stm.has_unknown_topics(&group, &topics) {

@@ -16,9 +16,9 @@ pub struct GroupEvent {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum EventKind {
     /// A rebalance started. If no members are left, the group became empty instead.
-    Rebalance(Cause),
+    Rebalance(RebalanceCause),
     /// Members were removed during a rebalance.
-    Removed(Cause),
+    Removed(RebalanceCause),
     /// A consumer group has a new assignment because subscribed topics appeared, grew or vanished.
     TopicsChanged,
     /// The leader's assignment was stored, or all members of a consumer group have reached theirs.
@@ -30,9 +30,9 @@ pub enum EventKind {
 
 /// The cause of a rebalance. If it concerns several members, the first one is named.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Cause {
+pub struct RebalanceCause {
     /// The reason.
-    pub why: Why,
+    pub why: RebalanceReason,
     /// Number of members that the cause concerns.
     pub count: usize,
     /// The first member's id.
@@ -45,7 +45,7 @@ pub struct Cause {
 
 /// The reason for a rebalance: an action of a member, or a missing one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Why {
+pub enum RebalanceReason {
     /// A new member joined.
     Joined,
     /// A member joined again with another subscription.
@@ -68,20 +68,20 @@ pub enum Why {
     TooLarge,
 }
 
-impl Why {
+impl RebalanceReason {
     /// Returns the reason as a clause in plain English.
     pub fn text(self) -> &'static str {
         match self {
-            Why::Joined => "member joined",
-            Why::Resubscribed => "member changed its subscription",
-            Why::LeaderRejoined => "leader asked for a new assignment",
-            Why::Left => "member left",
-            Why::SessionTimedOut => "no heartbeat within the session timeout",
-            Why::NotRejoined => "member did not rejoin within the rebalance timeout",
-            Why::NotSynced => "member did not fetch its assignment within the rebalance timeout",
-            Why::NotRevoked => "member did not revoke partitions within the rebalance timeout",
-            Why::Downgraded => "only members with the classic protocol are left",
-            Why::TooLarge => "more members than group.max.size",
+            RebalanceReason::Joined => "member joined",
+            RebalanceReason::Resubscribed => "member changed its subscription",
+            RebalanceReason::LeaderRejoined => "leader asked for a new assignment",
+            RebalanceReason::Left => "member left",
+            RebalanceReason::SessionTimedOut => "no heartbeat within the session timeout",
+            RebalanceReason::NotRejoined => "member did not rejoin within the rebalance timeout",
+            RebalanceReason::NotSynced => "member did not fetch its assignment within the rebalance timeout",
+            RebalanceReason::NotRevoked => "member did not revoke partitions within the rebalance timeout",
+            RebalanceReason::Downgraded => "only members with the classic protocol are left",
+            RebalanceReason::TooLarge => "more members than group.max.size",
         }
     }
 }

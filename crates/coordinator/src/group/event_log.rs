@@ -2,17 +2,17 @@
 
 use ailurus_rt::{LogLimit, log_excerpt};
 
-use crate::group::event::{Cause, EventKind, GroupEvent};
+use crate::group::event::{EventKind, GroupEvent, RebalanceCause};
 
 /// Maximum number of lines about one group per time window. Further events are only counted.
 const LINES_MAX: u64 = 20;
 
 /// Writer for the log lines about all groups of one shard.
-pub(crate) struct GroupLog(LogLimit<String>);
+pub(crate) struct GroupEventLog(LogLimit<String>);
 
-impl GroupLog {
+impl GroupEventLog {
     pub(crate) fn new() -> Self {
-        GroupLog(LogLimit::new(LINES_MAX, |group: Option<&String>, events| match group {
+        GroupEventLog(LogLimit::new(LINES_MAX, |group: Option<&String>, events| match group {
             Some(group) => tracing::info!(group = log_excerpt(group), events, "more events of the group"),
             None => tracing::info!(events, "more events of other groups"),
         }))
@@ -30,7 +30,7 @@ impl GroupLog {
             EventKind::Removed(cause) if members > 0 => ("members removed from group", cause),
             EventKind::Rebalance(cause) | EventKind::Removed(cause) => ("group is empty", cause),
         };
-        let Cause { why, count, member_id, client_id, client_host } = cause;
+        let RebalanceCause { why, count, member_id, client_id, client_host } = cause;
         let (member, client) = (log_excerpt(member_id), log_excerpt(client_id));
         // Kafka prefixes addresses with a slash.
         let host = client_host.trim_start_matches('/');

@@ -16,23 +16,23 @@ use ailurus_stm::routing;
 use ailurus_stm::{Now, Refuse};
 
 use crate::error::CoordinatorError;
-use crate::group::coordinator::Coordinator;
+use crate::group::coordinator::GroupCoordinator;
 use crate::group::driver::{GroupRuntime, ask_parked};
-use crate::group::effects::{Answer, Effects};
+use crate::group::effects::{GroupEffects, ParkedReply};
 use crate::group::offsets::lag::{GroupLag, Readable};
 use crate::group::request::consumer::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal,
 };
 use crate::group::request::{
-    CommitRequest, DescribedGroup, FetchRequest, FetchedTopics, HeartbeatRequest, JoinReply, JoinRequest, LeaveReply,
-    LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest, PartitionErrors, SyncReply, SyncRequest,
+    CommitRequest, FetchRequest, FetchedTopics, GroupOverview, GroupSummary, HeartbeatRequest, JoinReply, JoinRequest,
+    LeaveReply, LeaveRequest, ListFilter, OffsetDeleteRequest, PartitionErrors, SyncReply, SyncRequest,
 };
 use crate::group::stm::GroupStm;
 
 /// A handle to the groups of the whole broker. It can be copied freely and used on any shard.
 #[derive(Clone, Copy)]
 pub struct Groups {
-    parts: Sharded<Coordinator>,
+    parts: Sharded<GroupCoordinator>,
 }
 
 /// The reply to ListGroups.
@@ -41,15 +41,15 @@ pub struct ListReply {
     /// Set if some groups are missing because their partitions are not loaded.
     pub error: Option<CoordinatorError>,
     /// The groups, ordered by group id.
-    pub groups: Vec<ListedGroup>,
+    pub groups: Vec<GroupOverview>,
 }
 
 impl Groups {
     /// Starts the coordinator on every shard. Each shard loads the partitions that it leads, as
     /// soon as it leads them.
     pub async fn start(cluster: Sharded<Cluster>) -> Self {
-        let parts = Sharded::start(move |_| Coordinator::new(cluster.local())).await;
-        parts.map(Lane::Cluster, |part: &Rc<Coordinator>| part.start()).await;
+        let parts = Sharded::start(move |_| GroupCoordinator::new(cluster.local())).await;
+        parts.map(Lane::Cluster, |part: &Rc<GroupCoordinator>| part.start()).await;
         parts.map(Lane::Cluster, move |_| routing::listen(parts)).await;
         Groups { parts }
     }
@@ -57,11 +57,11 @@ impl Groups {
     /// Stops the coordinator and answers all parked requests with NOT_COORDINATOR. Must be called
     /// before the cluster is stopped.
     pub async fn stop(self) {
-        self.parts.map_async(Lane::Cluster, |part: Rc<Coordinator>| async move { part.close().await }).await;
+        self.parts.map_async(Lane::Cluster, |part: Rc<GroupCoordinator>| async move { part.close().await }).await;
         routing::stop(self.parts).await;
     }
 
-    pub(crate) fn parts(&self) -> Sharded<Coordinator> {
+    pub(crate) fn parts(&self) -> Sharded<GroupCoordinator> {
         self.parts
     }
 
@@ -80,8 +80,8 @@ impl Groups {
             ask_parked(&runtime, |stm, now, token, effects| stm.join(now, token, uuid, request, effects)).await
         });
         match answer.await {
-            Ok(Answer::Join(reply)) => reply,
-            Ok(Answer::Sync(_)) => unreachable!("a join is answered as a join"),
+            Ok(ParkedReply::Join(reply)) => reply,
+            Ok(ParkedReply::Sync(_)) => unreachable!("a join is answered as a join"),
             Err(error) => JoinReply::refused(member_id, error),
         }
     }
@@ -93,8 +93,8 @@ impl Groups {
             ask_parked(&runtime, |stm, now, token, effects| stm.sync(now, token, request, effects)).await
         });
         match answer.await {
-            Ok(Answer::Sync(reply)) => reply,
-            Ok(Answer::Join(_)) => unreachable!("a sync is answered as a sync"),
+            Ok(ParkedReply::Sync(reply)) => reply,
+            Ok(ParkedReply::Join(_)) => unreachable!("a sync is answered as a sync"),
             Err(error) => SyncReply::refused(error),
         }
     }
@@ -118,7 +118,7 @@ impl Groups {
     /// The error to return to the member.
     pub async fn consumer_heartbeat(&self, request: ConsumerHeartbeat) -> Result<ConsumerHeartbeatReply, GroupRefusal> {
         let (group_id, known) = (request.group_id.clone(), self.known());
-        let heartbeat = move |part: Rc<Coordinator>, runtime: Rc<GroupRuntime>| async move {
+        let heartbeat = move |part: Rc<GroupCoordinator>, runtime: Rc<GroupRuntime>| async move {
             part.until_known(known).await?;
             runtime.ask(|stm, now, effects| stm.consumer_heartbeat(now, request, effects)).await
         };
@@ -130,8 +130,9 @@ impl Groups {
         &self,
         group_ids: Vec<String>,
     ) -> Vec<Result<DescribedConsumerGroup, CoordinatorError>> {
-        let describe =
-            |_: &Coordinator, stm: &mut GroupStm, id: &String, _: Now, _: &mut Effects| stm.describe_consumers(id);
+        let describe = |_: &GroupCoordinator, stm: &mut GroupStm, id: &String, _: Now, _: &mut GroupEffects| {
+            stm.describe_consumers(id)
+        };
         self.scatter(group_ids, |group_id| group_id, describe).await
     }
 
@@ -153,7 +154,7 @@ impl Groups {
         }
         let group_id = request.group_id.clone();
         let checked_at = self.note_topics(&mut request);
-        let commit = move |part: Rc<Coordinator>, runtime: Rc<GroupRuntime>| async move {
+        let commit = move |part: Rc<GroupCoordinator>, runtime: Rc<GroupRuntime>| async move {
             part.until_commit(checked_at).await?;
             part.forget_missing_topics(&mut request);
             runtime.ask(|stm, now, effects| stm.commit(now, request, effects)).await
@@ -166,9 +167,10 @@ impl Groups {
 
     /// Handles OffsetFetch for several groups. The replies are in the order of the requests.
     pub async fn fetch(&self, requests: Vec<FetchRequest>) -> Vec<Result<FetchedTopics, CoordinatorError>> {
-        let fetch = |part: &Coordinator, stm: &mut GroupStm, request: &FetchRequest, _: Now, _: &mut Effects| {
-            stm.fetch(request, |name, id| part.is_there(name, id))
-        };
+        let fetch =
+            |part: &GroupCoordinator, stm: &mut GroupStm, request: &FetchRequest, _: Now, _: &mut GroupEffects| {
+                stm.fetch(request, |name, id| part.is_there(name, id))
+            };
         self.scatter(requests, |request| &request.group_id, fetch).await
     }
 
@@ -178,7 +180,7 @@ impl Groups {
     }
 
     /// Returns the coordinator on this shard.
-    pub(crate) fn here(&self) -> Rc<Coordinator> {
+    pub(crate) fn here(&self) -> Rc<GroupCoordinator> {
         self.parts.local()
     }
 
@@ -206,23 +208,24 @@ impl Groups {
 
     /// Handles DeleteGroups. The replies are in the order of the ids.
     pub async fn delete(&self, group_ids: Vec<String>) -> Vec<Result<(), CoordinatorError>> {
-        let delete = |_: &Coordinator, stm: &mut GroupStm, id: &String, now: Now, effects: &mut Effects| {
+        let delete = |_: &GroupCoordinator, stm: &mut GroupStm, id: &String, now: Now, effects: &mut GroupEffects| {
             stm.delete(now, id, effects)
         };
         self.scatter(group_ids, |group_id| group_id, delete).await
     }
 
     /// Handles DescribeGroups. The replies are in the order of the ids.
-    pub async fn describe(&self, group_ids: Vec<String>) -> Vec<DescribedGroup> {
-        let describe = |_: &Coordinator, stm: &mut GroupStm, id: &String, _: Now, _: &mut Effects| Ok(stm.describe(id));
+    pub async fn describe(&self, group_ids: Vec<String>) -> Vec<GroupSummary> {
+        let describe =
+            |_: &GroupCoordinator, stm: &mut GroupStm, id: &String, _: Now, _: &mut GroupEffects| Ok(stm.describe(id));
         let described = self.scatter(group_ids.clone(), |group_id| group_id, describe).await;
         let described = described.into_iter().zip(group_ids);
-        described.map(|(group, id)| group.unwrap_or_else(|error| DescribedGroup::refused(id, error))).collect()
+        described.map(|(group, id)| group.unwrap_or_else(|error| GroupSummary::refused(id, error))).collect()
     }
 
     /// Handles ListGroups for the groups of all shards.
     pub async fn list(&self, filter: ListFilter) -> ListReply {
-        let list = move |part: &Rc<Coordinator>| listed(part, &filter);
+        let list = move |part: &Rc<GroupCoordinator>| listed(part, &filter);
         reply(self.parts.map(Lane::Kafka, list).await.into_iter().flatten())
     }
 
@@ -276,14 +279,14 @@ impl Groups {
     pub(crate) async fn on_part<R, F>(
         &self,
         group_id: &str,
-        ask: impl FnOnce(Rc<Coordinator>, Rc<GroupRuntime>) -> F + Send + 'static,
+        ask: impl FnOnce(Rc<GroupCoordinator>, Rc<GroupRuntime>) -> F + Send + 'static,
     ) -> Result<R, CoordinatorError>
     where
         R: Send + 'static,
         F: Future<Output = Result<R, CoordinatorError>> + 'static,
     {
         let (shard, id) = self.place_of(group_id)?;
-        let ask = move |part: Rc<Coordinator>| async move {
+        let ask = move |part: Rc<GroupCoordinator>| async move {
             let runtime = part.runtime(id).ok_or(CoordinatorError::NotCoordinator)?;
             ask(part, runtime).await
         };
@@ -296,7 +299,7 @@ impl Groups {
         &self,
         items: Vec<T>,
         group_of: impl Fn(&T) -> &String,
-        verb: impl Fn(&Coordinator, &mut GroupStm, &T, Now, &mut Effects) -> Result<R, CoordinatorError>
+        verb: impl Fn(&GroupCoordinator, &mut GroupStm, &T, Now, &mut GroupEffects) -> Result<R, CoordinatorError>
         + Copy
         + Send
         + 'static,
@@ -325,11 +328,11 @@ impl Groups {
 }
 
 /// Returns the groups that match `filter`, or the error, for each runtime of a shard.
-fn listed(part: &Coordinator, filter: &ListFilter) -> Vec<Result<Vec<ListedGroup>, CoordinatorError>> {
+fn listed(part: &GroupCoordinator, filter: &ListFilter) -> Vec<Result<Vec<GroupOverview>, CoordinatorError>> {
     part.runtimes().iter().map(|runtime| runtime.look(|stm: &GroupStm| stm.list(filter))).collect()
 }
 
-fn reply(listed: impl Iterator<Item = Result<Vec<ListedGroup>, CoordinatorError>>) -> ListReply {
+fn reply(listed: impl Iterator<Item = Result<Vec<GroupOverview>, CoordinatorError>>) -> ListReply {
     let mut reply = ListReply { error: None, groups: Vec::new() };
     for listed in listed {
         match listed {
@@ -347,10 +350,10 @@ fn reply(listed: impl Iterator<Item = Result<Vec<ListedGroup>, CoordinatorError>
 /// a flush. Before that, waits until this shard has applied the cluster's state up to `known`, the
 /// revision of the calling shard.
 async fn ask_all<T, R>(
-    part: Rc<Coordinator>,
+    part: Rc<GroupCoordinator>,
     known: Revision,
     items: Vec<(PartitionId, T)>,
-    verb: impl Fn(&Coordinator, &mut GroupStm, &T, Now, &mut Effects) -> Result<R, CoordinatorError>,
+    verb: impl Fn(&GroupCoordinator, &mut GroupStm, &T, Now, &mut GroupEffects) -> Result<R, CoordinatorError>,
 ) -> Vec<Result<R, CoordinatorError>> {
     if let Err(error) = part.until_known(known).await {
         return items.iter().map(|_| Err(error)).collect();

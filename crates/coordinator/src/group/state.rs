@@ -11,26 +11,26 @@ use ailurus_stm::Tick;
 use crate::error::CoordinatorError;
 use crate::group::catalog::Catalog;
 use crate::group::classic::{ClassicGroup, Joining};
-use crate::group::config::GroupConfig;
+use crate::group::config::GroupCoordinatorConfig;
 use crate::group::consumer::ConsumerGroup;
-use crate::group::effects::{Cx, Effects};
+use crate::group::effects::{Cx, GroupEffects};
 use crate::group::format::consumer::ConsumerRecord;
 use crate::group::format::{CommittedOffset, GroupMetadata};
-use crate::group::offsets::Offsets;
+use crate::group::offsets::CommittedOffsets;
 use crate::group::offsets::lag::{GroupLag, Readable};
 use crate::group::request::consumer::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,
 };
 use crate::group::request::{
-    CommitRequest, DescribedGroup, FetchRequest, GroupState, GroupType, HeartbeatRequest, JoinRequest, LeavingMember,
-    OffsetDeleteRequest, PartitionErrors, SyncReply, SyncRequest, Token,
+    CommitRequest, FetchRequest, GroupState, GroupSummary, GroupType, HeartbeatRequest, JoinRequest, LeavingMember,
+    OffsetDeleteRequest, PartitionErrors, ReplyToken, SyncReply, SyncRequest,
 };
 use crate::group::subscription;
 
 /// A group, as described in the [module documentation](self).
 pub(crate) struct Group {
     id: Rc<str>,
-    offsets: Offsets,
+    offsets: CommittedOffsets,
     /// Has no members and no record while `consumer` is set.
     classic: ClassicGroup,
     /// Set while the log has records of a consumer group.
@@ -45,14 +45,14 @@ pub(crate) fn group_bytes(id: &str) -> u64 {
 
 impl Group {
     pub(crate) fn new(id: Rc<str>) -> Self {
-        Group { offsets: Offsets::new(id.clone()), classic: ClassicGroup::new(id.clone()), consumer: None, id }
+        Group { offsets: CommittedOffsets::new(id.clone()), classic: ClassicGroup::new(id.clone()), consumer: None, id }
     }
 
     pub(crate) fn id(&self) -> &Rc<str> {
         &self.id
     }
 
-    pub(crate) fn offsets(&self) -> &Offsets {
+    pub(crate) fn offsets(&self) -> &CommittedOffsets {
         &self.offsets
     }
 
@@ -118,7 +118,7 @@ impl Group {
         }
     }
 
-    pub(crate) fn sync(&mut self, cx: &mut Cx<'_>, token: Token, request: SyncRequest) {
+    pub(crate) fn sync(&mut self, cx: &mut Cx<'_>, token: ReplyToken, request: SyncRequest) {
         let Some(consumer) = &mut self.consumer else { return self.classic.sync(cx, token, request) };
         let reply = consumer.classic_sync(cx, request).unwrap_or_else(SyncReply::refused);
         cx.effects.sync(token, reply);
@@ -201,7 +201,11 @@ impl Group {
 
     /// Calls `remove`, which writes tombstones for offsets. If nothing else is left of the group,
     /// stores it as an empty one. As in Kafka, it then exists until it is deleted or expires.
-    pub(crate) fn removing_offsets<R>(&self, cx: &mut Cx<'_>, remove: impl FnOnce(&Offsets, &mut Cx<'_>) -> R) -> R {
+    pub(crate) fn removing_offsets<R>(
+        &self,
+        cx: &mut Cx<'_>,
+        remove: impl FnOnce(&CommittedOffsets, &mut Cx<'_>) -> R,
+    ) -> R {
         let before = cx.effects.records.len();
         let result = remove(&self.offsets, cx);
         let removed = cx.effects.records.len() - before;
@@ -244,7 +248,7 @@ impl Group {
     }
 
     /// Returns the description of the group for DescribeGroups, if it is a classic group.
-    pub(crate) fn describe(&self) -> Option<DescribedGroup> {
+    pub(crate) fn describe(&self) -> Option<GroupSummary> {
         self.consumer.is_none().then(|| self.classic.describe())
     }
 
@@ -252,7 +256,7 @@ impl Group {
     pub(crate) fn describe_consumers(
         &self,
         catalog: &dyn Catalog,
-        config: &GroupConfig,
+        config: &GroupCoordinatorConfig,
     ) -> Option<DescribedConsumerGroup> {
         self.consumer.as_ref().map(|consumer| consumer.describe(catalog, config))
     }
@@ -293,7 +297,7 @@ impl Group {
         self.classic = ClassicGroup::new(self.id.clone());
     }
 
-    /// See [`Offsets::replay`].
+    /// See [`CommittedOffsets::replay`].
     pub(crate) fn replay_offset(&mut self, topic: &str, partition: i32, stored: Option<&CommittedOffset>, place: u64) {
         self.offsets.replay(topic, partition, stored, place);
     }
@@ -316,7 +320,7 @@ impl Group {
     }
 
     /// Refuses all parked requests, because another broker now coordinates the group.
-    pub(crate) fn abandon(&mut self, effects: &mut Effects, error: CoordinatorError) {
+    pub(crate) fn abandon(&mut self, effects: &mut GroupEffects, error: CoordinatorError) {
         self.classic.abandon(effects, error);
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use bytes::{BufMut, Bytes};
 
-use crate::codec::{FormatError, Reader, put_string};
+use crate::codec::{FormatError, RecordDecoder, put_string};
 
 /// The protocol type whose metadata follows Kafka's ConsumerProtocolSubscription.
 pub(crate) const CONSUMER: &str = "consumer";
@@ -31,7 +31,7 @@ pub(crate) struct ClassicSubscription {
 impl ClassicSubscription {
     /// Returns `None` if the bytes are malformed.
     pub(crate) fn parse(metadata: &[u8]) -> Option<Self> {
-        let mut from = Reader::new(metadata);
+        let mut from = RecordDecoder::new(metadata);
         let (version, topics) = read_topics(&mut from).ok()?;
         read_user_data(&mut from).ok()?;
         let owned = if version >= 1 { read_partitions(&mut from).ok()? } else { ByTopic::new() };
@@ -45,7 +45,7 @@ impl ClassicSubscription {
 
 /// Returns the topics in a ConsumerProtocolSubscription, or `None` if they are malformed.
 pub(crate) fn topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
-    read_topics(&mut Reader::new(metadata)).ok().map(|(_, topics)| topics)
+    read_topics(&mut RecordDecoder::new(metadata)).ok().map(|(_, topics)| topics)
 }
 
 /// Returns the partitions in a ConsumerProtocolAssignment. Returns `None` if it is malformed or has
@@ -54,7 +54,7 @@ pub(crate) fn assignment(bytes: &[u8]) -> Option<ByTopic> {
     if bytes.is_empty() {
         return Some(ByTopic::new());
     }
-    let mut from = Reader::new(bytes);
+    let mut from = RecordDecoder::new(bytes);
     let partitions = read_version(&mut from).and_then(|_| read_partitions(&mut from)).ok()?;
     read_user_data(&mut from).ok()?.is_empty().then_some(partitions)
 }
@@ -62,7 +62,7 @@ pub(crate) fn assignment(bytes: &[u8]) -> Option<ByTopic> {
 /// Returns the topics that a member's subscription and assignment name, as far as they can be read.
 pub(crate) fn named_topics(metadata: &[u8], assignment: &[u8]) -> impl Iterator<Item = String> + use<> {
     let owned = ClassicSubscription::parse(metadata).map(|subscription| subscription.owned).unwrap_or_default();
-    let mut from = Reader::new(assignment);
+    let mut from = RecordDecoder::new(assignment);
     let assigned = read_version(&mut from).and_then(|_| read_partitions(&mut from)).unwrap_or_default();
     topics(metadata).into_iter().flatten().chain(owned.into_iter().chain(assigned).map(|(name, _)| name))
 }
@@ -70,7 +70,7 @@ pub(crate) fn named_topics(metadata: &[u8], assignment: &[u8]) -> impl Iterator<
 /// Encodes a ConsumerProtocolAssignment in the version with which `metadata` begins.
 pub(crate) fn encode_assignment(metadata: &[u8], topics: &ByTopic) -> Bytes {
     let mut out = Vec::new();
-    out.put_i16(read_version(&mut Reader::new(metadata)).unwrap_or(0).min(VERSION_MAX));
+    out.put_i16(read_version(&mut RecordDecoder::new(metadata)).unwrap_or(0).min(VERSION_MAX));
     out.put_i32(topics.len() as i32);
     for (name, partitions) in topics {
         put_string(&mut out, name);
@@ -82,23 +82,23 @@ pub(crate) fn encode_assignment(metadata: &[u8], topics: &ByTopic) -> Bytes {
     out.into()
 }
 
-fn read_version(from: &mut Reader<'_>) -> Result<i16, FormatError> {
+fn read_version(from: &mut RecordDecoder<'_>) -> Result<i16, FormatError> {
     match from.i16("version")? {
         version @ ..0 => Err(FormatError::Version { what: "member metadata", version, max: VERSION_MAX }),
         version => Ok(version),
     }
 }
 
-fn read_topics(from: &mut Reader<'_>) -> Result<(i16, BTreeSet<String>), FormatError> {
+fn read_topics(from: &mut RecordDecoder<'_>) -> Result<(i16, BTreeSet<String>), FormatError> {
     Ok((read_version(from)?, from.list("topics", |from| from.string("topic"))?.into_iter().collect()))
 }
 
-fn read_user_data<'a>(from: &mut Reader<'a>) -> Result<&'a [u8], FormatError> {
+fn read_user_data<'a>(from: &mut RecordDecoder<'a>) -> Result<&'a [u8], FormatError> {
     let length = from.length("user data")?.unwrap_or(0);
     from.take("user data", length)
 }
 
-fn read_partitions(from: &mut Reader<'_>) -> Result<ByTopic, FormatError> {
+fn read_partitions(from: &mut RecordDecoder<'_>) -> Result<ByTopic, FormatError> {
     from.list("topics", |from| Ok((from.string("topic")?, from.list("partitions", |from| from.i32("partition"))?)))
 }
 

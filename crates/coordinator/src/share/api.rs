@@ -11,9 +11,9 @@ use super::partitions::SharePartitions;
 use super::request::{DescribedShareGroup, MembershipRules, ShareHeartbeat, ShareHeartbeatReply};
 use crate::error::CoordinatorError;
 use crate::group::catalog::Catalog;
-use crate::group::coordinator::Coordinator;
+use crate::group::coordinator::GroupCoordinator;
 use crate::group::driver::GroupRuntime;
-use crate::group::effects::Effects;
+use crate::group::effects::GroupEffects;
 use crate::group::handle::Groups;
 use crate::group::stm::GroupStm;
 
@@ -29,7 +29,7 @@ impl Groups {
     /// The error to return to the member.
     pub async fn share_heartbeat(&self, request: ShareHeartbeat) -> Result<ShareHeartbeatReply, CoordinatorError> {
         let group_id = request.group_id.clone();
-        let heartbeat = move |part: Rc<Coordinator>, runtime: Rc<GroupRuntime>| async move {
+        let heartbeat = move |part: Rc<GroupCoordinator>, runtime: Rc<GroupRuntime>| async move {
             let (cluster, group_id) = (&**part.cluster(), &request.group_id);
             let rules = MembershipRules {
                 members_max: cluster.settings().group_share_max_size.unsigned_abs() as usize,
@@ -75,7 +75,7 @@ impl Groups {
         starts: BTreeMap<TopicIdPartition, Offset>,
     ) -> Result<(), CoordinatorError> {
         assert!(starts.values().all(|start| *start >= Offset::ZERO), "the caller has checked the offsets");
-        let set = move |stm: &mut GroupStm, group_id: &str, catalog: &dyn Catalog, effects: &mut Effects| {
+        let set = move |stm: &mut GroupStm, group_id: &str, catalog: &dyn Catalog, effects: &mut GroupEffects| {
             let bytes_max = stm.write_bytes_max();
             stm.decide_share(group_id, effects, |shares| shares.set_starts(group_id, &starts, bytes_max, catalog))
         };
@@ -92,7 +92,7 @@ impl Groups {
         group_id: &str,
         topics: BTreeSet<TopicId>,
     ) -> Result<BTreeSet<TopicId>, CoordinatorError> {
-        let delete = move |stm: &mut GroupStm, group_id: &str, _: &dyn Catalog, effects: &mut Effects| {
+        let delete = move |stm: &mut GroupStm, group_id: &str, _: &dyn Catalog, effects: &mut GroupEffects| {
             let stored = stm.shares().stored_topics(group_id);
             stm.decide_share(group_id, effects, |shares| shares.delete_topics(group_id, &topics))?;
             Ok(&stored & &topics)
@@ -104,13 +104,15 @@ impl Groups {
     async fn administer<R: Send + 'static>(
         &self,
         group_id: &str,
-        verb: impl FnOnce(&mut GroupStm, &str, &dyn Catalog, &mut Effects) -> Result<R, CoordinatorError> + Send + 'static,
+        verb: impl FnOnce(&mut GroupStm, &str, &dyn Catalog, &mut GroupEffects) -> Result<R, CoordinatorError>
+        + Send
+        + 'static,
     ) -> Result<R, CoordinatorError> {
         if group_id.is_empty() {
             return Err(CoordinatorError::InvalidGroupId);
         }
         let (id, known) = (group_id.to_owned(), self.parts().local().cluster().revision());
-        let administer = move |part: Rc<Coordinator>, runtime: Rc<GroupRuntime>| async move {
+        let administer = move |part: Rc<GroupCoordinator>, runtime: Rc<GroupRuntime>| async move {
             part.until_commit(known).await?;
             let reply = runtime.ask(|stm, _, effects| verb(stm, &id, &**part.cluster(), effects)).await?;
             // A coordinator that was replaced without knowing it would return an old state.

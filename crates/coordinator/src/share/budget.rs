@@ -5,21 +5,22 @@ use std::rc::Rc;
 
 /// The memory of all groups of a shard, with its limit.
 #[derive(Clone, Debug)]
-pub struct Budget {
+pub struct GroupBudget {
     held: Rc<Cell<u64>>,
     bytes_max: u64,
 }
 
-/// The memory that one object takes of a [`Budget`]. It is returned when this value is dropped.
+/// The memory that one object takes of a [`GroupBudget`]. It is returned when this value is
+/// dropped.
 #[derive(Debug)]
 pub struct Charge {
-    budget: Budget,
+    budget: GroupBudget,
     bytes: u64,
 }
 
-impl Budget {
+impl GroupBudget {
     pub(crate) fn new(held: Rc<Cell<u64>>, bytes_max: u64) -> Self {
-        Budget { held, bytes_max }
+        GroupBudget { held, bytes_max }
     }
 
     /// Returns whether `more` bytes fit within the limit.

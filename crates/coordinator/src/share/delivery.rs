@@ -8,7 +8,7 @@ use ailurus_model::Offset;
 /// The owner of acquisition locks: a member's share session with one node. It is unique within the
 /// broker.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Holder(pub u64);
+pub struct LockHolder(pub u64);
 
 /// How strictly a fetch keeps its limit of records (KIP-1206).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,9 +21,9 @@ pub enum AcquireMode {
 
 /// The amount that a fetch may still acquire.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Demand {
+pub struct FetchDemand {
     /// The session that gets the locks.
-    pub holder: Holder,
+    pub holder: LockHolder,
     /// How strictly `records` is kept.
     pub mode: AcquireMode,
     /// Number of records that are still wanted.

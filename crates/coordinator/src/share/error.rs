@@ -1,6 +1,6 @@
 //! The errors of share-partitions.
 
-use ailurus_partition::ReadError;
+use ailurus_partition::PartitionReadError;
 
 /// The reason why records could not be acquired or acknowledged.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -10,7 +10,7 @@ pub enum ShareError {
     NotLeader,
     /// The partition could not be read.
     #[error("the partition could not be read")]
-    Read(ReadError),
+    Read(PartitionReadError),
     /// The coordinator knows no share group with this id.
     #[error("the group does not exist, or is not a share group")]
     NoGroup,

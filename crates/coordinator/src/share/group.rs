@@ -13,7 +13,7 @@ use ailurus_stm::Tick;
 
 use super::assignor::partitions_of;
 use super::budget::Charge;
-use super::progress::Run;
+use super::progress::ProgressRun;
 use super::request::{
     AssignedTopic, DescribedShareGroup, DescribedShareMember, JOIN, MembershipRules, ShareHeartbeat,
     ShareHeartbeatReply,
@@ -50,10 +50,10 @@ fn member_bytes(member_id: &str, member: &ShareMember) -> u64 {
 
 fn partition_bytes(state: &SharePartitionState) -> u64 {
     let runs = state.progress.as_ref().map_or(0, |progress| progress.runs.len()).max(RUNS_RESERVED);
-    PARTITION_BYTES + (state.topic.len() + runs * size_of::<Run>()) as u64
+    PARTITION_BYTES + (state.topic.len() + runs * size_of::<ProgressRun>()) as u64
 }
 
-struct Member {
+struct LiveShareMember {
     stored: ShareMember,
     /// The epochs in the member's last request and in its reply. The reply may have been lost.
     /// `None` before the first heartbeat at this coordinator.
@@ -73,7 +73,7 @@ struct Basis {
 /// A share group, as described in the [module documentation](self).
 pub(super) struct ShareGroup {
     epoch: i32,
-    members: BTreeMap<Rc<str>, Member>,
+    members: BTreeMap<Rc<str>, LiveShareMember>,
     /// The ids of the members that subscribe to each topic.
     subscribers: BTreeMap<String, BTreeSet<Rc<str>>>,
     basis: Option<Basis>,
@@ -128,7 +128,7 @@ impl ShareGroup {
         Ok(changes)
     }
 
-    fn accepts(&self, member: &Member, epoch: i32) -> bool {
+    fn accepts(&self, member: &LiveShareMember, epoch: i32) -> bool {
         epoch == JOIN || member.epochs.map_or(epoch <= self.epoch, |(asked, told)| epoch == asked || epoch == told)
     }
 
@@ -205,7 +205,7 @@ impl ShareGroup {
     }
 
     pub(super) fn describe(&self, catalog: &dyn Catalog) -> DescribedShareGroup {
-        let describe = |(member_id, member): (&Rc<str>, &Member)| DescribedShareMember {
+        let describe = |(member_id, member): (&Rc<str>, &LiveShareMember)| DescribedShareMember {
             member_id: member_id.to_string(),
             epoch: member.epochs.map_or(self.epoch, |(_, told)| told),
             stored: member.stored.clone(),
@@ -273,7 +273,7 @@ impl ShareGroup {
             self.subscribers.entry(topic.clone()).or_default().insert(member_id.clone());
         }
         let (epochs, deadline) = (before.and_then(|it| it.epochs), now.plus_ms(stored.session_timeout_ms.into()));
-        self.members.insert(member_id, Member { stored: stored.clone(), epochs, deadline });
+        self.members.insert(member_id, LiveShareMember { stored: stored.clone(), epochs, deadline });
     }
 }
 

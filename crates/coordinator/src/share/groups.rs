@@ -8,9 +8,9 @@ use std::rc::Rc;
 use ailurus_model::{Offset, PartitionId, Term, TopicId, TopicIdPartition};
 use ailurus_stm::Tick;
 
-use super::budget::Budget;
+use super::budget::GroupBudget;
 use super::group::{ShareGroup, group_bytes};
-use super::progress::Progress;
+use super::progress::ShareProgress;
 use super::request::{
     Claimed, DescribedShareGroup, JOIN, LEAVE, LeaderRequest, LeaderVerb, MembershipRules, ShareHeartbeat,
     ShareHeartbeatReply,
@@ -19,39 +19,39 @@ use crate::codec::string_fits;
 use crate::error::CoordinatorError;
 use crate::group::catalog::Catalog;
 use crate::group::config::admits_write;
-use crate::group::format::Record;
+use crate::group::format::GroupRecord;
 use crate::group::format::share::{Claim, ShareChange, SharePartitionState};
 use crate::group::offsets::lag::{GroupLag, Readable};
-use crate::group::request::{GroupState, GroupType, ListedGroup};
+use crate::group::request::{GroupOverview, GroupState, GroupType};
 
 /// The changes of one group, or the reason why a request is refused.
-pub(crate) type Decision = Result<Vec<ShareChange>, CoordinatorError>;
+pub(crate) type ShareDecision = Result<Vec<ShareChange>, CoordinatorError>;
 
 /// The stored progress of a group in its partitions. `None` where it has none yet.
-pub type GroupProgress = BTreeMap<TopicIdPartition, Option<Progress>>;
+pub type GroupProgress = BTreeMap<TopicIdPartition, Option<ShareProgress>>;
 
 /// Returns the records for the changes of a group.
-pub(crate) fn records(group_id: &str, changes: Vec<ShareChange>) -> Vec<Record> {
-    changes.into_iter().map(|change| Record::Share { group: group_id.to_owned(), change }).collect()
+pub(crate) fn records(group_id: &str, changes: Vec<ShareChange>) -> Vec<GroupRecord> {
+    changes.into_iter().map(|change| GroupRecord::Share { group: group_id.to_owned(), change }).collect()
 }
 
 /// The share groups of one partition of `__consumer_offsets`, as described in the [module
 /// documentation](self).
 pub(crate) struct ShareGroups {
-    budget: Budget,
-    groups: BTreeMap<Rc<str>, Slot>,
+    budget: GroupBudget,
+    groups: BTreeMap<Rc<str>, ShareGroupSlot>,
     /// The time at which each group must be checked next. Never later than its first deadline.
     timers: BTreeSet<(Tick, Rc<str>)>,
 }
 
-struct Slot {
+struct ShareGroupSlot {
     group: ShareGroup,
     /// The time of the group's entry in `timers`.
     armed: Option<Tick>,
 }
 
 impl ShareGroups {
-    pub(crate) fn new(budget: Budget) -> Self {
+    pub(crate) fn new(budget: GroupBudget) -> Self {
         ShareGroups { budget, groups: BTreeMap::new(), timers: BTreeSet::new() }
     }
 
@@ -63,8 +63,8 @@ impl ShareGroups {
         self.groups.keys()
     }
 
-    pub(crate) fn list(&self) -> impl Iterator<Item = ListedGroup> {
-        self.groups.iter().map(|(group_id, slot)| ListedGroup {
+    pub(crate) fn list(&self) -> impl Iterator<Item = GroupOverview> {
+        self.groups.iter().map(|(group_id, slot)| GroupOverview {
             group_id: group_id.to_string(),
             protocol_type: GroupType::Share.name().to_owned(),
             state: if slot.group.is_empty() { GroupState::Empty } else { GroupState::Stable },
@@ -87,8 +87,8 @@ impl ShareGroups {
         &self,
         group_id: &str,
         full: CoordinatorError,
-        decide: impl Fn(&ShareGroup) -> Decision,
-    ) -> Decision {
+        decide: impl Fn(&ShareGroup) -> ShareDecision,
+    ) -> ShareDecision {
         let decide = |group: &ShareGroup| {
             decide(group).and_then(|changes| if group.has_space(&changes) { Ok(changes) } else { Err(full) })
         };
@@ -104,7 +104,7 @@ impl ShareGroups {
         request: &ShareHeartbeat,
         rules: MembershipRules,
         catalog: &dyn Catalog,
-    ) -> Decision {
+    ) -> ShareDecision {
         if request.defect(rules.member_bytes_max).is_some() {
             return Err(CoordinatorError::InvalidRequest);
         }
@@ -153,7 +153,7 @@ impl ShareGroups {
     }
 
     /// Decides about a request of a partition's leader.
-    pub(crate) fn serve_leader(&self, request: &LeaderRequest) -> Decision {
+    pub(crate) fn serve_leader(&self, request: &LeaderRequest) -> ShareDecision {
         let group = self.group(&request.group_id)?;
         let stored = group.partitions().get(&request.partition);
         let claimed = stored.filter(|stored| stored.claim == Some(request.claim));
@@ -189,7 +189,7 @@ impl ShareGroups {
         starts: &BTreeMap<TopicIdPartition, Offset>,
         write_bytes_max: usize,
         catalog: &dyn Catalog,
-    ) -> Decision {
+    ) -> ShareDecision {
         if !string_fits(group_id) {
             return Err(CoordinatorError::InvalidGroupId);
         }
@@ -201,7 +201,7 @@ impl ShareGroups {
                 let topic = catalog.topic_by_id(partition.topic)?.name.to_string();
                 let epochs = group.partitions().get(partition).map(|stored| (stored.leader_epoch, stored.state_epoch));
                 let (leader_epoch, state_epoch) = epochs.unwrap_or_default();
-                let progress = Some(Progress::at(*start));
+                let progress = Some(ShareProgress::at(*start));
                 let state =
                     SharePartitionState { topic, leader_epoch, claim: None, state_epoch, sequence: 0, progress };
                 Some(ShareChange::Partition(*partition, Some(state)))
@@ -220,13 +220,13 @@ impl ShareGroups {
     }
 
     /// Decides about DeleteShareGroupOffsets.
-    pub(crate) fn delete_topics(&self, group_id: &str, topics: &BTreeSet<TopicId>) -> Decision {
+    pub(crate) fn delete_topics(&self, group_id: &str, topics: &BTreeSet<TopicId>) -> ShareDecision {
         self.empty_group(group_id)?;
         Ok(self.forget_topics(group_id, |_, id| topics.contains(&id)))
     }
 
     /// Decides about DeleteGroups.
-    pub(crate) fn delete(&self, group_id: &str) -> Decision {
+    pub(crate) fn delete(&self, group_id: &str) -> ShareDecision {
         self.empty_group(group_id)?;
         let mut changes = self.forget_topics(group_id, |_, _| true);
         changes.push(ShareChange::Epoch(None));
@@ -247,7 +247,7 @@ impl ShareGroups {
     }
 
     /// Decides to remove the members whose sessions have ended.
-    pub(crate) fn on_time(&mut self, now: Tick) -> Vec<Record> {
+    pub(crate) fn on_time(&mut self, now: Tick) -> Vec<GroupRecord> {
         let due: Vec<_> = self.timers.iter().take_while(|(due, _)| *due <= now).map(|(_, id)| id.clone()).collect();
         let expire = |group_id: Rc<str>| {
             let group = &mut self.groups.get_mut(&group_id).expect("a removed group has no timer").group;
@@ -264,7 +264,7 @@ impl ShareGroups {
             matches!(change, ShareChange::Epoch(None) | ShareChange::Member(_, None) | ShareChange::Partition(_, None));
         if !is_tombstone && !self.contains(group_id) {
             let group = ShareGroup::new(self.budget.charge(group_bytes(group_id)));
-            self.groups.insert(Rc::from(group_id), Slot { group, armed: None });
+            self.groups.insert(Rc::from(group_id), ShareGroupSlot { group, armed: None });
         }
         let Some(slot) = self.groups.get_mut(group_id) else { return };
         slot.group.replay(now, change);

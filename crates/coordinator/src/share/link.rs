@@ -7,10 +7,10 @@ use ailurus_rt::{self as rt, Sharded};
 use ailurus_stm::routing;
 
 use super::error::ShareError;
-use super::progress::Progress;
+use super::progress::ShareProgress;
 use super::request::{Claimed, LeaderRequest, LeaderVerb};
 use crate::error::CoordinatorError;
-use crate::group::coordinator::Coordinator;
+use crate::group::coordinator::GroupCoordinator;
 use crate::group::format::share::Claim;
 
 /// Time for which a call is repeated. It covers a failover of the coordinator. Two calls in a row,
@@ -21,8 +21,8 @@ const RETRY_TIME_MAX: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// The connection of a share-partition with its coordinator.
-pub(super) struct Link {
-    coordinators: Sharded<Coordinator>,
+pub(super) struct CoordinatorLink {
+    coordinators: Sharded<GroupCoordinator>,
     group_id: String,
     partition: TopicIdPartition,
     claim: Claim,
@@ -31,10 +31,10 @@ pub(super) struct Link {
     sequence: u64,
 }
 
-impl Link {
+impl CoordinatorLink {
     /// Creates a link with a new claim, which the coordinator does not know yet.
-    pub(super) fn new(coordinators: Sharded<Coordinator>, group_id: &str, partition: TopicIdPartition) -> Self {
-        Link {
+    pub(super) fn new(coordinators: Sharded<GroupCoordinator>, group_id: &str, partition: TopicIdPartition) -> Self {
+        CoordinatorLink {
             coordinators,
             group_id: group_id.to_owned(),
             partition,
@@ -45,9 +45,13 @@ impl Link {
     }
 
     /// Ends all earlier claims, and returns the stored progress.
-    pub(super) async fn claim(&mut self, topic: String, leader_epoch: Term) -> Result<Option<Progress>, ShareError> {
+    pub(super) async fn claim(
+        &mut self,
+        topic: String,
+        leader_epoch: Term,
+    ) -> Result<Option<ShareProgress>, ShareError> {
         let claimed = self.ask(LeaderVerb::Claim { topic, leader_epoch }).await?;
-        let claimed = claimed.filter(|it| it.progress.as_ref().is_none_or(Progress::is_valid));
+        let claimed = claimed.filter(|it| it.progress.as_ref().is_none_or(ShareProgress::is_valid));
         let claimed = claimed.ok_or(ShareError::Unconfirmed)?;
         self.state_epoch = claimed.state_epoch;
         Ok(claimed.progress)
@@ -59,7 +63,7 @@ impl Link {
     }
 
     /// Returns when `progress` is committed.
-    pub(super) async fn store(&mut self, progress: Progress) -> Result<(), ShareError> {
+    pub(super) async fn store(&mut self, progress: ShareProgress) -> Result<(), ShareError> {
         self.sequence += 1;
         self.ask(LeaderVerb::Store { sequence: self.sequence, progress }).await.map(|_| ())
     }

@@ -49,12 +49,12 @@ mod tests;
 mod window;
 
 pub use assignor::ASSIGNOR;
-pub use budget::{Budget, Charge};
-pub use delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Acquired, Demand, Holder};
+pub use budget::{Charge, GroupBudget};
+pub use delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Acquired, FetchDemand, LockHolder};
 pub use error::ShareError;
 pub use groups::GroupProgress;
 pub use partition::SharePartition;
 pub use partitions::SharePartitions;
-pub use progress::{Mark, Progress, Run};
+pub use progress::{DeliveryMark, ProgressRun, ShareProgress};
 pub use reader::Delivery;
 pub use request::{AssignedTopic, DescribedShareGroup, DescribedShareMember, ShareHeartbeat, ShareHeartbeatReply};

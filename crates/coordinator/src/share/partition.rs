@@ -26,11 +26,11 @@ use ailurus_settings::{GroupConfig, IsolationLevel, OffsetReset};
 use ailurus_stm::{Tick, now};
 
 use super::budget::Charge;
-use super::delivery::{Acknowledgement, Acquired, Holder};
+use super::delivery::{Acknowledgement, Acquired, LockHolder};
 use super::error::ShareError;
-use super::link::Link;
-use super::progress::Progress;
-use super::window::{NotHeld, Rules, SPAN_BYTES, Window};
+use super::link::CoordinatorLink;
+use super::progress::ShareProgress;
+use super::window::{NotHeld, SPAN_BYTES, ShareWindow, WindowConfig};
 
 /// Memory of a share-partition and its task, without the window's spans and the group's id.
 const FIXED_BYTES: u64 = 4096;
@@ -57,9 +57,9 @@ pub(super) fn fixed_bytes(group_id: &str) -> u64 {
     FIXED_BYTES + 4 * group_id.len() as u64
 }
 
-enum State {
+enum SharePartitionPhase {
     Loading,
-    Ready(Window),
+    Ready(ShareWindow),
     Ended(ShareError, Instant),
 }
 
@@ -70,7 +70,7 @@ pub struct SharePartition {
     /// Not kept alive from here, so that a deleted partition frees its memory at once.
     partition: Weak<Partition>,
     leader_epoch: Term,
-    state: RefCell<State>,
+    state: RefCell<SharePartitionPhase>,
     charge: RefCell<Charge>,
     /// The latest version of the window that is committed.
     stored: Cell<u64>,
@@ -78,7 +78,7 @@ pub struct SharePartition {
     calls: Cell<u64>,
     /// The holders that doubt the claim, each with the number of the first call that can resolve
     /// its doubt. `None` stands for all holders.
-    doubts: RefCell<HashMap<Option<Holder>, u64>>,
+    doubts: RefCell<HashMap<Option<LockHolder>, u64>>,
     confirmed_at: Cell<Instant>,
     used_at: Cell<Instant>,
     /// Notified when the task has work, and when it has finished some.
@@ -99,7 +99,7 @@ impl SharePartition {
             group_id,
             partition: Rc::downgrade(partition),
             leader_epoch: partition.leader_epoch(),
-            state: RefCell::new(State::Loading),
+            state: RefCell::new(SharePartitionPhase::Loading),
             charge: RefCell::new(charge),
             stored: Cell::new(0),
             calls: Cell::new(0),
@@ -126,9 +126,9 @@ impl SharePartition {
         self.cluster.group_config(&self.group_id)
     }
 
-    fn rules(&self) -> Rules {
+    fn rules(&self) -> WindowConfig {
         let config = self.config();
-        Rules {
+        WindowConfig {
             lock_ms: config.share_record_lock_duration_ms.unsigned_abs().into(),
             deliveries_max: u8::try_from(config.share_delivery_count_limit).expect("the settings allow at most 25"),
             in_flight_max: config.share_partition_max_record_locks.into(),
@@ -138,20 +138,20 @@ impl SharePartition {
     /// Returns whether a fetch must load a new share-partition in place of this one.
     pub(super) fn is_outdated(&self) -> bool {
         match *self.state.borrow() {
-            State::Ended(ShareError::Fenced | ShareError::Unconfirmed, _) => true,
-            State::Ended(_, at) => at.elapsed() >= ERROR_REPORT_TIME,
-            State::Loading | State::Ready(_) => self.partition().is_err(),
+            SharePartitionPhase::Ended(ShareError::Fenced | ShareError::Unconfirmed, _) => true,
+            SharePartitionPhase::Ended(_, at) => at.elapsed() >= ERROR_REPORT_TIME,
+            SharePartitionPhase::Loading | SharePartitionPhase::Ready(_) => self.partition().is_err(),
         }
     }
 
     /// Returns whether the share-partition can be dropped without a loss.
     pub(super) fn is_idle(&self) -> bool {
-        let is_at_rest = |window: &Window| window.deadline().is_none() && window.version() == self.stored.get();
+        let is_at_rest = |window: &ShareWindow| window.deadline().is_none() && window.version() == self.stored.get();
         self.used_at.get().elapsed() >= IDLE_TIME_MAX && self.look(is_at_rest).unwrap_or(true)
     }
 
     /// Notes a fetch. `is_new` says whether its session has just added the partition.
-    pub(super) fn note_fetch(&self, holder: Holder, is_new: bool) {
+    pub(super) fn note_fetch(&self, holder: LockHolder, is_new: bool) {
         self.used_at.set(rt::now());
         let (mut doubts, next_call) = (self.doubts.borrow_mut(), self.calls.get() + 1);
         if is_new {
@@ -165,16 +165,18 @@ impl SharePartition {
         }
     }
 
-    fn is_settled(&self, holder: Holder) -> bool {
+    fn is_settled(&self, holder: LockHolder) -> bool {
         match *self.state.borrow() {
-            State::Loading => false,
-            State::Ready(_) => [None, Some(holder)].iter().all(|who| !self.doubts.borrow().contains_key(who)),
-            State::Ended(..) => true,
+            SharePartitionPhase::Loading => false,
+            SharePartitionPhase::Ready(_) => {
+                [None, Some(holder)].iter().all(|who| !self.doubts.borrow().contains_key(who))
+            }
+            SharePartitionPhase::Ended(..) => true,
         }
     }
 
     /// Waits until the share-partition is loaded and `holder` has no doubt, or until it has ended.
-    pub async fn until_settled(&self, holder: Holder) {
+    pub async fn until_settled(&self, holder: LockHolder) {
         self.changed.until(|| self.is_settled(holder).then_some(())).await;
     }
 
@@ -182,7 +184,7 @@ impl SharePartition {
     ///
     /// # Errors
     /// The reason why the share-partition has ended. An end that a reload repairs gives `Ok(None)`.
-    pub fn available(&self, holder: Holder, from: Offset) -> Result<Option<Range<Offset>>, ShareError> {
+    pub fn available(&self, holder: LockHolder, from: Offset) -> Result<Option<Range<Offset>>, ShareError> {
         let partition = self.partition()?;
         let end = match self.config().share_isolation_level {
             IsolationLevel::ReadUncommitted => partition.high_watermark(),
@@ -220,7 +222,7 @@ impl SharePartition {
     /// future that completes when they are committed.
     pub(super) fn acknowledge(
         self: Rc<Self>,
-        holder: Holder,
+        holder: LockHolder,
         acknowledgements: &[Acknowledgement],
     ) -> Result<impl Future<Output = Result<(), ShareError>> + use<>, ShareError> {
         if !self.config().share_renew_acknowledge_enable && acknowledgements.iter().any(Acknowledgement::renews) {
@@ -238,42 +240,45 @@ impl SharePartition {
         Ok(async move {
             let outcome = || match *self.state.borrow() {
                 _ if self.stored.get() >= version => Some(Ok(())),
-                State::Ended(error, _) => Some(Err(error)),
-                State::Loading | State::Ready(_) => None,
+                SharePartitionPhase::Ended(error, _) => Some(Err(error)),
+                SharePartitionPhase::Loading | SharePartitionPhase::Ready(_) => None,
             };
             self.changed.until(outcome).await
         })
     }
 
     /// Ends the locks of a session that has ended.
-    pub(super) fn release(&self, holder: Holder) {
+    pub(super) fn release(&self, holder: LockHolder) {
         let _no_window_no_locks = self.change(|window, _, rules| window.release(rules, holder));
     }
 
     /// Undoes the acquisition of records that were never sent.
-    pub fn take_back(&self, holder: Holder, acquired: &[Acquired]) {
+    pub fn take_back(&self, holder: LockHolder, acquired: &[Acquired]) {
         for Acquired { offsets, .. } in acquired {
             let _no_window_no_locks = self.change(|window, _, _| window.take_back(holder, offsets.clone()));
         }
     }
 
-    fn look<R>(&self, look: impl FnOnce(&Window) -> R) -> Option<R> {
+    fn look<R>(&self, look: impl FnOnce(&ShareWindow) -> R) -> Option<R> {
         match &*self.state.borrow() {
-            State::Ready(window) => Some(look(window)),
-            State::Loading | State::Ended(..) => None,
+            SharePartitionPhase::Ready(window) => Some(look(window)),
+            SharePartitionPhase::Loading | SharePartitionPhase::Ended(..) => None,
         }
     }
 
     /// Changes the window, and notifies the task and the fetches for which the change matters.
-    pub(super) fn change<R>(&self, change: impl FnOnce(&mut Window, Tick, Rules) -> R) -> Result<R, ShareError> {
+    pub(super) fn change<R>(
+        &self,
+        change: impl FnOnce(&mut ShareWindow, Tick, WindowConfig) -> R,
+    ) -> Result<R, ShareError> {
         let (mut state, rules) = (self.state.borrow_mut(), self.rules());
         let window = match &mut *state {
-            State::Ready(window) => window,
-            State::Loading => return Err(ShareError::Unconfirmed),
-            State::Ended(error, _) => return Err(*error),
+            SharePartitionPhase::Ready(window) => window,
+            SharePartitionPhase::Loading => return Err(ShareError::Unconfirmed),
+            SharePartitionPhase::Ended(error, _) => return Err(*error),
         };
         let first_available =
-            |window: &Window| window.next_available(Offset::ZERO, rules).map_or(i64::MAX, |it| it.start.0);
+            |window: &ShareWindow| window.next_available(Offset::ZERO, rules).map_or(i64::MAX, |it| it.start.0);
         let (work, available) = ((window.version(), window.deadline()), first_available(window));
         let result = change(window, now().tick, rules);
         self.charge.borrow_mut().set(fixed_bytes(&self.group_id) + window.bytes());
@@ -288,8 +293,8 @@ impl SharePartition {
 
     /// Drops the window. Acknowledgements that are not committed yet fail with `error`.
     pub(super) fn end(&self, error: ShareError) {
-        if !matches!(*self.state.borrow(), State::Ended(..)) {
-            self.state.replace(State::Ended(error, rt::now()));
+        if !matches!(*self.state.borrow(), SharePartitionPhase::Ended(..)) {
+            self.state.replace(SharePartitionPhase::Ended(error, rt::now()));
             self.charge.borrow_mut().set(fixed_bytes(&self.group_id));
             self.changed.notify_all();
             self.wake_fetches();
@@ -297,16 +302,16 @@ impl SharePartition {
     }
 
     /// The task of the share-partition.
-    pub(super) async fn run(self: Rc<Self>, mut link: Link) {
+    pub(super) async fn run(self: Rc<Self>, mut link: CoordinatorLink) {
         let Err(error) = self.keep_stored(&mut link).await;
         tracing::debug!(group = rt::log_excerpt(&self.group_id), %error, "a share-partition has ended");
         self.end(error);
     }
 
-    async fn keep_stored(&self, link: &mut Link) -> Result<Infallible, ShareError> {
+    async fn keep_stored(&self, link: &mut CoordinatorLink) -> Result<Infallible, ShareError> {
         self.calls.set(1);
         let window = self.load(link).await?;
-        self.state.replace(State::Ready(window));
+        self.state.replace(SharePartitionPhase::Ready(window));
         self.confirm(0);
         self.wake_fetches();
         loop {
@@ -350,15 +355,15 @@ impl SharePartition {
         }
     }
 
-    async fn load(&self, link: &mut Link) -> Result<Window, ShareError> {
+    async fn load(&self, link: &mut CoordinatorLink) -> Result<ShareWindow, ShareError> {
         let topic = self.partition()?.id().topic;
         let topic = self.cluster.state().topic_by_id(topic).ok_or(ShareError::NotLeader)?.name.to_string();
         let stored = link.claim(topic, self.leader_epoch).await?;
         let progress = match &stored {
             Some(progress) => progress.clone(),
-            None => Progress::at(self.first_start().await?),
+            None => ShareProgress::at(self.first_start().await?),
         };
-        let window = Window::new(&progress, self.partition()?.replica().next_offset());
+        let window = ShareWindow::new(&progress, self.partition()?.replica().next_offset());
         if stored != Some(window.progress()) {
             link.store(window.progress()).await?;
         }

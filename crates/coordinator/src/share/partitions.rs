@@ -11,24 +11,24 @@ use ailurus_model::TopicIdPartition;
 use ailurus_partition::Partition;
 use ailurus_rt::{self as rt, Sharded};
 
-use super::budget::Budget;
-use super::delivery::{Acknowledgement, Holder};
+use super::budget::GroupBudget;
+use super::delivery::{Acknowledgement, LockHolder};
 use super::error::ShareError;
-use super::link::Link;
+use super::link::CoordinatorLink;
 use super::partition::{SharePartition, fixed_bytes};
-use crate::group::coordinator::Coordinator;
+use crate::group::coordinator::GroupCoordinator;
 
 /// Interval between two searches for share-partitions that can be dropped.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 
-type ByGroup = RefCell<BTreeMap<Rc<str>, BTreeMap<TopicIdPartition, Entry>>>;
+type ByGroup = RefCell<BTreeMap<Rc<str>, BTreeMap<TopicIdPartition, SharePartitionEntry>>>;
 
-struct Entry {
+struct SharePartitionEntry {
     share: Rc<SharePartition>,
     _task: rt::Task<()>,
 }
 
-impl Drop for Entry {
+impl Drop for SharePartitionEntry {
     fn drop(&mut self) {
         self.share.end(ShareError::NotLeader);
     }
@@ -37,22 +37,22 @@ impl Drop for Entry {
 /// The share-partitions of one shard. They must be dropped before the coordinators are stopped.
 pub struct SharePartitions {
     cluster: Rc<Cluster>,
-    coordinators: Sharded<Coordinator>,
-    budget: Budget,
+    coordinators: Sharded<GroupCoordinator>,
+    budget: GroupBudget,
     groups: Rc<ByGroup>,
     /// Started with the first share-partition.
     sweeper: OnceCell<rt::Task<()>>,
 }
 
 impl SharePartitions {
-    pub(super) fn new(coordinators: Sharded<Coordinator>) -> Self {
+    pub(super) fn new(coordinators: Sharded<GroupCoordinator>) -> Self {
         let local = coordinators.local();
         let (cluster, budget) = (local.cluster().clone(), local.budget());
         SharePartitions { cluster, coordinators, budget, groups: Rc::default(), sweeper: OnceCell::new() }
     }
 
     /// Returns the memory for the groups of this shard.
-    pub fn budget(&self) -> &Budget {
+    pub fn budget(&self) -> &GroupBudget {
         &self.budget
     }
 
@@ -65,7 +65,7 @@ impl SharePartitions {
         &self,
         group_id: &str,
         id: TopicIdPartition,
-        holder: Holder,
+        holder: LockHolder,
         is_new: bool,
     ) -> Result<Rc<SharePartition>, ShareError> {
         let partition = self.led(id)?;
@@ -86,7 +86,7 @@ impl SharePartitions {
         &self,
         group_id: &str,
         id: TopicIdPartition,
-        holder: Holder,
+        holder: LockHolder,
         acknowledgements: &[Acknowledgement],
     ) -> Result<impl Future<Output = Result<(), ShareError>> + use<>, ShareError> {
         self.led(id)?;
@@ -94,7 +94,7 @@ impl SharePartitions {
     }
 
     /// Ends the locks of a session that has ended.
-    pub fn release(&self, group_id: &str, holder: Holder) {
+    pub fn release(&self, group_id: &str, holder: LockHolder) {
         let groups = self.groups.borrow();
         groups.get(group_id).into_iter().flat_map(BTreeMap::values).for_each(|entry| entry.share.release(holder));
     }
@@ -120,8 +120,13 @@ impl SharePartitions {
         let (group_id, id): (Rc<str>, _) = (Rc::from(group_id), partition.id());
         let share = SharePartition::new(self.cluster.clone(), group_id.clone(), partition, self.budget.charge(bytes));
         let share = Rc::new(share);
-        let task = rt::spawn(rt::TaskClass::Kafka, share.clone().run(Link::new(self.coordinators, &group_id, id)));
-        self.groups.borrow_mut().entry(group_id).or_default().insert(id, Entry { share: share.clone(), _task: task });
+        let task =
+            rt::spawn(rt::TaskClass::Kafka, share.clone().run(CoordinatorLink::new(self.coordinators, &group_id, id)));
+        self.groups
+            .borrow_mut()
+            .entry(group_id)
+            .or_default()
+            .insert(id, SharePartitionEntry { share: share.clone(), _task: task });
         self.sweeper.get_or_init(|| rt::spawn(rt::TaskClass::Admin, sweep(self.groups.clone())));
         Ok(share)
     }

@@ -12,50 +12,51 @@ pub(crate) const OFFSETS_MAX: i64 = 1 << 14;
 /// Maximum number of runs: one for each offset in flight, and a complete one behind them.
 const RUNS_MAX: usize = OFFSETS_MAX as usize + 1;
 
-/// Maximum size of an encoded [`Progress`], in bytes. A run takes at most two bytes for each of its
-/// offsets. The remainder is for the start offset and the last run, which may be very long.
+/// Maximum size of an encoded [`ShareProgress`], in bytes. A run takes at most two bytes for each
+/// of its offsets. The remainder is for the start offset and the last run, which may be very long.
 pub(crate) const PROGRESS_BYTES_MAX: u32 = 2 * RUNS_MAX as u32 + 64;
 
 /// How far the delivery of a record has come: the number of attempts that have failed, or
-/// [`Mark::COMPLETE`].
+/// [`DeliveryMark::COMPLETE`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Mark(pub u8);
+pub struct DeliveryMark(pub u8);
 
-impl Mark {
+impl DeliveryMark {
     /// The record is never delivered again.
-    pub const COMPLETE: Mark = Mark(u8::MAX);
+    pub const COMPLETE: DeliveryMark = DeliveryMark(u8::MAX);
 }
 
 /// Consecutive offsets with the same mark.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Run {
+pub struct ProgressRun {
     /// Number of offsets.
     pub length: u64,
     /// The mark of each offset.
-    pub mark: Mark,
+    pub mark: DeliveryMark,
 }
 
 /// The stored state of a share-partition. All offsets before `start` are complete. No attempt has
 /// failed for the offsets after the last run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Progress {
+pub struct ShareProgress {
     /// The start offset: the first offset whose delivery is not complete.
     pub start: Offset,
     /// The offsets from `start` on.
-    pub runs: Vec<Run>,
+    pub runs: Vec<ProgressRun>,
 }
 
-impl Progress {
+impl ShareProgress {
     /// Returns the progress of a group that begins to read at `start`.
     pub fn at(start: Offset) -> Self {
-        Progress { start, runs: Vec::new() }
+        ShareProgress { start, runs: Vec::new() }
     }
 
     /// Returns whether a leader can have written this value. The other methods require this.
     pub(crate) fn is_valid(&self) -> bool {
-        let add = |end: i64, run: &Run| end.checked_add_unsigned(run.length).filter(|_| run.length > 0);
-        let within_limit =
-            |(range, mark): (Range<Offset>, Mark)| mark == Mark::COMPLETE || range.end.since(self.start) <= OFFSETS_MAX;
+        let add = |end: i64, run: &ProgressRun| end.checked_add_unsigned(run.length).filter(|_| run.length > 0);
+        let within_limit = |(range, mark): (Range<Offset>, DeliveryMark)| {
+            mark == DeliveryMark::COMPLETE || range.end.since(self.start) <= OFFSETS_MAX
+        };
         self.start >= Offset::ZERO
             && self.runs.len() <= RUNS_MAX
             && self.runs.iter().try_fold(self.start.0, add).is_some()
@@ -63,7 +64,7 @@ impl Progress {
     }
 
     /// Returns the offsets and the mark of each run.
-    pub(super) fn ranges(&self) -> impl Iterator<Item = (Range<Offset>, Mark)> {
+    pub(super) fn ranges(&self) -> impl Iterator<Item = (Range<Offset>, DeliveryMark)> {
         self.runs.iter().scan(self.start, |end, run| {
             let start = std::mem::replace(end, Offset(end.0.saturating_add_unsigned(run.length)));
             Some((start..*end, run.mark))
@@ -73,7 +74,7 @@ impl Progress {
     /// Returns the number of offsets of `log` whose delivery is not complete (KIP-1226).
     pub fn lag(&self, log: Range<Offset>) -> i64 {
         let within_log = |range: Range<Offset>| range.end.min(log.end).since(range.start.max(log.start)).max(0);
-        let complete = self.ranges().filter(|(_, mark)| *mark == Mark::COMPLETE);
+        let complete = self.ranges().filter(|(_, mark)| *mark == DeliveryMark::COMPLETE);
         within_log(self.start..log.end) - complete.map(|(range, _)| within_log(range)).sum::<i64>()
     }
 }
@@ -82,9 +83,9 @@ impl Progress {
 mod tests {
     use super::*;
 
-    fn progress(start: i64, runs: &[(u64, u8)]) -> Progress {
-        let run = |(length, mark): &(u64, u8)| Run { length: *length, mark: Mark(*mark) };
-        Progress { start: Offset(start), runs: runs.iter().map(run).collect() }
+    fn progress(start: i64, runs: &[(u64, u8)]) -> ShareProgress {
+        let run = |(length, mark): &(u64, u8)| ProgressRun { length: *length, mark: DeliveryMark(*mark) };
+        ShareProgress { start: Offset(start), runs: runs.iter().map(run).collect() }
     }
 
     #[test]
@@ -108,7 +109,7 @@ mod tests {
     #[test]
     fn the_largest_value_stays_within_its_limit() {
         let mut largest = progress(1 << 62, &[(1, 200); RUNS_MAX - 1]);
-        largest.runs.push(Run { length: 1 << 61, mark: Mark::COMPLETE });
+        largest.runs.push(ProgressRun { length: 1 << 61, mark: DeliveryMark::COMPLETE });
         assert!(largest.is_valid());
         assert!(postcard::to_allocvec(&largest).unwrap().len() <= PROGRESS_BYTES_MAX as usize);
     }

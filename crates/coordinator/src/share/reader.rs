@@ -7,17 +7,17 @@ use std::ops::Range;
 
 use ailurus_base::HashSet;
 use ailurus_model::Offset;
-use ailurus_partition::{AbortedTransaction, Partition, ReadError};
+use ailurus_partition::{AbortedTransaction, Partition, PartitionReadError};
 use ailurus_record::BatchHeader;
 use ailurus_rt as rt;
 use ailurus_settings::IsolationLevel;
 use ailurus_stm::Tick;
 use bytes::Bytes;
 
-use super::delivery::{Acquired, Demand};
+use super::delivery::{Acquired, FetchDemand};
 use super::error::ShareError;
 use super::partition::SharePartition;
-use super::window::{Rules, Window};
+use super::window::{ShareWindow, WindowConfig};
 
 /// Size of the smallest read, in bytes. It covers a few control batches before the wanted record.
 const READ_BYTES_MIN: u64 = 4096;
@@ -42,8 +42,8 @@ struct Stretch {
 }
 
 /// The state of one fetch at one share-partition.
-struct Reader<'a> {
-    demand: &'a mut Demand,
+struct ShareReader<'a> {
+    demand: &'a mut FetchDemand,
     bytes_max: usize,
     at_least_one: bool,
     /// The offset after the last batch that was offered.
@@ -59,11 +59,12 @@ impl SharePartition {
     /// [`ShareError`], if no record was acquired before the error.
     pub async fn acquire(
         &self,
-        demand: &mut Demand,
+        demand: &mut FetchDemand,
         bytes_max: usize,
         at_least_one: bool,
     ) -> Result<Delivery, ShareError> {
-        let mut reader = Reader { demand, bytes_max, at_least_one, next: Offset::ZERO, delivery: Delivery::default() };
+        let mut reader =
+            ShareReader { demand, bytes_max, at_least_one, next: Offset::ZERO, delivery: Delivery::default() };
         let _turn = self.reading.acquire(1).await;
         loop {
             match self.read_and_offer(&mut reader).await {
@@ -75,7 +76,7 @@ impl SharePartition {
     }
 
     /// Reads the first available records. Returns whether the fetch can take more.
-    async fn read_and_offer(&self, reader: &mut Reader<'_>) -> Result<bool, ShareError> {
+    async fn read_and_offer(&self, reader: &mut ShareReader<'_>) -> Result<bool, ShareError> {
         let Some(wanted) = self.available(reader.demand.holder, reader.next)?.filter(|_| reader.demand.records > 0)
         else {
             return Ok(false);
@@ -87,8 +88,8 @@ impl SharePartition {
             match read(&*self.partition()?, self.config().share_isolation_level, wanted.start, bytes_max).await {
                 Ok(stretch) => stretch,
                 // The start of the log has moved during the read. The next fetch follows it.
-                Err(ReadError::OutOfRange) => return Ok(false),
-                Err(ReadError::NotLeader) => return Err(ShareError::NotLeader),
+                Err(PartitionReadError::OutOfRange) => return Ok(false),
+                Err(PartitionReadError::NotLeader) => return Err(ShareError::NotLeader),
                 Err(error) => return Err(ShareError::Read(error)),
             };
         self.record_bytes.set(stretch.record_bytes().unwrap_or(self.record_bytes.get()));
@@ -98,9 +99,9 @@ impl SharePartition {
     }
 }
 
-impl Reader<'_> {
+impl ShareReader<'_> {
     /// Offers the batches to the window. Returns whether the fetch can take more.
-    fn offer(&mut self, window: &mut Window, now: Tick, rules: Rules, stretch: Stretch) -> bool {
+    fn offer(&mut self, window: &mut ShareWindow, now: Tick, rules: WindowConfig, stretch: Stretch) -> bool {
         for (offsets, batch) in stretch.batches {
             let Some(batch) = batch else { continue };
             let is_first = self.at_least_one && self.delivery.batches.is_empty();
@@ -141,7 +142,7 @@ async fn read(
     level: IsolationLevel,
     from: Offset,
     bytes_max: usize,
-) -> Result<Stretch, ReadError> {
+) -> Result<Stretch, PartitionReadError> {
     let (batches, visible_end, aborted) = match level {
         IsolationLevel::ReadUncommitted => {
             let read = partition.read(from, bytes_max, true).await?;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use ailurus_model::{Term, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 
-use super::progress::Progress;
+use super::progress::ShareProgress;
 use crate::codec::string_fits;
 use crate::group::config::admits_subscription;
 use crate::group::format::share::{Claim, ShareMember};
@@ -124,7 +124,7 @@ pub struct LeaderRequest {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Claimed {
     pub(crate) state_epoch: u32,
-    pub(crate) progress: Option<Progress>,
+    pub(crate) progress: Option<ShareProgress>,
 }
 
 /// A request of a partition's leader. New variants may only be added at the end.
@@ -133,7 +133,7 @@ pub(crate) enum LeaderVerb {
     /// Replaces all earlier claims, and returns the stored progress.
     Claim { topic: String, leader_epoch: Term },
     /// Stores the progress, unless the claim has stored one with a greater sequence number.
-    Store { sequence: u64, progress: Progress },
+    Store { sequence: u64, progress: ShareProgress },
     /// Only checks that the claim is still valid.
     Check,
 }

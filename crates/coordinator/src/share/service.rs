@@ -6,19 +6,19 @@ use ailurus_cluster::Cluster;
 use ailurus_model::{Revision, TopicIdPartition};
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture};
-use ailurus_stm::routing::Service;
+use ailurus_stm::routing::LeaderService;
 
 use super::progress::PROGRESS_BYTES_MAX;
 use super::request::{Claimed, LeaderRequest, LeaderVerb};
 use crate::error::CoordinatorError;
-use crate::group::coordinator::Coordinator;
-use crate::group::effects::Effects;
+use crate::group::coordinator::GroupCoordinator;
+use crate::group::effects::GroupEffects;
 use crate::group::stm::GroupStm;
 
 /// Maximum size of a response without its progress: three tags and a state epoch.
 const ENVELOPE_BYTES_MAX: u32 = 8;
 
-impl Service for Coordinator {
+impl LeaderService for GroupCoordinator {
     const CHANNEL: Channel = Channel::Shares;
     const RESPONSE_BYTES_MAX: u32 = PROGRESS_BYTES_MAX + ENVELOPE_BYTES_MAX;
     type Request = LeaderRequest;
@@ -26,11 +26,11 @@ impl Service for Coordinator {
     type Response = Result<Option<Claimed>, CoordinatorError>;
 
     fn cluster(&self) -> &Rc<Cluster> {
-        Coordinator::cluster(self)
+        GroupCoordinator::cluster(self)
     }
 
     fn gate(&self) -> &rt::Gate {
-        Coordinator::gate(self)
+        GroupCoordinator::gate(self)
     }
 
     fn serve(self: Rc<Self>, partition: TopicIdPartition, request: LeaderRequest) -> LocalBoxFuture<Self::Response> {
@@ -39,14 +39,14 @@ impl Service for Coordinator {
 }
 
 async fn serve(
-    coordinator: &Coordinator,
+    coordinator: &GroupCoordinator,
     partition: TopicIdPartition,
     request: &LeaderRequest,
 ) -> Result<Option<Claimed>, CoordinatorError> {
     coordinator.until_commit(Revision::default()).await?;
     let runtime = coordinator.runtime(partition.partition).ok_or(CoordinatorError::NotCoordinator)?;
     let (group_id, is_claim) = (&request.group_id, matches!(request.verb, LeaderVerb::Claim { .. }));
-    let serve = |stm: &mut GroupStm, _, effects: &mut Effects| {
+    let serve = |stm: &mut GroupStm, _, effects: &mut GroupEffects| {
         stm.decide_share(group_id, effects, |shares| shares.serve_leader(request))
     };
     // No await separates the decision from its reply, which needs the replayed state.

@@ -13,8 +13,8 @@
 //! Invariants:
 //!
 //! - The spans are consecutive and begin at the start offset. Neighbours have different states.
-//! - The first span is not complete, and the last one is not [`State::NEW`]. All offsets after the
-//!   last span are new.
+//! - The first span is not complete, and the last one is not [`RecordState::NEW`]. All offsets
+//!   after the last span are new.
 //! - No offset further than [`OFFSETS_MAX`] from the start offset is acquired.
 
 use std::collections::BTreeMap;
@@ -23,15 +23,15 @@ use std::ops::Range;
 use ailurus_model::Offset;
 use ailurus_stm::Tick;
 
-use super::delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Acquired, Demand, Holder};
-use super::progress::{Mark, OFFSETS_MAX, Progress, Run};
+use super::delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Acquired, FetchDemand, LockHolder};
+use super::progress::{DeliveryMark, OFFSETS_MAX, ProgressRun, ShareProgress};
 
 /// Memory of one span with its part of the map, in bytes.
 pub(super) const SPAN_BYTES: u64 = 80;
 
 /// The settings of a group on which a window depends.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Rules {
+pub(super) struct WindowConfig {
     /// `share.record.lock.duration.ms`.
     pub(super) lock_ms: u64,
     /// `share.delivery.count.limit`.
@@ -41,10 +41,10 @@ pub(super) struct Rules {
     pub(super) in_flight_max: i64,
 }
 
-impl Rules {
+impl WindowConfig {
     /// Returns the state of a record after its delivery number `deliveries` has failed.
-    fn after_failure(self, deliveries: u8) -> State {
-        if deliveries >= self.deliveries_max { State::Complete } else { State::Available { deliveries } }
+    fn after_failure(self, deliveries: u8) -> RecordState {
+        if deliveries >= self.deliveries_max { RecordState::Complete } else { RecordState::Available { deliveries } }
     }
 
     /// Returns how many records of a batch are delivered together after they have failed this
@@ -59,41 +59,41 @@ impl Rules {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum State {
+enum RecordState {
     Available { deliveries: u8 },
-    Acquired { deliveries: u8, holder: Holder, until: Tick },
+    Acquired { deliveries: u8, holder: LockHolder, until: Tick },
     Complete,
 }
 
-impl State {
-    const NEW: State = State::Available { deliveries: 0 };
+impl RecordState {
+    const NEW: RecordState = RecordState::Available { deliveries: 0 };
 
     /// Returns the stored form. Locks are not stored, so a delivery in progress does not count.
-    fn mark(self) -> Mark {
+    fn mark(self) -> DeliveryMark {
         match self {
-            State::Available { deliveries } => Mark(deliveries),
-            State::Acquired { deliveries, .. } => Mark(deliveries - 1),
-            State::Complete => Mark::COMPLETE,
+            RecordState::Available { deliveries } => DeliveryMark(deliveries),
+            RecordState::Acquired { deliveries, .. } => DeliveryMark(deliveries - 1),
+            RecordState::Complete => DeliveryMark::COMPLETE,
         }
     }
 
-    fn is_held_by(self, wanted: Holder) -> bool {
-        matches!(self, State::Acquired { holder, .. } if holder == wanted)
+    fn is_held_by(self, wanted: LockHolder) -> bool {
+        matches!(self, RecordState::Acquired { holder, .. } if holder == wanted)
     }
 
     fn expiry(self) -> Option<Tick> {
         match self {
-            State::Acquired { until, .. } => Some(until),
-            State::Available { .. } | State::Complete => None,
+            RecordState::Acquired { until, .. } => Some(until),
+            RecordState::Available { .. } | RecordState::Complete => None,
         }
     }
 }
 
 /// Consecutive offsets in the same state.
 #[derive(Clone, Copy, Debug)]
-struct Span {
+struct WindowSpan {
     end: Offset,
-    state: State,
+    state: RecordState,
 }
 
 /// An acknowledgement names a record whose lock its sender does not hold.
@@ -102,24 +102,28 @@ pub(super) struct NotHeld;
 
 /// The records of a share-partition, as described in the [module documentation](self).
 #[derive(Debug)]
-pub(super) struct Window {
+pub(super) struct ShareWindow {
     start: Offset,
     /// The spans by their first offsets.
-    spans: BTreeMap<Offset, Span>,
+    spans: BTreeMap<Offset, WindowSpan>,
     /// Not later than the first expiry of a lock.
     deadline: Option<Tick>,
-    /// Rises whenever [`Window::progress`] changes.
+    /// Rises whenever [`ShareWindow::progress`] changes.
     version: u64,
 }
 
-impl Window {
+impl ShareWindow {
     /// Creates a window without locks. Progress beyond `log_end` is dropped: if the log has lost
     /// records, other records will get their offsets.
-    pub(super) fn new(progress: &Progress, log_end: Offset) -> Self {
+    pub(super) fn new(progress: &ShareProgress, log_end: Offset) -> Self {
         let mut window =
-            Window { start: progress.start.min(log_end), spans: BTreeMap::new(), deadline: None, version: 0 };
+            ShareWindow { start: progress.start.min(log_end), spans: BTreeMap::new(), deadline: None, version: 0 };
         for (range, mark) in progress.ranges() {
-            let state = if mark == Mark::COMPLETE { State::Complete } else { State::Available { deliveries: mark.0 } };
+            let state = if mark == DeliveryMark::COMPLETE {
+                RecordState::Complete
+            } else {
+                RecordState::Available { deliveries: mark.0 }
+            };
             window.update(range.start..range.end.min(log_end), |_| state);
         }
         window.version = 0;
@@ -127,25 +131,25 @@ impl Window {
     }
 
     /// Returns the state to store.
-    pub(super) fn progress(&self) -> Progress {
-        let mut runs: Vec<Run> = Vec::new();
+    pub(super) fn progress(&self) -> ShareProgress {
+        let mut runs: Vec<ProgressRun> = Vec::new();
         for (start, span) in &self.spans {
             let (length, mark) = (span.end.since(*start).unsigned_abs(), span.state.mark());
             match runs.last_mut() {
                 Some(last) if last.mark == mark => last.length += length,
-                _ => runs.push(Run { length, mark }),
+                _ => runs.push(ProgressRun { length, mark }),
             }
         }
-        runs.pop_if(|last| last.mark == State::NEW.mark());
-        Progress { start: self.start, runs }
+        runs.pop_if(|last| last.mark == RecordState::NEW.mark());
+        ShareProgress { start: self.start, runs }
     }
 
-    /// Returns a number that rises whenever [`Window::progress`] changes. It begins at 0.
+    /// Returns a number that rises whenever [`ShareWindow::progress`] changes. It begins at 0.
     pub(super) fn version(&self) -> u64 {
         self.version
     }
 
-    /// Returns the time at which [`Window::expire`] must be called next.
+    /// Returns the time at which [`ShareWindow::expire`] must be called next.
     pub(super) fn deadline(&self) -> Option<Tick> {
         self.deadline
     }
@@ -157,7 +161,7 @@ impl Window {
 
     /// Returns the first consecutive offsets from `from` on that may be acquired. The log may end
     /// before them.
-    pub(super) fn next_available(&self, from: Offset, rules: Rules) -> Option<Range<Offset>> {
+    pub(super) fn next_available(&self, from: Offset, rules: WindowConfig) -> Option<Range<Offset>> {
         self.first_available(from..self.limit(rules)).map(|(range, _)| range)
     }
 
@@ -166,9 +170,9 @@ impl Window {
     pub(super) fn acquire(
         &mut self,
         now: Tick,
-        rules: Rules,
+        rules: WindowConfig,
         batch: Range<Offset>,
-        demand: &mut Demand,
+        demand: &mut FetchDemand,
         acquired: &mut Vec<Acquired>,
     ) -> bool {
         let (limit, is_strict) = (self.limit(rules), demand.mode == AcquireMode::RecordLimit);
@@ -184,7 +188,7 @@ impl Window {
             let limits = suspects_max.into_iter().chain(is_strict.then_some(demand.records));
             let length = limits.fold(available.end.since(available.start), i64::min);
             let (offsets, deliveries) = (available.start..available.start.plus(length), failed + 1);
-            let state = State::Acquired { deliveries, holder: demand.holder, until: now.plus_ms(rules.lock_ms) };
+            let state = RecordState::Acquired { deliveries, holder: demand.holder, until: now.plus_ms(rules.lock_ms) };
             self.update(offsets.clone(), |_| state);
             demand.records -= length;
             push_acquired(acquired, Acquired { offsets, deliveries }, demand.range_length);
@@ -197,17 +201,17 @@ impl Window {
 
     /// Completes the available offsets of a range that has nothing to deliver: a gap in the log, a
     /// control batch or an aborted batch. Returns false if the range is beyond the window's limit.
-    pub(super) fn skip(&mut self, rules: Rules, range: Range<Offset>) -> bool {
+    pub(super) fn skip(&mut self, rules: WindowConfig, range: Range<Offset>) -> bool {
         let is_within = range.start < self.limit(rules);
         if is_within {
-            self.update(range, |state| if state.expiry().is_some() { state } else { State::Complete });
+            self.update(range, |state| if state.expiry().is_some() { state } else { RecordState::Complete });
         }
         is_within
     }
 
     /// Completes all offsets before the start of the log.
     pub(super) fn follow_log_start(&mut self, log_start: Offset) {
-        self.update(self.start..log_start, |_| State::Complete);
+        self.update(self.start..log_start, |_| RecordState::Complete);
     }
 
     /// Applies all acknowledgements or none. They must be in the order of their offsets, without
@@ -215,8 +219,8 @@ impl Window {
     pub(super) fn acknowledge(
         &mut self,
         now: Tick,
-        rules: Rules,
-        holder: Holder,
+        rules: WindowConfig,
+        holder: LockHolder,
         acknowledgements: &[Acknowledgement],
     ) -> Result<(), NotHeld> {
         self.expire(now, rules);
@@ -226,49 +230,50 @@ impl Window {
         }
         for (range, ack_type) in ranges() {
             self.update(range, |state| match (state, ack_type) {
-                (State::Acquired { deliveries, .. }, AcknowledgeType::Release) => rules.after_failure(deliveries),
-                (State::Acquired { deliveries, .. }, AcknowledgeType::Renew) => {
-                    State::Acquired { deliveries, holder, until: now.plus_ms(rules.lock_ms) }
+                (RecordState::Acquired { deliveries, .. }, AcknowledgeType::Release) => rules.after_failure(deliveries),
+                (RecordState::Acquired { deliveries, .. }, AcknowledgeType::Renew) => {
+                    RecordState::Acquired { deliveries, holder, until: now.plus_ms(rules.lock_ms) }
                 }
-                _ => State::Complete,
+                _ => RecordState::Complete,
             });
         }
         Ok(())
     }
 
-    fn may_acknowledge(&self, holder: Holder, range: Range<Offset>, ack_type: AcknowledgeType) -> bool {
-        let allows =
-            |state: State| state.is_held_by(holder) || (ack_type, state) == (AcknowledgeType::Gap, State::Complete);
+    fn may_acknowledge(&self, holder: LockHolder, range: Range<Offset>, ack_type: AcknowledgeType) -> bool {
+        let allows = |state: RecordState| {
+            state.is_held_by(holder) || (ack_type, state) == (AcknowledgeType::Gap, RecordState::Complete)
+        };
         range.end <= self.end() && self.spans_in(range).all(|(_, state)| allows(state))
     }
 
     /// Ends the locks of a session that has ended. Their deliveries count as failed, because one of
     /// the records may have crashed the member.
-    pub(super) fn release(&mut self, rules: Rules, holder: Holder) {
+    pub(super) fn release(&mut self, rules: WindowConfig, holder: LockHolder) {
         self.update(self.start..self.end(), |state| match state {
-            State::Acquired { deliveries, .. } if state.is_held_by(holder) => rules.after_failure(deliveries),
+            RecordState::Acquired { deliveries, .. } if state.is_held_by(holder) => rules.after_failure(deliveries),
             _ => state,
         });
     }
 
     /// Undoes an acquisition whose records were never sent.
-    pub(super) fn take_back(&mut self, holder: Holder, offsets: Range<Offset>) {
+    pub(super) fn take_back(&mut self, holder: LockHolder, offsets: Range<Offset>) {
         self.update(offsets, |state| match state {
-            State::Acquired { deliveries, .. } if state.is_held_by(holder) => {
-                State::Available { deliveries: deliveries - 1 }
+            RecordState::Acquired { deliveries, .. } if state.is_held_by(holder) => {
+                RecordState::Available { deliveries: deliveries - 1 }
             }
             _ => state,
         });
     }
 
     /// Ends the locks whose time has passed. Their deliveries count as failed.
-    pub(super) fn expire(&mut self, now: Tick, rules: Rules) {
+    pub(super) fn expire(&mut self, now: Tick, rules: WindowConfig) {
         if self.deadline.is_none_or(|deadline| deadline > now) {
             return;
         }
         self.deadline = None;
         self.update(self.start..self.end(), |state| match state {
-            State::Acquired { deliveries, until, .. } if until <= now => rules.after_failure(deliveries),
+            RecordState::Acquired { deliveries, until, .. } if until <= now => rules.after_failure(deliveries),
             _ => state,
         });
     }
@@ -279,21 +284,21 @@ impl Window {
     }
 
     /// Returns the offset at or after which no batch may begin to be acquired.
-    fn limit(&self, rules: Rules) -> Offset {
+    fn limit(&self, rules: WindowConfig) -> Offset {
         self.end().max(self.start.plus(rules.in_flight_max)).min(self.start.plus(OFFSETS_MAX))
     }
 
     /// Returns the first consecutive available offsets of `range`, with their number of deliveries.
     fn first_available(&self, range: Range<Offset>) -> Option<(Range<Offset>, u8)> {
-        let new = (range.start.max(self.end())..range.end, State::NEW);
+        let new = (range.start.max(self.end())..range.end, RecordState::NEW);
         self.spans_in(range).chain([new]).find_map(|(range, state)| match state {
-            State::Available { deliveries } if !range.is_empty() => Some((range, deliveries)),
+            RecordState::Available { deliveries } if !range.is_empty() => Some((range, deliveries)),
             _ => None,
         })
     }
 
     /// Returns the parts of the spans that lie in `range`.
-    fn spans_in(&self, range: Range<Offset>) -> impl Iterator<Item = (Range<Offset>, State)> {
+    fn spans_in(&self, range: Range<Offset>) -> impl Iterator<Item = (Range<Offset>, RecordState)> {
         let first = self.spans.range(..=range.start).next_back().map_or(self.start, |(start, _)| *start);
         let spans = self.spans.range(first..).take_while(move |(start, _)| **start < range.end);
         let parts = spans.map(move |(start, span)| (range.start.max(*start)..range.end.min(span.end), span.state));
@@ -301,13 +306,13 @@ impl Window {
     }
 
     /// Changes the states of the offsets in `range`, and restores the invariants.
-    fn update(&mut self, range: Range<Offset>, change: impl Fn(State) -> State) {
+    fn update(&mut self, range: Range<Offset>, change: impl Fn(RecordState) -> RecordState) {
         let range = range.start.max(self.start)..range.end;
         if range.is_empty() {
             return;
         }
         if range.end > self.end() {
-            self.spans.insert(self.end(), Span { end: range.end, state: State::NEW });
+            self.spans.insert(self.end(), WindowSpan { end: range.end, state: RecordState::NEW });
         }
         self.split_at(range.start);
         self.split_at(range.end);
@@ -340,10 +345,10 @@ impl Window {
     }
 
     fn trim(&mut self) {
-        if let Some(first) = self.spans.first_entry().filter(|first| first.get().state == State::Complete) {
+        if let Some(first) = self.spans.first_entry().filter(|first| first.get().state == RecordState::Complete) {
             self.start = first.remove().end;
         }
-        if let Some(last) = self.spans.last_entry().filter(|last| last.get().state == State::NEW) {
+        if let Some(last) = self.spans.last_entry().filter(|last| last.get().state == RecordState::NEW) {
             last.remove();
         }
     }

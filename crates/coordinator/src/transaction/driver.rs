@@ -13,7 +13,7 @@ use bytes::Bytes;
 
 use super::format::TransactionRecord;
 use super::request::TransactionError;
-use super::stm::{Effects, TransactionStm};
+use super::stm::{TransactionEffects, TransactionStm};
 use crate::codec::FormatError;
 use crate::error::CoordinatorError;
 
@@ -61,26 +61,32 @@ impl LogRecord for TransactionRecord {
 
 impl Stm for TransactionStm {
     type Record = TransactionRecord;
-    type Effects = Effects;
+    type Effects = TransactionEffects;
     type EffectSink = TransactionEffectSink;
     type Error = CoordinatorError;
 
     fn load(&mut self, now: Now, loaded: Loaded<TransactionRecord>) {
         // The coordinator writes no transactions to its own log.
         if let Loaded::Record(record) = loaded {
-            self.replay(now, record, &mut Effects::default());
+            self.replay(now, record, &mut TransactionEffects::default());
         }
     }
 
-    fn take_records(effects: &mut Effects) -> Vec<TransactionRecord> {
+    fn take_records(effects: &mut TransactionEffects) -> Vec<TransactionRecord> {
         std::mem::take(&mut effects.records)
     }
 
-    fn appended(&mut self, now: Now, records: &[TransactionRecord], effects: &mut Effects) {
+    fn appended(&mut self, now: Now, records: &[TransactionRecord], effects: &mut TransactionEffects) {
         records.iter().for_each(|record| self.replay(now, record.clone(), effects));
     }
 
-    fn append_failed(&mut self, _: Now, _: &[TransactionRecord], _: CoordinatorError, effects: &mut Effects) {
+    fn append_failed(
+        &mut self,
+        _: Now,
+        _: &[TransactionRecord],
+        _: CoordinatorError,
+        effects: &mut TransactionEffects,
+    ) {
         effects.timed_out.clear();
     }
 
@@ -88,15 +94,15 @@ impl Stm for TransactionStm {
         self.first_deadline()
     }
 
-    fn on_time(&mut self, now: Now, effects: &mut Effects) {
+    fn on_time(&mut self, now: Now, effects: &mut TransactionEffects) {
         self.abort_overdue(now, effects);
     }
 
-    fn close(self, _: CoordinatorError) -> Effects {
-        Effects { wakes: true, ..Effects::default() }
+    fn close(self, _: CoordinatorError) -> TransactionEffects {
+        TransactionEffects { wakes: true, ..TransactionEffects::default() }
     }
 
-    fn deliver(sink: &TransactionEffectSink, effects: Effects, _: Option<Receipt>) {
+    fn deliver(sink: &TransactionEffectSink, effects: TransactionEffects, _: Option<Receipt>) {
         for id in effects.timed_out.iter().filter(|_| sink.timeouts.admits(())) {
             tracing::info!(transactional_id = rt::log_excerpt(id), "a transaction has timed out and is aborted");
         }
@@ -115,7 +121,7 @@ impl Stm for TransactionStm {
 pub(super) async fn decide<R>(
     runtime: &TransactionRuntime,
     id: &str,
-    mut verb: impl FnMut(&mut TransactionStm, Now, &mut Effects) -> Result<R, TransactionError>,
+    mut verb: impl FnMut(&mut TransactionStm, Now, &mut TransactionEffects) -> Result<R, TransactionError>,
 ) -> Result<R, TransactionError> {
     let deadline = rt::now() + MARKERS_WAIT_MAX;
     loop {
@@ -146,8 +152,9 @@ async fn until_complete(runtime: &TransactionRuntime, id: &str, deadline: rt::In
 pub(super) async fn sweep(runtime: Rc<TransactionRuntime>, interval: Duration) {
     loop {
         rt::sleep_coarse(interval).await;
-        let expire =
-            |stm: &mut TransactionStm, now, effects: &mut Effects| Ok::<_, CoordinatorError>(stm.expire(now, effects));
+        let expire = |stm: &mut TransactionStm, now, effects: &mut TransactionEffects| {
+            Ok::<_, CoordinatorError>(stm.expire(now, effects))
+        };
         while runtime.ask(expire).await.flatten().is_ok_and(|removed| removed > 0) {}
     }
 }

@@ -4,8 +4,10 @@
 use ailurus_partition::Outcome;
 use bytes::{BufMut, Bytes};
 
-use super::state::{Partitions, Producer, Transaction, TransactionState, TransactionVersion};
-use crate::codec::{FormatError, Reader, put_compact_list, put_compact_string, put_string, put_uvarint};
+use super::state::{
+    ProducerIdAndEpoch, TransactionMetadata, TransactionPartitions, TransactionState, TransactionVersion,
+};
+use crate::codec::{FormatError, RecordDecoder, put_compact_list, put_compact_string, put_string, put_uvarint};
 
 const KEY: i16 = 0;
 /// The version of values that is written. It is the first flexible one, and the highest known.
@@ -14,7 +16,8 @@ const VALUE: i16 = 1;
 const PREVIOUS_ID_TAG: u32 = 0;
 const NEXT_ID_TAG: u32 = 1;
 const VERSION_TAG: u32 = 2;
-/// The tag of [`Transaction::previous`]. Kafka does not store the epoch, and skips unknown tags.
+/// The tag of [`TransactionMetadata::previous`]. Kafka does not store the epoch, and skips unknown
+/// tags.
 const PREVIOUS_TAG: u32 = 10_000;
 
 /// The states, in the order of Kafka's numbers. Kafka never stores its two further states.
@@ -33,7 +36,7 @@ pub struct TransactionRecord {
     /// The transactional id.
     pub id: String,
     /// The new state of the id. `None` for a tombstone.
-    pub value: Option<Transaction>,
+    pub value: Option<TransactionMetadata>,
 }
 
 impl TransactionRecord {
@@ -46,7 +49,7 @@ impl TransactionRecord {
 
     /// Decodes a record. Returns `Ok(None)` if the version of the key is unknown.
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, FormatError> {
-        let mut key = Reader::new(key);
+        let mut key = RecordDecoder::new(key);
         if key.i16("key version")? != KEY {
             return Ok(None);
         }
@@ -54,7 +57,7 @@ impl TransactionRecord {
     }
 }
 
-fn encode_value(value: &Transaction) -> Bytes {
+fn encode_value(value: &TransactionMetadata) -> Bytes {
     let mut out = Vec::with_capacity(96);
     out.put_i16(VALUE);
     out.put_i64(value.producer.id);
@@ -76,9 +79,9 @@ fn encode_value(value: &Transaction) -> Bytes {
     out.into()
 }
 
-fn put_tagged_fields(out: &mut Vec<u8>, value: &Transaction) {
+fn put_tagged_fields(out: &mut Vec<u8>, value: &TransactionMetadata) {
     let previous_id = value.previous.map(|previous| previous.id).filter(|id| *id != value.producer.id);
-    let both = |previous: Producer| [&previous.id.to_be_bytes()[..], &previous.epoch.to_be_bytes()].concat();
+    let both = |previous: ProducerIdAndEpoch| [&previous.id.to_be_bytes()[..], &previous.epoch.to_be_bytes()].concat();
     let fields = [
         previous_id.map(|id| (PREVIOUS_ID_TAG, id.to_be_bytes().to_vec())),
         value.next_id.map(|id| (NEXT_ID_TAG, id.to_be_bytes().to_vec())),
@@ -93,10 +96,10 @@ fn put_tagged_fields(out: &mut Vec<u8>, value: &Transaction) {
     }
 }
 
-fn decode_value(bytes: &[u8]) -> Result<Transaction, FormatError> {
-    let mut reader = Reader::new(bytes);
+fn decode_value(bytes: &[u8]) -> Result<TransactionMetadata, FormatError> {
+    let mut reader = RecordDecoder::new(bytes);
     reader.version("transaction value", VALUE, VALUE)?;
-    let mut value = Transaction {
+    let mut value = TransactionMetadata {
         producer: decode_producer(&mut reader)?,
         timeout_ms: reader.i32("timeout")?,
         state: decode_state(&mut reader)?,
@@ -122,16 +125,16 @@ fn decode_value(bytes: &[u8]) -> Result<Transaction, FormatError> {
     }
 }
 
-fn decode_producer(reader: &mut Reader<'_>) -> Result<Producer, FormatError> {
-    Ok(Producer { id: reader.i64("producer id")?, epoch: reader.i16("producer epoch")? })
+fn decode_producer(reader: &mut RecordDecoder<'_>) -> Result<ProducerIdAndEpoch, FormatError> {
+    Ok(ProducerIdAndEpoch { id: reader.i64("producer id")?, epoch: reader.i16("producer epoch")? })
 }
 
-fn decode_state(reader: &mut Reader<'_>) -> Result<TransactionState, FormatError> {
+fn decode_state(reader: &mut RecordDecoder<'_>) -> Result<TransactionState, FormatError> {
     let [number] = reader.array("state")?;
     STATES.get(usize::from(number)).copied().ok_or(FormatError::Invalid("state"))
 }
 
-fn decode_partitions(reader: &mut Reader<'_>) -> Result<Partitions, FormatError> {
+fn decode_partitions(reader: &mut RecordDecoder<'_>) -> Result<TransactionPartitions, FormatError> {
     let topics = reader.nullable_list("topics", |reader| {
         let topic = reader.string("topic")?;
         let numbers = reader.list("partitions", |reader| reader.i32("partition"))?;

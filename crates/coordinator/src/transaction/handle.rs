@@ -12,12 +12,12 @@ use ailurus_stm::routing;
 use ailurus_stm::tick_of;
 
 use super::driver::{self, TransactionRuntime};
-use super::messages::{MarkerError, MarkerRequest, Request, Response};
+use super::messages::{MarkerError, MarkerRequest, TransactionRequest, TransactionResponse};
 use super::offsets::{self, TransactionalCommit};
-use super::request::{AddPartitions, TransactionError, TransactionFilter};
-use super::rules::{End, Init};
+use super::request::{AddPartitionsToTxn, TransactionError, TransactionFilter};
+use super::rules::{EndTxn, InitProducerId};
 use super::service::TransactionService;
-use super::state::{Producer, Transaction, TransactionState, TransactionVersion};
+use super::state::{ProducerIdAndEpoch, TransactionMetadata, TransactionState, TransactionVersion};
 use super::stm::{TransactionCounts, TransactionStm};
 use crate::error::CoordinatorError;
 use crate::group::handle::Groups;
@@ -32,7 +32,7 @@ pub struct Transactions {
 }
 
 /// A transactional id in the reply to ListTransactions, with its producer id and its state.
-pub type ListedTransaction = (String, i64, TransactionState);
+pub type TransactionListing = (String, i64, TransactionState);
 
 impl Transactions {
     /// Starts the coordinator on every shard.
@@ -69,9 +69,9 @@ impl Transactions {
         &self,
         id: String,
         timeout_ms: i32,
-        resumes: Option<Producer>,
-    ) -> Result<Producer, TransactionError> {
-        let request = Init { timeout_ms, resumes };
+        resumes: Option<ProducerIdAndEpoch>,
+    ) -> Result<ProducerIdAndEpoch, TransactionError> {
+        let request = InitProducerId { timeout_ms, resumes };
         self.on_owner(self.partition_of(&id), async move |part| {
             part.shard.decide(&id, |stm, now, ids, effects| stm.init(now, &id, request, ids, effects)).await
         })
@@ -83,7 +83,7 @@ impl Transactions {
     ///
     /// # Errors
     /// [`TransactionError`].
-    pub async fn add(&self, request: AddPartitions, connected_at: Instant) -> Result<(), TransactionError> {
+    pub async fn add(&self, request: AddPartitionsToTxn, connected_at: Instant) -> Result<(), TransactionError> {
         let partition = self.partition_of(&request.id);
         let add = async move |part: Rc<TransactionService>| {
             part.shard.add_partitions(&request, Some(tick_of(connected_at))).await
@@ -96,7 +96,7 @@ impl Transactions {
     ///
     /// # Errors
     /// [`TransactionError`].
-    pub async fn add_partitions(&self, request: AddPartitions) -> Result<Offset, TransactionError> {
+    pub async fn add_partitions(&self, request: AddPartitionsToTxn) -> Result<Offset, TransactionError> {
         self.parts.local().add_partitions_anywhere(request).await
     }
 
@@ -108,12 +108,12 @@ impl Transactions {
     pub async fn end(
         &self,
         id: String,
-        producer: Producer,
+        producer: ProducerIdAndEpoch,
         outcome: Outcome,
         version: TransactionVersion,
         connected_at: Instant,
-    ) -> Result<Producer, TransactionError> {
-        let request = (End { producer, outcome, version }, tick_of(connected_at));
+    ) -> Result<ProducerIdAndEpoch, TransactionError> {
+        let request = (EndTxn { producer, outcome, version }, tick_of(connected_at));
         self.on_owner(self.partition_of(&id), async move |part| {
             part.shard.decide(&id, |stm, now, ids, effects| stm.end(now, &id, request, ids, effects)).await
         })
@@ -140,15 +140,15 @@ impl Transactions {
     /// transaction that no coordinator knows. The results are in the order of the partitions.
     pub async fn write_markers(
         &self,
-        producer: Producer,
+        producer: ProducerIdAndEpoch,
         outcome: Outcome,
         coordinator_epoch: i32,
         partitions: Vec<TopicIdPartition>,
     ) -> Vec<Result<(), MarkerError>> {
         let marker = MarkerRequest { producer, commits: outcome == Outcome::Commit, coordinator_epoch, origin: None };
-        let requests = partitions.into_iter().map(|partition| (partition, Request::Mark(marker))).collect();
+        let requests = partitions.into_iter().map(|partition| (partition, TransactionRequest::Mark(marker))).collect();
         let result = |response| match response {
-            Some(Response::Mark(result)) => result,
+            Some(TransactionResponse::Mark(result)) => result,
             _ => Err(MarkerError::NotLeader),
         };
         routing::ask_here(self.parts, requests).await.into_iter().map(result).collect()
@@ -158,7 +158,7 @@ impl Transactions {
     ///
     /// # Errors
     /// [`TransactionError::UnknownProducer`] if the id is unknown, or an error of the coordinator.
-    pub async fn describe(&self, id: String) -> Result<Transaction, TransactionError> {
+    pub async fn describe(&self, id: String) -> Result<TransactionMetadata, TransactionError> {
         self.on_owner(self.partition_of(&id), async move |part| {
             let runtime = part.shard.runtime_of(&id)?;
             driver::decide(&runtime, &id, |stm, _, _| stm.get(&id).cloned().ok_or(TransactionError::UnknownProducer))
@@ -171,7 +171,7 @@ impl Transactions {
     ///
     /// # Errors
     /// A partition is still loading.
-    pub async fn list(&self, filter: TransactionFilter) -> Result<Vec<ListedTransaction>, CoordinatorError> {
+    pub async fn list(&self, filter: TransactionFilter) -> Result<Vec<TransactionListing>, CoordinatorError> {
         let this = *self;
         let list = move |_| {
             let filter = filter.clone();
@@ -185,7 +185,7 @@ impl Transactions {
     ///
     /// # Errors
     /// A partition is still loading.
-    pub async fn list_here(&self, filter: &TransactionFilter) -> Result<Vec<ListedTransaction>, CoordinatorError> {
+    pub async fn list_here(&self, filter: &TransactionFilter) -> Result<Vec<TransactionListing>, CoordinatorError> {
         let mut listed = Vec::new();
         for runtime in self.parts.local().shard.runtimes.all() {
             match list_ids(&runtime, filter, &mut listed).await {
@@ -229,7 +229,7 @@ impl Transactions {
 async fn list_ids(
     runtime: &TransactionRuntime,
     filter: &TransactionFilter,
-    listed: &mut Vec<ListedTransaction>,
+    listed: &mut Vec<TransactionListing>,
 ) -> Result<(), CoordinatorError> {
     let mut last: Rc<str> = Rc::from("");
     loop {

@@ -4,17 +4,17 @@ use std::rc::Rc;
 
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_model::TopicIdPartition;
-use ailurus_partition::{AppendOutcome, Marker, Partition, Refusal};
+use ailurus_partition::{AppendOutcome, AppendRefusal, Partition, TransactionMarker};
 use ailurus_replica::{AckOutcome, Receipt};
 use ailurus_rt as rt;
 
 use super::messages::{MarkerError, MarkerRequest};
-use crate::group::coordinator::Coordinator;
+use crate::group::coordinator::GroupCoordinator;
 use crate::group::driver::GroupRuntime;
 
 /// Appends a marker to a partition of this shard, and waits until it is committed.
 pub(super) async fn write(
-    groups: &Coordinator,
+    groups: &GroupCoordinator,
     id: TopicIdPartition,
     request: MarkerRequest,
 ) -> Result<(), MarkerError> {
@@ -35,7 +35,7 @@ pub(super) async fn write(
 
 /// Appends a marker to a partition of `__consumer_offsets`, and applies it to the pending offsets
 /// in the same step.
-fn append_to_groups(runtime: &GroupRuntime, marker: &Marker) -> Result<AppendOutcome, MarkerError> {
+fn append_to_groups(runtime: &GroupRuntime, marker: &TransactionMarker) -> Result<AppendOutcome, MarkerError> {
     let appended = runtime.step(|stm, now, _| {
         let outcome = runtime.log().append_marker(marker, now.unix_ms);
         if matches!(outcome, AppendOutcome::Appended(_)) {
@@ -49,9 +49,9 @@ fn append_to_groups(runtime: &GroupRuntime, marker: &Marker) -> Result<AppendOut
 fn receipt(outcome: AppendOutcome) -> Result<Receipt, MarkerError> {
     match outcome {
         AppendOutcome::Appended(appended) | AppendOutcome::Duplicate(appended) => Ok(appended.receipt),
-        AppendOutcome::Refused(Refusal::NotLeader) => Err(MarkerError::NotLeader),
-        AppendOutcome::Refused(Refusal::ProducerFenced { .. }) => Err(MarkerError::ProducerFenced),
-        AppendOutcome::Refused(Refusal::CoordinatorFenced { .. }) => Err(MarkerError::CoordinatorFenced),
+        AppendOutcome::Refused(AppendRefusal::NotLeader) => Err(MarkerError::NotLeader),
+        AppendOutcome::Refused(AppendRefusal::ProducerFenced { .. }) => Err(MarkerError::ProducerFenced),
+        AppendOutcome::Refused(AppendRefusal::CoordinatorFenced { .. }) => Err(MarkerError::CoordinatorFenced),
         AppendOutcome::Refused(_) => Err(MarkerError::Unavailable),
     }
 }

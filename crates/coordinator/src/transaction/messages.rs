@@ -1,25 +1,25 @@
 //! The requests between transaction coordinators and the leaders of partitions.
 
 use ailurus_model::{Offset, Term, TopicId};
-use ailurus_partition::{Marker, Outcome};
+use ailurus_partition::{Outcome, TransactionMarker};
 use serde::{Deserialize, Serialize};
 
-use super::request::{AddPartitions, TransactionError};
-use super::state::Producer;
+use super::request::{AddPartitionsToTxn, TransactionError};
+use super::state::ProducerIdAndEpoch;
 
 /// A request to the leader of a partition.
 #[derive(Serialize, Deserialize)]
-pub(super) enum Request {
+pub(super) enum TransactionRequest {
     /// Asks the coordinator whether a partition may open a transaction. The ids are those of the
     /// named topics, as the sender knows them.
-    AddPartitions(AddPartitions, Vec<TopicId>),
+    AddPartitions(AddPartitionsToTxn, Vec<TopicId>),
     /// Asks a partition to end a transaction.
     Mark(MarkerRequest),
 }
 
-/// The response to the [`Request`] of the same name.
+/// The response to the [`TransactionRequest`] of the same name.
 #[derive(Serialize, Deserialize)]
-pub(super) enum Response {
+pub(super) enum TransactionResponse {
     /// The end of the coordinator's log while the transaction was open.
     AddPartitions(Result<Offset, TransactionError>),
     Mark(Result<(), MarkerError>),
@@ -28,7 +28,7 @@ pub(super) enum Response {
 /// A request to append a marker.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct MarkerRequest {
-    pub(super) producer: Producer,
+    pub(super) producer: ProducerIdAndEpoch,
     pub(super) commits: bool,
     pub(super) coordinator_epoch: i32,
     /// The end of the coordinator's log after the decision, and the only term in which the
@@ -38,8 +38,8 @@ pub(super) struct MarkerRequest {
 }
 
 impl MarkerRequest {
-    pub(super) fn marker(&self) -> Marker {
-        Marker {
+    pub(super) fn marker(&self) -> TransactionMarker {
+        TransactionMarker {
             producer_id: self.producer.id,
             producer_epoch: self.producer.epoch,
             coordinator_epoch: self.coordinator_epoch,

@@ -44,9 +44,9 @@ mod stm;
 mod tests;
 
 pub use format::TransactionRecord;
-pub use handle::{ListedTransaction, Transactions};
+pub use handle::{TransactionListing, Transactions};
 pub use messages::MarkerError;
 pub use offsets::TransactionalCommit;
-pub use request::{AddMode, AddPartitions, TransactionError, TransactionFilter, VERIFICATIONS_MAX};
-pub use state::{Partitions, Producer, Transaction, TransactionState, TransactionVersion};
+pub use request::{AddMode, AddPartitionsToTxn, TransactionError, TransactionFilter, VERIFICATIONS_MAX};
+pub use state::{ProducerIdAndEpoch, TransactionMetadata, TransactionPartitions, TransactionState, TransactionVersion};
 pub use stm::TransactionCounts;

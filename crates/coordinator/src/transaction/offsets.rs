@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_model::Revision;
 use ailurus_partition::TransactionConfirmed;
-use ailurus_stm::{Refuse, Tick, Writer};
+use ailurus_stm::{Refuse, StmWriter, Tick};
 
-use super::request::{AddMode, AddPartitions, TransactionError, VERIFICATIONS_MAX};
+use super::request::{AddMode, AddPartitionsToTxn, TransactionError, VERIFICATIONS_MAX};
 use super::service::TransactionService;
-use super::state::{Partitions, Producer};
+use super::state::{ProducerIdAndEpoch, TransactionPartitions};
 use crate::error::CoordinatorError;
 use crate::group::driver::GroupRuntime;
 use crate::group::request::{CommitRequest, PartitionErrors};
@@ -19,7 +19,7 @@ pub struct TransactionalCommit {
     /// The transactional id.
     pub id: String,
     /// The producer.
-    pub producer: Producer,
+    pub producer: ProducerIdAndEpoch,
     /// Whether the group's partition is added to the transaction or verified.
     pub how: AddMode,
     /// The offsets, and the member that has consumed them.
@@ -40,8 +40,8 @@ pub(super) async fn commit(
     let runtime = groups.runtime(number).ok_or(CoordinatorError::NotCoordinator)?;
     groups.until_commit(checked_at).await?;
     runtime.check_serving()?;
-    let partitions = Partitions::from([(OFFSETS_TOPIC.to_owned(), BTreeSet::from([number.0]))]);
-    let confirmed = verify(service, &runtime, AddPartitions { id, producer, how, partitions }).await?;
+    let partitions = TransactionPartitions::from([(OFFSETS_TOPIC.to_owned(), BTreeSet::from([number.0]))]);
+    let confirmed = verify(service, &runtime, AddPartitionsToTxn { id, producer, how, partitions }).await?;
     if how == AddMode::Verify && !runtime.sink.is_newest_connection(producer.id, connected_at) {
         return Err(TransactionError::OldConnection);
     }
@@ -49,7 +49,7 @@ pub(super) async fn commit(
         return Err(TransactionError::NoMemory);
     }
     groups.forget_missing_topics(&mut offsets);
-    let writer = Writer::Transaction { producer_id: producer.id, producer_epoch: producer.epoch, confirmed };
+    let writer = StmWriter::Transaction { producer_id: producer.id, producer_epoch: producer.epoch, confirmed };
     let mut answer = runtime.step(|stm, now, effects| {
         let mut answer = stm.commit(now, CommitRequest { transactional: true, ..offsets }, effects);
         let records = std::mem::take(&mut effects.records);
@@ -67,9 +67,9 @@ pub(super) async fn commit(
 async fn verify(
     service: &TransactionService,
     runtime: &GroupRuntime,
-    request: AddPartitions,
+    request: AddPartitionsToTxn,
 ) -> Result<Option<TransactionConfirmed>, TransactionError> {
-    let (partition, Producer { id, epoch }) = (runtime.log().partition(), request.producer);
+    let (partition, ProducerIdAndEpoch { id, epoch }) = (runtime.log().partition(), request.producer);
     for _ in 0..VERIFICATIONS_MAX {
         let Some(guard) = partition.transaction_guard(id, epoch) else { return Ok(None) };
         let opened_at = service.add_partitions_anywhere(request.clone()).await?;

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::state::{Partitions, Producer, Transaction, TransactionVersion};
+use super::state::{ProducerIdAndEpoch, TransactionMetadata, TransactionPartitions, TransactionVersion};
 use crate::error::CoordinatorError;
-use crate::pattern::Pattern;
+use crate::pattern::RegexPattern;
 
 /// Number of times that a write is verified. The marker of the previous transaction may arrive
 /// during the first verification, which must then be repeated.
@@ -55,15 +55,15 @@ pub enum AddMode {
 
 /// A request that partitions be part of the producer's open transaction.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct AddPartitions {
+pub struct AddPartitionsToTxn {
     /// The transactional id.
     pub id: String,
     /// The producer.
-    pub producer: Producer,
+    pub producer: ProducerIdAndEpoch,
     /// Whether the partitions are added or verified.
     pub how: AddMode,
     /// The partitions.
-    pub partitions: Partitions,
+    pub partitions: TransactionPartitions,
 }
 
 /// The filters of ListTransactions. An empty filter matches all transactions.
@@ -76,11 +76,11 @@ pub struct TransactionFilter {
     /// Matches transactions that began more than this many milliseconds ago.
     pub older_than_ms: Option<i64>,
     /// Matches transactional ids.
-    pub pattern: Option<Pattern>,
+    pub pattern: Option<RegexPattern>,
 }
 
 impl TransactionFilter {
-    pub(super) fn matches(&self, id: &str, transaction: &Transaction, now_ms: i64) -> bool {
+    pub(super) fn matches(&self, id: &str, transaction: &TransactionMetadata, now_ms: i64) -> bool {
         (self.states.is_empty() || self.states.contains(&transaction.state.name()))
             && (self.producer_ids.is_empty() || self.producer_ids.contains(&transaction.producer.id))
             && self.older_than_ms.is_none_or(|age| now_ms.saturating_sub(transaction.started_ms) > age)

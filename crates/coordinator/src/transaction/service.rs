@@ -10,18 +10,18 @@ use ailurus_model::{Offset, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::{Outcome, Partition};
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
-use ailurus_stm::routing::{self, Service};
+use ailurus_stm::routing::{self, LeaderService};
 use ailurus_stm::{Runtime, Tick, tick_of};
 
 use super::driver::{self, TransactionEffectSink, TransactionRuntime};
 use super::markers;
-use super::messages::{MarkerError, MarkerRequest, Request, Response};
-use super::request::{AddPartitions, TransactionError};
+use super::messages::{MarkerError, MarkerRequest, TransactionRequest, TransactionResponse};
+use super::request::{AddPartitionsToTxn, TransactionError};
 use super::shard::TransactionShard;
-use super::state::{Transaction, TransactionState};
-use super::stm::{Effects, TransactionStm};
+use super::state::{TransactionMetadata, TransactionState};
+use super::stm::{TransactionEffects, TransactionStm};
 use crate::error::CoordinatorError;
-use crate::group::coordinator::Coordinator;
+use crate::group::coordinator::GroupCoordinator;
 
 /// The first pause before markers are sent again. Each further pause is twice as long.
 const RETRY_MIN: Duration = Duration::from_millis(2);
@@ -35,17 +35,17 @@ const STUCK_TIME: Duration = Duration::from_secs(30);
 pub(super) struct TransactionService {
     pub(super) shard: TransactionShard,
     /// The group coordinator of this shard, which keeps the offsets of transactions.
-    pub(super) groups: Rc<Coordinator>,
+    pub(super) groups: Rc<GroupCoordinator>,
     parts: OnceCell<Sharded<TransactionService>>,
     reconciler: Cell<Option<rt::Task<()>>>,
     gate: rt::Gate,
 }
 
-impl Service for TransactionService {
+impl LeaderService for TransactionService {
     const CHANNEL: Channel = Channel::Transactions;
     const RESPONSE_BYTES_MAX: u32 = 16;
-    type Request = Request;
-    type Response = Response;
+    type Request = TransactionRequest;
+    type Response = TransactionResponse;
 
     fn cluster(&self) -> &Rc<Cluster> {
         &self.shard.cluster
@@ -55,20 +55,26 @@ impl Service for TransactionService {
         &self.gate
     }
 
-    fn serve(self: Rc<Self>, partition: TopicIdPartition, request: Request) -> LocalBoxFuture<Response> {
+    fn serve(
+        self: Rc<Self>,
+        partition: TopicIdPartition,
+        request: TransactionRequest,
+    ) -> LocalBoxFuture<TransactionResponse> {
         Box::pin(async move {
             match request {
-                Request::AddPartitions(request, topics) => {
-                    Response::AddPartitions(self.add_partitions_here(&request, &topics).await)
+                TransactionRequest::AddPartitions(request, topics) => {
+                    TransactionResponse::AddPartitions(self.add_partitions_here(&request, &topics).await)
                 }
-                Request::Mark(request) => Response::Mark(markers::write(&self.groups, partition, request).await),
+                TransactionRequest::Mark(request) => {
+                    TransactionResponse::Mark(markers::write(&self.groups, partition, request).await)
+                }
             }
         })
     }
 }
 
 impl TransactionService {
-    pub(super) fn new(groups: Rc<Coordinator>) -> Self {
+    pub(super) fn new(groups: Rc<GroupCoordinator>) -> Self {
         let shard = TransactionShard::new(groups.cluster().clone());
         TransactionService { shard, groups, parts: OnceCell::new(), reconciler: Cell::new(None), gate: rt::Gate::new() }
     }
@@ -89,7 +95,10 @@ impl TransactionService {
 
     /// Asks the coordinator of a transaction, on whichever broker it is; see
     /// [`TransactionShard::add_partitions`].
-    pub(super) async fn add_partitions_anywhere(&self, request: AddPartitions) -> Result<Offset, TransactionError> {
+    pub(super) async fn add_partitions_anywhere(
+        &self,
+        request: AddPartitionsToTxn,
+    ) -> Result<Offset, TransactionError> {
         let unavailable = CoordinatorError::CoordinatorNotAvailable;
         let _pass = self.gate.enter().map_err(|_| unavailable)?;
         let find = || self.shard.runtimes.partition_of(&request.id);
@@ -99,17 +108,17 @@ impl TransactionService {
         let partition = find().ok_or(TransactionError::UnknownProducer)?;
         let topics =
             request.partitions.keys().filter_map(|name| Some(self.cluster().state().topic(name)?.id)).collect();
-        match routing::ask_leader(self.parts(), partition, Request::AddPartitions(request, topics)).await {
-            Some(Response::AddPartitions(result)) => result,
+        match routing::ask_leader(self.parts(), partition, TransactionRequest::AddPartitions(request, topics)).await {
+            Some(TransactionResponse::AddPartitions(result)) => result,
             _ => Err(unavailable.into()),
         }
     }
 
-    /// Serves [`Request::AddPartitions`]. Transactions store the names of topics. If this broker
-    /// still knew a deleted topic of the same name, it would send the markers there.
+    /// Serves [`TransactionRequest::AddPartitions`]. Transactions store the names of topics. If
+    /// this broker still knew a deleted topic of the same name, it would send the markers there.
     async fn add_partitions_here(
         &self,
-        request: &AddPartitions,
+        request: &AddPartitionsToTxn,
         topics: &[TopicId],
     ) -> Result<Offset, TransactionError> {
         let are_known = topics.iter().all(|topic| self.cluster().state().topic_by_id(*topic).is_some());
@@ -185,7 +194,7 @@ impl TransactionService {
             coordinator_epoch: runtime.log().term().0,
             origin: None,
         };
-        let complete = |stm: &mut TransactionStm, now, effects: &mut Effects| {
+        let complete = |stm: &mut TransactionStm, now, effects: &mut TransactionEffects| {
             stm.complete(now, &id, effects);
             Ok::<(), CoordinatorError>(())
         };
@@ -209,7 +218,7 @@ impl TransactionService {
     }
 
     /// Returns those partitions of a transaction that still exist.
-    async fn partitions_of(&self, transaction: &Transaction) -> Vec<TopicIdPartition> {
+    async fn partitions_of(&self, transaction: &TransactionMetadata) -> Vec<TopicIdPartition> {
         let mut is_current = false;
         loop {
             let named =
@@ -241,12 +250,13 @@ impl TransactionService {
         let cluster = self.cluster();
         let request = |partition: &TopicIdPartition| {
             let term = cluster.leader(*partition).map(|(_, term)| term).unwrap_or_default();
-            (*partition, Request::Mark(MarkerRequest { origin: Some((decided_at, term)), ..marker }))
+            (*partition, TransactionRequest::Mark(MarkerRequest { origin: Some((decided_at, term)), ..marker }))
         };
         let responses = routing::ask_leaders(self.parts(), partitions.iter().map(request).collect()).await;
         // A partition learns a later epoch only after the transaction has ended there.
-        let is_marked =
-            |response: &_| matches!(response, Some(Response::Mark(Ok(()) | Err(MarkerError::ProducerFenced))));
+        let is_marked = |response: &_| {
+            matches!(response, Some(TransactionResponse::Mark(Ok(()) | Err(MarkerError::ProducerFenced))))
+        };
         let unmarked = partitions.into_iter().zip(responses).filter(|(_, response)| !is_marked(response));
         unmarked.map(|(partition, _)| partition).collect()
     }

@@ -14,8 +14,8 @@ use ailurus_model::{Offset, PartitionId};
 use ailurus_stm::{Now, Runtimes, Tick, until_space};
 
 use super::driver::{self, TransactionRuntime};
-use super::request::{AddPartitions, TransactionError};
-use super::stm::{Effects, Held, TransactionConfig, TransactionStm};
+use super::request::{AddPartitionsToTxn, TransactionError};
+use super::stm::{TransactionConfig, TransactionEffects, TransactionMemory, TransactionStm};
 use crate::error::CoordinatorError;
 
 /// Number of producer ids that a shard reserves at once. A Kafka broker reserves as many.
@@ -27,7 +27,7 @@ pub(super) struct TransactionShard {
     pub(super) runtimes: Runtimes<TransactionStm>,
     /// The partitions that this shard has begun to load since the broker started.
     pub(super) ever_led: RefCell<BTreeSet<PartitionId>>,
-    held: Rc<Held>,
+    held: Rc<TransactionMemory>,
     producer_ids: RefCell<Range<i64>>,
 }
 
@@ -67,7 +67,7 @@ impl TransactionShard {
     pub(super) async fn decide<R>(
         &self,
         id: &str,
-        verb: impl Fn(&mut TransactionStm, Now, &mut Range<i64>, &mut Effects) -> Result<R, TransactionError>,
+        verb: impl Fn(&mut TransactionStm, Now, &mut Range<i64>, &mut TransactionEffects) -> Result<R, TransactionError>,
     ) -> Result<R, TransactionError> {
         let runtime = self.runtime_of(id)?;
         until_space(&self.cluster).await.map_err(CoordinatorError::from)?;
@@ -87,11 +87,11 @@ impl TransactionShard {
     /// Prepare.
     pub(super) async fn add_partitions(
         &self,
-        request: &AddPartitions,
+        request: &AddPartitionsToTxn,
         connected_at: Option<Tick>,
     ) -> Result<Offset, TransactionError> {
         let runtime = self.runtime_of(&request.id)?;
-        let add_partitions = |stm: &mut TransactionStm, now, _: &mut Range<i64>, effects: &mut Effects| {
+        let add_partitions = |stm: &mut TransactionStm, now, _: &mut Range<i64>, effects: &mut TransactionEffects| {
             stm.add_partitions(now, request, connected_at, effects).map(|()| runtime.log().end())
         };
         self.decide(&request.id, add_partitions).await

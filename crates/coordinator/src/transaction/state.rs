@@ -6,11 +6,11 @@ use ailurus_partition::Outcome;
 use serde::{Deserialize, Serialize};
 
 /// Partition numbers by topic name.
-pub type Partitions = BTreeMap<String, BTreeSet<i32>>;
+pub type TransactionPartitions = BTreeMap<String, BTreeSet<i32>>;
 
 /// A producer id with its epoch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Producer {
+pub struct ProducerIdAndEpoch {
     /// The producer id.
     pub id: i64,
     /// The producer epoch.
@@ -73,12 +73,12 @@ impl TransactionState {
 
 /// The producer of a transactional id, and its latest transaction.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Transaction {
+pub struct TransactionMetadata {
     /// The current producer. Markers carry this id and epoch.
-    pub producer: Producer,
+    pub producer: ProducerIdAndEpoch,
     /// The earlier id and epoch of the same instance of the application, which may not have learnt
     /// the current ones yet. `None` once it has begun a transaction, or has been replaced.
-    pub previous: Option<Producer>,
+    pub previous: Option<ProducerIdAndEpoch>,
     /// The producer id that follows after the markers, because the epochs are used up.
     pub next_id: Option<i64>,
     /// The time after which an open transaction is aborted, in milliseconds.
@@ -88,21 +88,21 @@ pub struct Transaction {
     /// The version of the protocol in which the transaction was last changed.
     pub version: TransactionVersion,
     /// The partitions that need a marker. Empty unless the state is Ongoing or Prepare.
-    pub partitions: Partitions,
+    pub partitions: TransactionPartitions,
     /// The start of the transaction in milliseconds since 1970, or -1 if the state is Empty.
     pub started_ms: i64,
     /// The time of the last change in milliseconds since 1970.
     pub updated_ms: i64,
 }
 
-impl Transaction {
+impl TransactionMetadata {
     /// Returns the id and epoch with which the producer begins its next transaction.
-    pub(crate) fn successor(&self) -> Producer {
-        self.next_id.map_or(self.producer, |id| Producer { id, epoch: 0 })
+    pub(crate) fn successor(&self) -> ProducerIdAndEpoch {
+        self.next_id.map_or(self.producer, |id| ProducerIdAndEpoch { id, epoch: 0 })
     }
 
     /// Returns whether the transaction has all of these partitions.
-    pub(crate) fn contains(&self, partitions: &Partitions) -> bool {
+    pub(crate) fn contains(&self, partitions: &TransactionPartitions) -> bool {
         let has = |(topic, wanted): (&String, &BTreeSet<i32>)| {
             wanted.iter().all(|number| self.partitions.get(topic).is_some_and(|known| known.contains(number)))
         };

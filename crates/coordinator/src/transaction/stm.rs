@@ -1,7 +1,8 @@
 //! The transactional ids of one partition of `__transaction_state`, as a pure state machine.
 //!
-//! Operations add records to [`Effects`], and only [`TransactionStm::replay`] changes the stored
-//! state. Beside it there are the deadlines of open transactions, and the memory that the ids use.
+//! Operations add records to [`TransactionEffects`], and only [`TransactionStm::replay`] changes
+//! the stored state. Beside it there are the deadlines of open transactions, and the memory that
+//! the ids use.
 //!
 //! # Delayed requests in version 1 of the protocol
 //!
@@ -19,9 +20,9 @@ use ailurus_rt::Limit;
 use ailurus_stm::{Now, Tick};
 
 use super::format::TransactionRecord;
-use super::request::{AddPartitions, TransactionError};
-use super::rules::{End, Init, new_producer};
-use super::state::{Producer, Transaction, TransactionState, TransactionVersion};
+use super::request::{AddPartitionsToTxn, TransactionError};
+use super::rules::{EndTxn, InitProducerId, new_producer};
+use super::state::{ProducerIdAndEpoch, TransactionMetadata, TransactionState, TransactionVersion};
 use crate::codec::string_fits;
 
 /// Delay before a timeout is decided again if the log has refused its record, in milliseconds.
@@ -52,22 +53,22 @@ pub(super) struct TransactionConfig {
 
 /// The memory that all state machines of a shard use, in bytes.
 #[derive(Default, PartialEq, Eq, Debug)]
-pub(super) struct Held {
+pub(super) struct TransactionMemory {
     ids: Cell<u64>,
     partitions: Cell<u64>,
 }
 
-impl Held {
+impl TransactionMemory {
     fn total(&self) -> u64 {
         self.ids.get() + self.partitions.get()
     }
 
-    fn add(&self, id: &str, transaction: &Transaction) {
+    fn add(&self, id: &str, transaction: &TransactionMetadata) {
         self.ids.update(|bytes| bytes + id_bytes(id));
         self.partitions.update(|bytes| bytes + partition_bytes(transaction));
     }
 
-    fn subtract(&self, id: &str, transaction: &Transaction) {
+    fn subtract(&self, id: &str, transaction: &TransactionMetadata) {
         self.ids.update(|bytes| bytes - id_bytes(id));
         self.partitions.update(|bytes| bytes - partition_bytes(transaction));
     }
@@ -75,7 +76,7 @@ impl Held {
 
 /// The results of a decision.
 #[derive(Default, Debug)]
-pub(super) struct Effects {
+pub(super) struct TransactionEffects {
     /// Records to append and then to replay.
     pub(super) records: Vec<TransactionRecord>,
     /// The ids whose markers must be sent once the records are committed.
@@ -100,16 +101,16 @@ pub struct TransactionCounts {
 /// The transactional ids of one partition.
 pub(super) struct TransactionStm {
     config: TransactionConfig,
-    slots: BTreeMap<Rc<str>, Slot>,
+    slots: BTreeMap<Rc<str>, TransactionSlot>,
     /// The deadline of each open transaction.
     deadlines: BTreeSet<(Tick, Rc<str>)>,
     /// The time of the last change of each id that has no transaction.
     idle: BTreeSet<(i64, Rc<str>)>,
-    held: Rc<Held>,
+    held: Rc<TransactionMemory>,
 }
 
-struct Slot {
-    transaction: Transaction,
+struct TransactionSlot {
+    transaction: TransactionMetadata,
     /// The time of the entry in `deadlines`.
     deadline: Option<Tick>,
     /// The time at which the newest connection that has added partitions was accepted.
@@ -118,7 +119,7 @@ struct Slot {
 
 impl TransactionStm {
     /// Creates a state machine without ids, which adds its memory to the shard's counter `held`.
-    pub(super) fn new(config: TransactionConfig, held: Rc<Held>) -> Self {
+    pub(super) fn new(config: TransactionConfig, held: Rc<TransactionMemory>) -> Self {
         TransactionStm { config, slots: BTreeMap::new(), deadlines: BTreeSet::new(), idle: BTreeSet::new(), held }
     }
 
@@ -127,10 +128,10 @@ impl TransactionStm {
         &self,
         now: Now,
         id: &str,
-        request: Init,
+        request: InitProducerId,
         ids: &mut Range<i64>,
-        effects: &mut Effects,
-    ) -> Result<Producer, TransactionError> {
+        effects: &mut TransactionEffects,
+    ) -> Result<ProducerIdAndEpoch, TransactionError> {
         if id.is_empty() || !string_fits(id) {
             return Err(TransactionError::InvalidId);
         }
@@ -140,18 +141,18 @@ impl TransactionStm {
         let Some(current) = self.get(id) else {
             self.make_room(now, id, effects)?;
             let producer = new_producer(ids)?;
-            effects.store(id, Some(Transaction::initialized(producer, request, now.unix_ms)));
+            effects.store(id, Some(TransactionMetadata::initialized(producer, request, now.unix_ms)));
             return Ok(producer);
         };
         let next = current.init(request, ids, now.unix_ms)?;
-        let Transaction { producer, state, .. } = *next.as_ref().unwrap_or(current);
+        let TransactionMetadata { producer, state, .. } = *next.as_ref().unwrap_or(current);
         effects.store(id, next);
         if state.is_ending() { Err(TransactionError::Ending) } else { Ok(producer) }
     }
 
     /// Checks that there is memory for a new id. If there is none, ids are removed that have been
     /// idle for longer than any transaction may last, as if they had expired.
-    fn make_room(&self, now: Now, id: &str, effects: &mut Effects) -> Result<(), TransactionError> {
+    fn make_room(&self, now: Now, id: &str, effects: &mut TransactionEffects) -> Result<(), TransactionError> {
         let needed = id_bytes(id);
         if self.held.total() + needed <= self.config.bytes_max / 4 * 3 {
             return Ok(());
@@ -167,9 +168,9 @@ impl TransactionStm {
     pub(super) fn add_partitions(
         &mut self,
         now: Now,
-        request: &AddPartitions,
+        request: &AddPartitionsToTxn,
         connected_at: Option<Tick>,
-        effects: &mut Effects,
+        effects: &mut TransactionEffects,
     ) -> Result<(), TransactionError> {
         let slot = self.slots.get_mut(request.id.as_str()).ok_or(TransactionError::UnknownProducer)?;
         let next = slot.transaction.add_partitions(request, now.unix_ms)?;
@@ -195,10 +196,10 @@ impl TransactionStm {
         &self,
         now: Now,
         id: &str,
-        (request, connected_at): (End, Tick),
+        (request, connected_at): (EndTxn, Tick),
         ids: &mut Range<i64>,
-        effects: &mut Effects,
-    ) -> Result<Producer, TransactionError> {
+        effects: &mut TransactionEffects,
+    ) -> Result<ProducerIdAndEpoch, TransactionError> {
         let slot = self.slots.get(id).ok_or(TransactionError::UnknownProducer)?;
         let next = slot.transaction.end(request, ids, now.unix_ms)?;
         let may_be_delayed = request.version == TransactionVersion::One && connected_at < slot.connected_at;
@@ -211,13 +212,13 @@ impl TransactionStm {
     }
 
     /// Completes a transaction whose markers are all committed.
-    pub(super) fn complete(&self, now: Now, id: &str, effects: &mut Effects) {
+    pub(super) fn complete(&self, now: Now, id: &str, effects: &mut TransactionEffects) {
         let transaction = self.get(id).expect("an id is not removed while its transaction ends");
         effects.store(id, Some(transaction.completed(now.unix_ms)));
     }
 
     /// Aborts transactions that have timed out.
-    pub(super) fn abort_overdue(&mut self, now: Now, effects: &mut Effects) {
+    pub(super) fn abort_overdue(&mut self, now: Now, effects: &mut TransactionEffects) {
         let due = self.deadlines.iter().take_while(|(deadline, _)| *deadline <= now.tick).take(STEP_IDS_MAX);
         for (deadline, id) in due.cloned().collect::<Vec<_>>() {
             let slot = self.slots.get_mut(&id).expect("an id with a deadline has a slot");
@@ -231,7 +232,7 @@ impl TransactionStm {
     }
 
     /// Removes some of the ids that have expired, and returns their number.
-    pub(super) fn expire(&self, now: Now, effects: &mut Effects) -> usize {
+    pub(super) fn expire(&self, now: Now, effects: &mut TransactionEffects) -> usize {
         self.idle_for(now, self.config.expiration_ms).take(STEP_IDS_MAX).inspect(|id| effects.remove(id)).count()
     }
 
@@ -241,12 +242,12 @@ impl TransactionStm {
     }
 
     /// Returns the state of an id.
-    pub(super) fn get(&self, id: &str) -> Option<&Transaction> {
+    pub(super) fn get(&self, id: &str) -> Option<&TransactionMetadata> {
         self.slots.get(id).map(|slot| &slot.transaction)
     }
 
     /// Returns the ids after `id` in order, with their states. The empty string returns all ids.
-    pub(super) fn after(&self, id: &str) -> impl Iterator<Item = (&Rc<str>, &Transaction)> + use<'_> {
+    pub(super) fn after(&self, id: &str) -> impl Iterator<Item = (&Rc<str>, &TransactionMetadata)> + use<'_> {
         let later = self.slots.range::<str, _>((Bound::Excluded(id), Bound::Unbounded));
         later.map(|(id, slot)| (id, &slot.transaction))
     }
@@ -258,7 +259,7 @@ impl TransactionStm {
     }
 
     /// Applies a record of the log, live or while the state machine loads.
-    pub(super) fn replay(&mut self, now: Now, record: TransactionRecord, effects: &mut Effects) {
+    pub(super) fn replay(&mut self, now: Now, record: TransactionRecord, effects: &mut TransactionEffects) {
         let id: Rc<str> = record.id.into();
         let before = self.remove(&id);
         effects.wakes |= before.as_ref().is_some_and(|slot| slot.transaction.state.is_ending());
@@ -273,10 +274,10 @@ impl TransactionStm {
         }
         self.held.add(&id, &transaction);
         let connected_at = before.map_or(self.config.old_before, |slot| slot.connected_at);
-        self.slots.insert(id, Slot { transaction, deadline, connected_at });
+        self.slots.insert(id, TransactionSlot { transaction, deadline, connected_at });
     }
 
-    fn remove(&mut self, id: &Rc<str>) -> Option<Slot> {
+    fn remove(&mut self, id: &Rc<str>) -> Option<TransactionSlot> {
         let slot = self.slots.remove(id)?;
         self.idle.remove(&(slot.transaction.updated_ms, id.clone()));
         if let Some(deadline) = slot.deadline {
@@ -298,9 +299,9 @@ impl Drop for TransactionStm {
     }
 }
 
-impl Effects {
+impl TransactionEffects {
     /// Adds the record for the next state of an id, if it has one.
-    fn store(&mut self, id: &str, next: Option<Transaction>) {
+    fn store(&mut self, id: &str, next: Option<TransactionMetadata>) {
         self.records.extend(next.map(|next| TransactionRecord { id: id.to_owned(), value: Some(next) }));
     }
 
@@ -311,7 +312,7 @@ impl Effects {
 
 /// Returns the deadline of an open transaction. The clock of the coordinator that opened it may
 /// have been ahead, so no more than the whole timeout remains.
-fn deadline(now: Now, transaction: &Transaction) -> Tick {
+fn deadline(now: Now, transaction: &TransactionMetadata) -> Tick {
     let elapsed = now.unix_ms.saturating_sub(transaction.started_ms).max(0);
     now.tick.plus_ms(u64::try_from(i64::from(transaction.timeout_ms).saturating_sub(elapsed)).unwrap_or(0))
 }
@@ -323,7 +324,7 @@ fn id_bytes(id: &str) -> u64 {
 }
 
 /// Returns the memory of a transaction's partitions, in bytes.
-fn partition_bytes(transaction: &Transaction) -> u64 {
+fn partition_bytes(transaction: &TransactionMetadata) -> u64 {
     let topics = transaction.partitions.iter().map(|(topic, numbers)| 256 + topic.len() + 12 * numbers.len());
     topics.sum::<usize>() as u64
 }

@@ -11,9 +11,12 @@ use ailurus_stm::{Now, Tick};
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use super::rules::{End, Init};
-use super::stm::{Effects, Held, TransactionConfig, TransactionStm};
-use super::{AddMode, AddPartitions, Partitions, Producer, Transaction, TransactionError, TransactionRecord};
+use super::rules::{EndTxn, InitProducerId};
+use super::stm::{TransactionConfig, TransactionEffects, TransactionMemory, TransactionStm};
+use super::{
+    AddMode, AddPartitionsToTxn, ProducerIdAndEpoch, TransactionError, TransactionMetadata, TransactionPartitions,
+    TransactionRecord,
+};
 use super::{TransactionState, TransactionVersion};
 
 const CONFIG: TransactionConfig =
@@ -21,7 +24,7 @@ const CONFIG: TransactionConfig =
 
 struct Coordinator {
     stm: TransactionStm,
-    held: Rc<Held>,
+    held: Rc<TransactionMemory>,
     log: Vec<(Bytes, Option<Bytes>)>,
     ids: Range<i64>,
     now: Now,
@@ -29,23 +32,23 @@ struct Coordinator {
 
 impl Coordinator {
     fn new() -> Self {
-        let held = Rc::<Held>::default();
+        let held = Rc::<TransactionMemory>::default();
         let now = Now { tick: Tick(0), unix_ms: 1_000_000 };
         Coordinator { stm: TransactionStm::new(CONFIG, held.clone()), held, log: Vec::new(), ids: 1..100, now }
     }
 
-    fn loaded(&self, held: Rc<Held>) -> TransactionStm {
+    fn loaded(&self, held: Rc<TransactionMemory>) -> TransactionStm {
         let mut stm = TransactionStm::new(TransactionConfig { old_before: self.now.tick, ..CONFIG }, held);
         for (key, value) in &self.log {
             let record = TransactionRecord::decode(key, value.as_deref()).unwrap().unwrap();
-            stm.replay(self.now, record, &mut Effects::default());
+            stm.replay(self.now, record, &mut TransactionEffects::default());
         }
         stm
     }
 
     /// Carries out one command, and returns its reply and the records that it has written.
     fn run(&mut self, command: &str) -> String {
-        let mut effects = Effects::default();
+        let mut effects = TransactionEffects::default();
         let reply = self.decide(&command.split(' ').collect::<Vec<_>>(), &mut effects);
         let mut said = vec![reply.unwrap_or_else(|error| format!("{error:?}"))];
         for record in std::mem::take(&mut effects.records) {
@@ -60,26 +63,27 @@ impl Coordinator {
         said.join("; ")
     }
 
-    fn decide(&mut self, words: &[&str], effects: &mut Effects) -> Result<String, TransactionError> {
+    fn decide(&mut self, words: &[&str], effects: &mut TransactionEffects) -> Result<String, TransactionError> {
         let option = |name| words.iter().find_map(|word| word.strip_prefix(name)?.parse::<u64>().ok());
         let (now, connected_at) = (self.now, Tick(option("connection=").unwrap_or(self.now.tick.0)));
         let version = if words.contains(&"v2") { TransactionVersion::Two } else { TransactionVersion::One };
-        let show = |producer: Producer| format!("{}/{}", producer.id, producer.epoch);
+        let show = |producer: ProducerIdAndEpoch| format!("{}/{}", producer.id, producer.epoch);
         match *words {
             ["init", id, ..] => {
                 let timeout_ms = option("timeout=").unwrap_or(5000) as i32;
-                let request = Init { timeout_ms, resumes: words.get(2).and_then(|word| producer(word)) };
+                let request = InitProducerId { timeout_ms, resumes: words.get(2).and_then(|word| producer(word)) };
                 return self.stm.init(now, id, request, &mut self.ids, effects).map(show);
             }
             [verb @ ("commit" | "abort"), id, who, ..] => {
                 let outcome = if verb == "commit" { Outcome::Commit } else { Outcome::Abort };
-                let request = End { producer: producer(who).unwrap(), outcome, version };
+                let request = EndTxn { producer: producer(who).unwrap(), outcome, version };
                 return self.stm.end(now, id, (request, connected_at), &mut self.ids, effects).map(show);
             }
             [verb @ ("add" | "verify"), id, who, topic, ..] => {
                 let how = if verb == "add" { AddMode::Add(version) } else { AddMode::Verify };
-                let partitions = Partitions::from([(topic.to_owned(), [0].into())]);
-                let request = AddPartitions { id: id.to_owned(), producer: producer(who).unwrap(), how, partitions };
+                let partitions = TransactionPartitions::from([(topic.to_owned(), [0].into())]);
+                let request =
+                    AddPartitionsToTxn { id: id.to_owned(), producer: producer(who).unwrap(), how, partitions };
                 self.stm.add_partitions(now, &request, Some(connected_at), effects)?;
             }
             ["marked", id] => self.stm.complete(now, id, effects),
@@ -91,8 +95,8 @@ impl Coordinator {
             }
             ["failover"] => self.stm = self.loaded(self.held.clone()),
             ["given", id, who] => {
-                let request = Init { timeout_ms: 5000, resumes: None };
-                let value = Some(Transaction::initialized(producer(who).unwrap(), request, now.unix_ms));
+                let request = InitProducerId { timeout_ms: 5000, resumes: None };
+                let value = Some(TransactionMetadata::initialized(producer(who).unwrap(), request, now.unix_ms));
                 effects.records.push(TransactionRecord { id: id.to_owned(), value });
             }
             _ => panic!("unknown command {words:?}"),
@@ -101,13 +105,13 @@ impl Coordinator {
     }
 }
 
-fn producer(word: &str) -> Option<Producer> {
+fn producer(word: &str) -> Option<ProducerIdAndEpoch> {
     let (id, epoch) = word.split_once('/')?;
-    Some(Producer { id: id.parse().unwrap(), epoch: epoch.parse().unwrap() })
+    Some(ProducerIdAndEpoch { id: id.parse().unwrap(), epoch: epoch.parse().unwrap() })
 }
 
-fn text(transaction: &Transaction) -> String {
-    let Producer { id, epoch } = transaction.producer;
+fn text(transaction: &TransactionMetadata) -> String {
+    let ProducerIdAndEpoch { id, epoch } = transaction.producer;
     let topics = transaction.partitions.keys().map(|topic| format!(" {topic}"));
     format!("{} {id}/{epoch}{}", transaction.state.name(), topics.collect::<String>())
 }
@@ -121,7 +125,7 @@ fn conversations() {
             assert_eq!(coordinator.run(command.trim()), expected, "`{command}` in\n{conversation}");
         }
         drop(coordinator.stm);
-        assert_eq!(*coordinator.held, Held::default());
+        assert_eq!(*coordinator.held, TransactionMemory::default());
     }
 }
 

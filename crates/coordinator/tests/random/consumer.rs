@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use ailurus_coordinator::format::Record;
-use ailurus_coordinator::format::consumer::Partitions;
+use ailurus_coordinator::format::GroupRecord;
+use ailurus_coordinator::format::consumer::PartitionSet;
 use ailurus_coordinator::{
-    AWAY_EPOCH, Answer, Catalog, ConsumerHeartbeat, CoordinatorError, Effects, GroupConfig, GroupState, GroupStm,
-    HeartbeatRequest, JoinReply, JoinRequest, JoinedMember, LEAVE_EPOCH, LeaveRequest, LeavingMember, MemoryCatalog,
-    Protocol, SyncReply, SyncRequest, Token,
+    AWAY_EPOCH, Catalog, ConsumerHeartbeat, CoordinatorError, GroupCoordinatorConfig, GroupEffects, GroupState,
+    GroupStm, HeartbeatRequest, JoinProtocol, JoinReply, JoinRequest, JoinedMember, LEAVE_EPOCH, LeaveRequest,
+    LeavingMember, MemoryCatalog, ParkedReply, ReplyToken, SyncReply, SyncRequest,
 };
 use ailurus_model::{PartitionId, Revision, TopicId, TopicIdPartition};
 use ailurus_stm::{Now, Refuse, Tick};
@@ -106,11 +106,11 @@ struct Client {
     id: String,
     epoch: i32,
     /// The last assignment that the client has received.
-    assigned: Partitions,
+    assigned: PartitionSet,
     /// The partitions that the client consumes.
-    owned: Partitions,
+    owned: PartitionSet,
     /// The partitions in the last heartbeat that was answered.
-    reported: Option<Partitions>,
+    reported: Option<PartitionSet>,
     next: Next,
     /// The revision of the topics in the last assignment that this client has computed.
     led_at: Option<Revision>,
@@ -123,7 +123,7 @@ impl Client {
         TOPICS.into_iter().enumerate().filter(|(at, _)| self.topics & 1 << at != 0).map(|(_, name)| name)
     }
 
-    fn receive(&mut self, assigned: Partitions) {
+    fn receive(&mut self, assigned: PartitionSet) {
         self.owned.extend(&assigned);
         self.assigned = assigned;
     }
@@ -177,9 +177,9 @@ impl World {
     /// Runs an operation like the driver.
     fn carry_out<R: Refuse<CoordinatorError>>(
         &mut self,
-        verb: impl FnOnce(&mut GroupStm, Now, &mut Effects) -> R,
+        verb: impl FnOnce(&mut GroupStm, Now, &mut GroupEffects) -> R,
     ) -> R {
-        let (now, mut effects) = (self.now(), Effects::default());
+        let (now, mut effects) = (self.now(), GroupEffects::default());
         let mut result = verb(&mut self.stm, now, &mut effects);
         let mut records = std::mem::take(&mut effects.records);
         if let Some(kept) = self.fail_next.take_if(|kept| *kept < records.len()) {
@@ -188,12 +188,12 @@ impl World {
             result.refuse(error);
             self.stm.append_failed(now, &records.split_off(kept), error, &mut effects);
         }
-        self.log.extend(records.iter().map(Record::encode));
+        self.log.extend(records.iter().map(GroupRecord::encode));
         self.stm.appended(now, &records, &mut effects);
         for (token, answer) in effects.answers {
             match (self.parked.remove(&token.0), answer) {
-                (Some(client), Answer::Join(reply)) => self.joined(client, reply),
-                (Some(client), Answer::Sync(reply)) => self.synced(client, reply),
+                (Some(client), ParkedReply::Join(reply)) => self.joined(client, reply),
+                (Some(client), ParkedReply::Sync(reply)) => self.synced(client, reply),
                 (None, _) => {}
             }
         }
@@ -314,11 +314,11 @@ impl World {
         }
     }
 
-    fn park(&mut self, at: usize) -> Token {
+    fn park(&mut self, at: usize) -> ReplyToken {
         let token = self.serial();
         self.parked.insert(token, at);
         self.clients[at].next = Next::Parked;
-        Token(token)
+        ReplyToken(token)
     }
 
     fn join(&mut self, at: usize) {
@@ -338,7 +338,7 @@ impl World {
             session_timeout_ms: 30_000,
             rebalance_timeout_ms: 20_000,
             protocol_type: "consumer".to_owned(),
-            protocols: vec![Protocol { name: "first".to_owned(), metadata: metadata.into() }],
+            protocols: vec![JoinProtocol { name: "first".to_owned(), metadata: metadata.into() }],
             requires_known_member_id: true,
             ..JoinRequest::default()
         };
@@ -387,9 +387,9 @@ impl World {
     fn load(&self, log: &[(Bytes, Option<Bytes>)]) -> GroupStm {
         let mut stm = empty_stm(&self.catalog);
         for (key, value) in log {
-            stm.load(self.now(), &Record::decode(key, value.as_deref()).unwrap().unwrap());
+            stm.load(self.now(), &GroupRecord::decode(key, value.as_deref()).unwrap().unwrap());
         }
-        stm.loaded(self.now(), &mut Effects::default());
+        stm.loaded(self.now(), &mut GroupEffects::default());
         stm
     }
 
@@ -400,13 +400,13 @@ impl World {
     }
 
     /// Checks that no two members consume the same partition. Returns the consumed partitions.
-    fn check_owners(&mut self) -> Partitions {
+    fn check_owners(&mut self) -> PartitionSet {
         let consumers = self.stm.describe_consumers("g").into_iter().flat_map(|group| group.members);
         // A member without an epoch is the remainder of a removal that was stored in part.
         let consumers = consumers.filter(|member| member.epoch != 0).map(|member| member.member_id);
         let members: BTreeSet<_> =
             consumers.chain(self.stm.describe("g").members.into_iter().map(|it| it.member_id)).collect();
-        let mut consumed = Partitions::new();
+        let mut consumed = PartitionSet::new();
         for client in &mut self.clients {
             client.is_removed |= !client.owned.is_empty() && !members.contains(&client.id);
             for partition in client.owned.iter().filter(|_| !client.is_removed) {
@@ -430,10 +430,11 @@ impl World {
             (0..CLIENTS).for_each(|at| self.act(at, true, false));
             self.pass(3_000);
         }
-        let wanted =
-            |client: &Client| Partitions::from_iter(client.names().flat_map(|name| partitions_of(name, &self.catalog)));
+        let wanted = |client: &Client| {
+            PartitionSet::from_iter(client.names().flat_map(|name| partitions_of(name, &self.catalog)))
+        };
         assert!(self.clients.iter().all(|client| client.owned.is_subset(&wanted(client))));
-        let all: Partitions = self.clients.iter().filter(|it| it.kind != Kind::Stopped).flat_map(wanted).collect();
+        let all: PartitionSet = self.clients.iter().filter(|it| it.kind != Kind::Stopped).flat_map(wanted).collect();
         assert_eq!(self.check_owners(), all, "{:#?}", self.stm.describe_consumers("g"));
         assert!(matches!(self.stm.state("g"), GroupState::Stable | GroupState::Empty | GroupState::Dead));
         self.check_log();
@@ -445,7 +446,7 @@ impl World {
 }
 
 fn empty_stm(catalog: &Rc<MemoryCatalog>) -> GroupStm {
-    let config = GroupConfig { initial_rebalance_delay_ms: 0, ..GroupConfig::default() };
+    let config = GroupCoordinatorConfig { initial_rebalance_delay_ms: 0, ..GroupCoordinatorConfig::default() };
     GroupStm::new(Rc::new(config)).with_catalog(catalog.clone())
 }
 
@@ -466,7 +467,7 @@ fn partitions_of(name: &str, catalog: &MemoryCatalog) -> Vec<TopicIdPartition> {
 fn assign(members: &[JoinedMember], catalog: &MemoryCatalog) -> Vec<(String, Bytes)> {
     let names_end = |member: &JoinedMember| 6 + 3 * usize::from(member.metadata[5]);
     let owned: Vec<_> = members.iter().map(|it| get_partitions(&it.metadata[names_end(it) + 4..], catalog)).collect();
-    let mut assigned = vec![Partitions::new(); members.len()];
+    let mut assigned = vec![PartitionSet::new(); members.len()];
     for name in TOPICS {
         let subscribes = |at: &usize| members[*at].metadata[6..names_end(&members[*at])].contains(&name.as_bytes()[0]);
         for (partition, at) in
@@ -477,7 +478,7 @@ fn assign(members: &[JoinedMember], catalog: &MemoryCatalog) -> Vec<(String, Byt
             }
         }
     }
-    let encode = |(member, partitions): (&JoinedMember, Partitions)| {
+    let encode = |(member, partitions): (&JoinedMember, PartitionSet)| {
         let mut bytes = vec![0, 1];
         put_partitions(&mut bytes, &partitions, catalog);
         bytes.put_i32(-1);
@@ -486,7 +487,7 @@ fn assign(members: &[JoinedMember], catalog: &MemoryCatalog) -> Vec<(String, Byt
     members.iter().zip(assigned).map(encode).collect()
 }
 
-fn put_partitions(out: &mut Vec<u8>, partitions: &Partitions, catalog: &MemoryCatalog) {
+fn put_partitions(out: &mut Vec<u8>, partitions: &PartitionSet, catalog: &MemoryCatalog) {
     out.put_i32(partitions.len() as i32);
     for TopicIdPartition { topic, partition } in partitions {
         out.extend([0, 1, catalog.topic_by_id(*topic).unwrap().name.as_bytes()[0]]);
@@ -495,8 +496,8 @@ fn put_partitions(out: &mut Vec<u8>, partitions: &Partitions, catalog: &MemoryCa
     }
 }
 
-fn get_partitions(mut bytes: &[u8], catalog: &MemoryCatalog) -> Partitions {
-    let mut partitions = Partitions::new();
+fn get_partitions(mut bytes: &[u8], catalog: &MemoryCatalog) -> PartitionSet {
+    let mut partitions = PartitionSet::new();
     for _ in 0..bytes.get_i32() {
         let topic = catalog.topic(std::str::from_utf8(&bytes.copy_to_bytes(3)[2..]).unwrap()).unwrap().id;
         partitions.extend((0..bytes.get_i32()).map(|_| partition(topic, bytes.get_i32())));

@@ -8,11 +8,11 @@ mod consumer;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use ailurus_coordinator::format::Record;
+use ailurus_coordinator::format::GroupRecord;
 use ailurus_coordinator::{
-    Answer, CommitPartition, CommitRequest, CoordinatorError, Effects, FetchRequest, GroupConfig, GroupState, GroupStm,
-    HeartbeatRequest, JoinRequest, LeaveRequest, LeavingMember, ListFilter, OffsetDeleteRequest, Protocol, SyncRequest,
-    Token,
+    CommitPartition, CommitRequest, CoordinatorError, FetchRequest, GroupCoordinatorConfig, GroupEffects, GroupState,
+    GroupStm, HeartbeatRequest, JoinProtocol, JoinRequest, LeaveRequest, LeavingMember, ListFilter,
+    OffsetDeleteRequest, ParkedReply, ReplyToken, SyncRequest,
 };
 use ailurus_stm::{Now, Refuse, Tick};
 use bytes::Bytes;
@@ -68,7 +68,7 @@ struct Client {
 }
 
 struct World {
-    config: Rc<GroupConfig>,
+    config: Rc<GroupCoordinatorConfig>,
     stm: GroupStm,
     log: Vec<(Bytes, Option<Bytes>)>,
     tick: u64,
@@ -84,11 +84,11 @@ struct World {
 
 impl World {
     fn new(delay: u64) -> Self {
-        let config = GroupConfig {
+        let config = GroupCoordinatorConfig {
             initial_rebalance_delay_ms: delay,
             offsets_retention_ms: 50_000,
             max_size: 4,
-            ..GroupConfig::default()
+            ..GroupCoordinatorConfig::default()
         };
         let config = Rc::new(config);
         World {
@@ -112,10 +112,10 @@ impl World {
     /// Runs an operation like the driver.
     fn carry_out<R: Refuse<CoordinatorError>>(
         &mut self,
-        verb: impl FnOnce(&mut GroupStm, Now, &mut Effects) -> R,
+        verb: impl FnOnce(&mut GroupStm, Now, &mut GroupEffects) -> R,
     ) -> R {
         let now = self.now();
-        let mut effects = Effects::default();
+        let mut effects = GroupEffects::default();
         let mut result = verb(&mut self.stm, now, &mut effects);
         let records = std::mem::take(&mut effects.records);
         if self.fail_next && !records.is_empty() {
@@ -125,9 +125,9 @@ impl World {
             result.refuse(error);
             self.stm.append_failed(now, &records, error, &mut effects);
         } else {
-            self.log.extend(records.iter().map(Record::encode));
+            self.log.extend(records.iter().map(GroupRecord::encode));
             self.stm.appended(now, &records, &mut effects);
-            if records.iter().any(|record| matches!(record, Record::Group { value: None, .. })) {
+            if records.iter().any(|record| matches!(record, GroupRecord::Group { value: None, .. })) {
                 self.incarnation += 1;
             }
         }
@@ -138,9 +138,9 @@ impl World {
         result
     }
 
-    fn answered(&mut self, token: Token, answer: Answer) {
+    fn answered(&mut self, token: ReplyToken, answer: ParkedReply) {
         let client = self.parked.remove(&token.0).expect("a token is answered once");
-        let Answer::Join(reply) = answer else { return };
+        let ParkedReply::Join(reply) = answer else { return };
         let group = self.clients[client].group;
         if reply.error.is_none() || reply.error == Some(CoordinatorError::MemberIdRequired) {
             self.clients[client].member_id.clone_from(&reply.member_id);
@@ -201,10 +201,10 @@ impl World {
         }
     }
 
-    fn park(&mut self, client: usize) -> Token {
+    fn park(&mut self, client: usize) -> ReplyToken {
         self.tokens += 1;
         self.parked.insert(self.tokens, client);
-        Token(self.tokens)
+        ReplyToken(self.tokens)
     }
 
     fn join(&mut self, client: usize, group: usize, fresh: bool, known_id: bool, metadata: u8, rebalance_ms: i32) {
@@ -225,7 +225,7 @@ impl World {
             session_timeout_ms: 6_000 + 1_000 * client as i32,
             rebalance_timeout_ms: rebalance_ms,
             protocol_type: "consumer".to_owned(),
-            protocols: vec![Protocol { name: "range".to_owned(), metadata: subscription(metadata) }],
+            protocols: vec![JoinProtocol { name: "range".to_owned(), metadata: subscription(metadata) }],
             requires_known_member_id: known_id,
             supports_skip_assignment: known_id,
         };
@@ -291,9 +291,9 @@ impl World {
     fn loaded(&self) -> GroupStm {
         let mut stm = GroupStm::new(self.config.clone());
         for (key, value) in &self.log {
-            stm.load(self.now(), &Record::decode(key, value.as_deref()).unwrap().unwrap());
+            stm.load(self.now(), &GroupRecord::decode(key, value.as_deref()).unwrap().unwrap());
         }
-        stm.loaded(self.now(), &mut Effects::default());
+        stm.loaded(self.now(), &mut GroupEffects::default());
         stm
     }
 

@@ -18,7 +18,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_coordinator::format::consumer::{ConsumerRecord, Held, Partitions, by_topic};
+use ailurus_coordinator::format::consumer::{ConsumerRecord, PartitionEpochs, PartitionSet, by_topic};
 use ailurus_coordinator::{Catalog, ConsumerHeartbeat, CoordinatorError, GroupState, MemoryCatalog, NamedPartitions};
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 
@@ -31,7 +31,7 @@ pub(crate) struct Consumers {
     pub(crate) show_records: bool,
     /// The names of all topics that ever existed. The position is the id minus one.
     names: Vec<String>,
-    assignments: BTreeMap<String, Partitions>,
+    assignments: BTreeMap<String, PartitionSet>,
 }
 
 impl Consumers {
@@ -44,7 +44,7 @@ impl Consumers {
     }
 
     pub(crate) fn show_record(&self, record: &ConsumerRecord) -> String {
-        let held = |held: &Held| self.show(by_topic(held.keys().copied()));
+        let held = |held: &PartitionEpochs| self.show(by_topic(held.keys().copied()));
         let (key, value) = match record {
             ConsumerRecord::Epoch(it) => ("epoch".to_owned(), it.map(|it| it.epoch.to_string())),
             ConsumerRecord::TargetEpoch(it) => ("target epoch".to_owned(), it.map(|it| it.epoch.to_string())),
@@ -68,7 +68,7 @@ impl Consumers {
         format!("{key} {}", value.as_deref().unwrap_or("gone"))
     }
 
-    fn partitions(&self, text: &str) -> Partitions {
+    fn partitions(&self, text: &str) -> PartitionSet {
         let topic = |(name, numbers): (&str, Vec<i32>)| {
             let topic = self.catalog.topic(name).unwrap().id;
             numbers.into_iter().map(move |number| TopicIdPartition { topic, partition: PartitionId(number) })

@@ -41,11 +41,12 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::rc::Rc;
 
-use ailurus_coordinator::format::{MemberMetadata, Record};
+use ailurus_coordinator::format::{GroupRecord, MemberMetadata};
 use ailurus_coordinator::{
-    Answer, Catalog, Cause, CommitPartition, CommitRequest, CoordinatorError, Effects, EventKind, FetchRequest,
-    GroupConfig, GroupEvent, GroupState, GroupStm, HeartbeatRequest, JoinReply, JoinRequest, LeaveRequest,
-    LeavingMember, ListFilter, OffsetDeleteRequest, PartitionErrors, Protocol, SyncReply, SyncRequest, Token,
+    Catalog, CommitPartition, CommitRequest, CoordinatorError, EventKind, FetchRequest, GroupCoordinatorConfig,
+    GroupEffects, GroupEvent, GroupState, GroupStm, HeartbeatRequest, JoinProtocol, JoinReply, JoinRequest,
+    LeaveRequest, LeavingMember, ListFilter, OffsetDeleteRequest, ParkedReply, PartitionErrors, RebalanceCause,
+    ReplyToken, SyncReply, SyncRequest,
 };
 use ailurus_settings::MigrationPolicy;
 use ailurus_stm::{Now, Refuse, Tick};
@@ -56,7 +57,7 @@ use crate::consumer::{Consumers, encode_partitions, show_assignment};
 const BASE_UNIX_MS: i64 = 1_000_000;
 
 struct World {
-    config: GroupConfig,
+    config: GroupCoordinatorConfig,
     stm: GroupStm,
     log: Vec<(Bytes, Option<Bytes>)>,
     tick: u64,
@@ -139,7 +140,7 @@ impl<'a> Args<'a> {
 
 impl World {
     fn new() -> Self {
-        let config = GroupConfig::default();
+        let config = GroupCoordinatorConfig::default();
         let consumers = Consumers::default();
         World {
             stm: GroupStm::new(Rc::new(config.clone())).with_catalog(consumers.catalog.clone()),
@@ -170,10 +171,10 @@ impl World {
         writeln!(self.out, "{line}").unwrap();
     }
 
-    fn token(&mut self, what: String) -> Token {
+    fn token(&mut self, what: String) -> ReplyToken {
         self.tokens += 1;
         self.waiting.insert(self.tokens, what);
-        Token(self.tokens)
+        ReplyToken(self.tokens)
     }
 
     fn run(&mut self, command: &str) {
@@ -240,10 +241,10 @@ impl World {
     /// Runs an operation, appends its records (or lets the append fail), and shows the results.
     fn with_effects<R: Refuse<CoordinatorError>>(
         &mut self,
-        verb: impl FnOnce(&mut GroupStm, Now, &mut Effects) -> R,
+        verb: impl FnOnce(&mut GroupStm, Now, &mut GroupEffects) -> R,
     ) -> R {
         let now = self.now();
-        let mut effects = Effects::default();
+        let mut effects = GroupEffects::default();
         let mut result = verb(&mut self.stm, now, &mut effects);
         let records = std::mem::take(&mut effects.records);
         match self.next_append.take_if(|_| !records.is_empty()) {
@@ -256,7 +257,7 @@ impl World {
             None => {
                 for record in &records {
                     match record {
-                        Record::Consumer { .. } if !self.consumers.show_records => {}
+                        GroupRecord::Consumer { .. } if !self.consumers.show_records => {}
                         record => self.say(format!("log: {}", show_record(record, &self.consumers))),
                     }
                     self.log.push(record.encode());
@@ -276,10 +277,10 @@ impl World {
         result
     }
 
-    fn answer(&mut self, token: Token, answer: Answer) {
+    fn answer(&mut self, token: ReplyToken, answer: ParkedReply) {
         let name = self.waiting.remove(&token.0).expect("a token is answered once");
         match answer {
-            Answer::Join(reply) => {
+            ParkedReply::Join(reply) => {
                 let client = self.clients.get_mut(&name).expect("a client that joined");
                 if reply.error.is_none() {
                     client.generation = reply.generation;
@@ -290,7 +291,7 @@ impl World {
                 let text = show_join(&reply);
                 self.say(format!("{name} joined: {text}"));
             }
-            Answer::Sync(reply) => self.say(format!("{name} synced: {}", show_sync(&reply))),
+            ParkedReply::Sync(reply) => self.say(format!("{name} synced: {}", show_sync(&reply))),
         }
     }
 
@@ -497,7 +498,7 @@ impl World {
             args.pairs.get(key).map(|names: &&str| names.split(',').map(str::to_owned).collect()).unwrap_or_default()
         };
         let groups = self.stm.list(&ListFilter { states: names("states"), types: names("types") });
-        let show = |group: &ailurus_coordinator::ListedGroup| {
+        let show = |group: &ailurus_coordinator::GroupOverview| {
             format!(" {}({}, {})", group.group_id, text(&group.protocol_type), group.state.name())
         };
         let groups: String = groups.iter().map(show).collect();
@@ -529,7 +530,7 @@ impl World {
     fn reload(&mut self) {
         let mut stm = self.empty_stm();
         for (key, value) in &self.log {
-            let record = Record::decode(key, value.as_deref()).unwrap().expect("we write no other kind");
+            let record = GroupRecord::decode(key, value.as_deref()).unwrap().expect("we write no other kind");
             stm.load(self.now(), &record);
         }
         self.stm = stm;
@@ -571,14 +572,14 @@ fn lengthen(id: String) -> String {
 
 /// Parses `range:t1+t2,sticky:t1`. A `!` before the topics creates metadata that is not a
 /// subscription. `t1~x` adds the user data `x`.
-fn protocols(text: &str) -> Vec<Protocol> {
+fn protocols(text: &str) -> Vec<JoinProtocol> {
     let protocol = |one: &str| {
         // `range:*1000` stands for a thousand bytes without meaning.
         if let Some((name, count)) = one.split_once(":*") {
-            return Protocol { name: name.to_owned(), metadata: vec![b'?'; count.parse().unwrap()].into() };
+            return JoinProtocol { name: name.to_owned(), metadata: vec![b'?'; count.parse().unwrap()].into() };
         }
         let (name, topics) = one.split_once(':').expect("name:topics");
-        Protocol { name: name.to_owned(), metadata: subscription(topics) }
+        JoinProtocol { name: name.to_owned(), metadata: subscription(topics) }
     };
     text.split(',').filter(|one| !one.is_empty()).map(protocol).collect()
 }
@@ -668,8 +669,8 @@ fn show_error(error: Option<CoordinatorError>) -> &'static str {
 }
 
 fn show_event(event: &GroupEvent) -> String {
-    let cause = |name: &str, cause: &Cause| {
-        let Cause { why, count, member_id, client_id, client_host } = cause;
+    let cause = |name: &str, cause: &RebalanceCause| {
+        let RebalanceCause { why, count, member_id, client_id, client_host } = cause;
         format!("{name}: {} ({count}) {member_id} client={client_id} host={client_host}", why.text())
     };
     let kind = match &event.kind {
@@ -727,11 +728,13 @@ fn show_sync(reply: &SyncReply) -> String {
     }
 }
 
-fn show_record(record: &Record, consumers: &Consumers) -> String {
+fn show_record(record: &GroupRecord, consumers: &Consumers) -> String {
     match record {
-        Record::Consumer { record, .. } => consumers.show_record(record),
-        Record::Offset { group, topic, partition, value: None } => format!("offset {group} {topic}/{partition} gone"),
-        Record::Offset { group, topic, partition, value: Some(value) } => {
+        GroupRecord::Consumer { record, .. } => consumers.show_record(record),
+        GroupRecord::Offset { group, topic, partition, value: None } => {
+            format!("offset {group} {topic}/{partition} gone")
+        }
+        GroupRecord::Offset { group, topic, partition, value: Some(value) } => {
             let epoch = if value.leader_epoch >= 0 { format!("@{}", value.leader_epoch) } else { String::new() };
             let metadata = if value.metadata.is_empty() { String::new() } else { format!(":{}", value.metadata) };
             let until =
@@ -739,9 +742,9 @@ fn show_record(record: &Record, consumers: &Consumers) -> String {
             let at = value.commit_timestamp - BASE_UNIX_MS;
             format!("offset {group} {topic}/{partition}={}{epoch}{metadata} at={at}{until}", value.offset)
         }
-        Record::Share { .. } => unreachable!("these conversations have no share groups"),
-        Record::Group { group, value: None } => format!("group {group} gone"),
-        Record::Group { group, value: Some(value) } => {
+        GroupRecord::Share { .. } => unreachable!("these conversations have no share groups"),
+        GroupRecord::Group { group, value: None } => format!("group {group} gone"),
+        GroupRecord::Group { group, value: Some(value) } => {
             let option = |value: &Option<String>| value.clone().unwrap_or_else(|| "null".to_owned());
             let since = value.current_state_timestamp.map_or("null".to_owned(), |at| (at - BASE_UNIX_MS).to_string());
             let mut line = format!(

@@ -6,8 +6,8 @@
 //! request meanwhile.
 
 use ailurus_coordinator::{
-    CoordinatorError, DescribedGroup, DescribedMember, HeartbeatRequest, JoinRequest, LeaveRequest, LeavingMember,
-    ListFilter, Protocol, SyncRequest,
+    CoordinatorError, DescribedMember, GroupSummary, HeartbeatRequest, JoinProtocol, JoinRequest, LeaveRequest,
+    LeavingMember, ListFilter, SyncRequest,
 };
 use ailurus_rt as rt;
 use ailurus_security::acl::{Operation, ResourceType};
@@ -42,7 +42,7 @@ pub(crate) async fn join_group(
     if let Err(error_code) = request.check_group(Operation::Read, &body.group_id) {
         return join_group::JoinGroupResponse { error_code, protocol_name: no_name, ..Default::default() };
     }
-    let protocol = |protocol: &join_group::JoinGroupRequestProtocol| Protocol {
+    let protocol = |protocol: &join_group::JoinGroupRequestProtocol| JoinProtocol {
         name: text(&protocol.name),
         metadata: owned(&protocol.metadata),
     };
@@ -207,7 +207,7 @@ pub(crate) async fn describe_groups(
 
 fn described_group(
     request: &Request,
-    mut group: DescribedGroup,
+    mut group: GroupSummary,
     with_operations: bool,
 ) -> describe_groups::DescribedGroup {
     let version = request.version();
@@ -257,7 +257,7 @@ pub(crate) async fn list_groups(
     if !request.has_cluster_right(Operation::Describe) {
         request.retain_visible(ResourceType::Group, &mut listed.groups, |group| &group.group_id);
     }
-    let group = |group: ailurus_coordinator::ListedGroup| list_groups::ListedGroup {
+    let group = |group: ailurus_coordinator::GroupOverview| list_groups::ListedGroup {
         group_id: group.group_id.into(),
         protocol_type: group.protocol_type.into(),
         group_state: Str::from_static(group.state.name()),

@@ -2,7 +2,7 @@
 //! client's rights, and which partitions exist. The group coordinator does everything else.
 
 use ailurus_cluster::Cluster;
-use ailurus_coordinator::transaction::{AddMode, Producer, TransactionVersion, TransactionalCommit};
+use ailurus_coordinator::transaction::{AddMode, ProducerIdAndEpoch, TransactionVersion, TransactionalCommit};
 use ailurus_coordinator::{
     CommitPartition, CommitRequest, CoordinatorError, FetchRequest, FetchedPartition, FetchedTopics,
     OffsetDeleteRequest, PartitionErrors,
@@ -195,7 +195,7 @@ pub(crate) async fn txn_offset_commit(
         topics,
         ..CommitRequest::default()
     };
-    let producer = Producer { id: body.producer_id, epoch: body.producer_epoch };
+    let producer = ProducerIdAndEpoch { id: body.producer_id, epoch: body.producer_epoch };
     let how =
         if request.version() >= ADDS_VERSION_MIN { AddMode::Add(TransactionVersion::Two) } else { AddMode::Verify };
     let commit = TransactionalCommit { id: body.transactional_id.to_string(), producer, how, offsets };

@@ -3,7 +3,7 @@
 
 use std::rc::Rc;
 
-use ailurus_coordinator::transaction::Producer;
+use ailurus_coordinator::transaction::ProducerIdAndEpoch;
 use ailurus_partition::Partition;
 use ailurus_partition::producers::ProducerView;
 use ailurus_security::acl::{Operation, ResourceType};
@@ -24,27 +24,27 @@ const FENCED_VERSION_MIN: i16 = 4;
 pub(crate) async fn init_producer_id(request: &mut Request, body: InitProducerIdRequest) -> InitProducerIdResponse {
     request.end_turn();
     match init(request, body).await {
-        Ok(Producer { id, epoch }) => {
+        Ok(ProducerIdAndEpoch { id, epoch }) => {
             InitProducerIdResponse { producer_id: id, producer_epoch: epoch, ..Default::default() }
         }
         Err(error_code) => InitProducerIdResponse { error_code, producer_epoch: -1, ..Default::default() },
     }
 }
 
-async fn init(request: &Request, body: InitProducerIdRequest) -> Result<Producer, ErrorCode> {
+async fn init(request: &Request, body: InitProducerIdRequest) -> Result<ProducerIdAndEpoch, ErrorCode> {
     let Some(id) = body.transactional_id else { return without_transactions(request).await };
     request.check_transactional_id(Operation::Write, &id)?;
     let resumes = match (body.producer_id, body.producer_epoch) {
         _ if id.is_empty() => return Err(ErrorCode::InvalidRequest),
         (-1, -1) => None,
         (-1, _) | (_, -1) => return Err(ErrorCode::InvalidRequest),
-        (id, epoch) => Some(Producer { id, epoch }),
+        (id, epoch) => Some(ProducerIdAndEpoch { id, epoch }),
     };
     let assigned = request.transactions().init(id.to_string(), body.transaction_timeout_ms, resumes).await;
     assigned.map_err(|error| transactions::refusal(request, error, request.version() >= FENCED_VERSION_MIN))
 }
 
-async fn without_transactions(request: &Request) -> Result<Producer, ErrorCode> {
+async fn without_transactions(request: &Request) -> Result<ProducerIdAndEpoch, ErrorCode> {
     // The right to write to any topic is enough (KIP-679).
     if !request.has_cluster_right(Operation::IdempotentWrite)
         && !request.allows_any(Operation::Write, ResourceType::Topic)
@@ -52,7 +52,7 @@ async fn without_transactions(request: &Request) -> Result<Producer, ErrorCode> 
         return Err(ErrorCode::ClusterAuthorizationFailed);
     }
     let id = request.transactions().next_producer_id().await;
-    id.map(|id| Producer { id, epoch: 0 }).ok_or_else(|| {
+    id.map(|id| ProducerIdAndEpoch { id, epoch: 0 }).ok_or_else(|| {
         request.close_if_cut_off();
         // As in Kafka. After COORDINATOR_NOT_AVAILABLE, the Java client would look for the
         // coordinator of a transactional id that it does not have.

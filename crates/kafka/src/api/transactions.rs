@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_cluster::state::is_internal;
-use ailurus_coordinator::Pattern;
+use ailurus_coordinator::RegexPattern;
 use ailurus_coordinator::transaction::{
-    AddMode, AddPartitions, Partitions, Producer, Transaction, TransactionError, TransactionFilter, TransactionVersion,
+    AddMode, AddPartitionsToTxn, ProducerIdAndEpoch, TransactionError, TransactionFilter, TransactionMetadata,
+    TransactionPartitions, TransactionVersion,
 };
 use ailurus_partition::Outcome;
 use ailurus_security::acl::{Operation, ResourceType};
@@ -86,7 +87,8 @@ pub(crate) async fn add_partitions_to_txn(
         request.cluster().catch_up().await;
     }
     let error_code = if is_allowed && all_exist() {
-        let producer = Producer { id: body.v3_and_below_producer_id, epoch: body.v3_and_below_producer_epoch };
+        let producer =
+            ProducerIdAndEpoch { id: body.v3_and_below_producer_id, epoch: body.v3_and_below_producer_epoch };
         let named = topics.iter().filter(|(_, numbers)| !numbers.is_empty());
         let named = named.map(|(topic, numbers)| (topic.to_string(), numbers.iter().copied().collect()));
         add(request, &body.v3_and_below_transactional_id, producer, named.collect()).await
@@ -129,8 +131,9 @@ pub(crate) async fn add_offsets_to_txn(request: &mut Request, body: AddOffsetsTo
     }
     let error_code = match request.groups().partition_of(&body.group_id) {
         Some(id) => {
-            let producer = Producer { id: body.producer_id, epoch: body.producer_epoch };
-            let partitions = Partitions::from([(OFFSETS_TOPIC.to_owned(), BTreeSet::from([id.partition.0]))]);
+            let producer = ProducerIdAndEpoch { id: body.producer_id, epoch: body.producer_epoch };
+            let partitions =
+                TransactionPartitions::from([(OFFSETS_TOPIC.to_owned(), BTreeSet::from([id.partition.0]))]);
             add(request, &body.transactional_id, producer, partitions).await
         }
         None => ErrorCode::CoordinatorNotAvailable,
@@ -138,12 +141,17 @@ pub(crate) async fn add_offsets_to_txn(request: &mut Request, body: AddOffsetsTo
     AddOffsetsToTxnResponse { error_code, ..Default::default() }
 }
 
-async fn add(request: &Request, id: &str, producer: Producer, partitions: Partitions) -> ErrorCode {
+async fn add(
+    request: &Request,
+    id: &str,
+    producer: ProducerIdAndEpoch,
+    partitions: TransactionPartitions,
+) -> ErrorCode {
     if id.is_empty() {
         return ErrorCode::InvalidRequest;
     }
     let addition =
-        AddPartitions { id: id.to_owned(), producer, how: AddMode::Add(TransactionVersion::One), partitions };
+        AddPartitionsToTxn { id: id.to_owned(), producer, how: AddMode::Add(TransactionVersion::One), partitions };
     let added = request.transactions().add(addition, request.connected_at()).await;
     added.map_or_else(|error| refusal(request, error, request.version() >= FENCED_VERSION_MIN), |()| ErrorCode::None)
 }
@@ -156,7 +164,7 @@ pub(crate) async fn end_txn(request: &mut Request, body: EndTxnRequest) -> EndTx
         return EndTxnResponse { error_code: ErrorCode::InvalidRequest, ..Default::default() };
     }
     let (id, producer) =
-        (body.transactional_id.to_string(), Producer { id: body.producer_id, epoch: body.producer_epoch });
+        (body.transactional_id.to_string(), ProducerIdAndEpoch { id: body.producer_id, epoch: body.producer_epoch });
     let version =
         if request.version() >= END_TWO_VERSION_MIN { TransactionVersion::Two } else { TransactionVersion::One };
     match request.transactions().end(id, producer, outcome(body.committed), version, request.connected_at()).await {
@@ -190,7 +198,7 @@ async fn write_marker(
     right: Result<(), ErrorCode>,
     marker: WritableTxnMarker,
 ) -> WritableTxnMarkerResult {
-    let producer = Producer { id: marker.producer_id, epoch: marker.producer_epoch };
+    let producer = ProducerIdAndEpoch { id: marker.producer_id, epoch: marker.producer_epoch };
     let find = |topic: &str, number| match producer.id >= 0 && producer.epoch >= 0 {
         true if topic == audit::TOPIC => Err(ErrorCode::InvalidTopicException),
         true => partitions::find(request.cluster(), topic, number),
@@ -222,7 +230,7 @@ pub(crate) async fn list_transactions(
     let refused = |error_code| ListTransactionsResponse { error_code, ..Default::default() };
     let pattern = body.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
     let bytes_max = request.shard().settings().max_regex_bytes as usize;
-    let Ok(pattern) = pattern.map(|pattern| Pattern::compile(pattern, bytes_max)).transpose() else {
+    let Ok(pattern) = pattern.map(|pattern| RegexPattern::compile(pattern, bytes_max)).transpose() else {
         return refused(ErrorCode::InvalidRegularExpression);
     };
     let states: Vec<_> =
@@ -271,7 +279,7 @@ pub(crate) async fn describe_transactions(
 }
 
 /// Returns a transaction without the topics that the client may not describe.
-async fn describe(request: &Request, id: &str) -> Result<Transaction, ErrorCode> {
+async fn describe(request: &Request, id: &str) -> Result<TransactionMetadata, ErrorCode> {
     request.check_transactional_id(Operation::Describe, id)?;
     if id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
@@ -289,7 +297,7 @@ fn why_not_described(error: TransactionError) -> ErrorCode {
     }
 }
 
-fn described(transaction: Transaction) -> TransactionState {
+fn described(transaction: TransactionMetadata) -> TransactionState {
     let topic = |(topic, numbers): (String, BTreeSet<i32>)| TopicData {
         topic: topic.into(),
         partitions: Vec::from_iter(numbers),

@@ -7,13 +7,13 @@ use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::plan::{NewTopic, TopicRefusal};
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_partition::AppendOutcome;
-use ailurus_partition::append::Origin;
+use ailurus_partition::append::AppendOrigin;
 use ailurus_record::{BatchBuilder, Codec, Limits, verify};
 use ailurus_replica::AckOutcome;
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
 use ailurus_security::audit::{Record, TOPIC};
-use ailurus_stm::routing::{self, Service};
+use ailurus_stm::routing::{self, LeaderService};
 
 use crate::errors;
 
@@ -41,14 +41,15 @@ impl Appender {
         let batch = verify(batch.into(), &Limits::PRODUCE).ok()?;
         self.cluster.until_space().await;
         let partition = self.cluster.partition(target).filter(|_| find(&self.cluster) == Some(target))?;
-        let AppendOutcome::Appended(appended) = partition.append(&batch, Origin::Coordinator, rt::unix_ms()) else {
+        let AppendOutcome::Appended(appended) = partition.append(&batch, AppendOrigin::Coordinator, rt::unix_ms())
+        else {
             return None;
         };
         matches!(partition.until_committed(appended.receipt).await, AckOutcome::Acked).then_some(())
     }
 }
 
-impl Service for Appender {
+impl LeaderService for Appender {
     const CHANNEL: Channel = Channel::Audit;
     const RESPONSE_BYTES_MAX: u32 = 1;
     /// One record batch.

@@ -2,7 +2,7 @@
 //! model and on clusters, and random operations must have the same answers on both.
 
 use ailurus_model::{Acks, Offset};
-use ailurus_partition::{AppendOutcome, Refusal};
+use ailurus_partition::{AppendOutcome, AppendRefusal};
 use ailurus_replica::AckOutcome;
 use ailurus_rt::sim::{Dice, seeds};
 
@@ -97,9 +97,9 @@ fn append(cluster: &mut Cluster, leader: usize, number: i64) -> Answer {
     let (receipt, answer): (_, fn(i64) -> Answer) = match cluster.try_append(leader, 0, &batch) {
         AppendOutcome::Appended(appended) => (appended.receipt, At),
         AppendOutcome::Duplicate(original) => (original.receipt, Duplicate),
-        AppendOutcome::Refused(Refusal::OutOfOrderSequence { .. }) => return OutOfOrder,
+        AppendOutcome::Refused(AppendRefusal::OutOfOrderSequence { .. }) => return OutOfOrder,
         // Shortly after an election, the missing batch may have gone to another member.
-        AppendOutcome::Refused(Refusal::MayOvertake) if cluster.setup.nodes > 1 => return OutOfOrder,
+        AppendOutcome::Refused(AppendRefusal::MayOvertake) if cluster.setup.nodes > 1 => return OutOfOrder,
         AppendOutcome::Refused(other) => panic!("{other:?}"),
     };
     let outcome = cluster.run(leader, 0, async move |partition| partition.until_acked(receipt, Acks::All).await);

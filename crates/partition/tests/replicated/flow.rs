@@ -1,6 +1,6 @@
 //! Group commit, limits of memory and disk space, and messages that are not valid.
 
-use ailurus_partition::{AppendOutcome, Refusal};
+use ailurus_partition::{AppendOutcome, AppendRefusal};
 use ailurus_rpc::Received;
 use ailurus_rt::sim::{Dice, DiskFaults};
 use ailurus_storage::StorageConfig;
@@ -96,7 +96,7 @@ fn a_log_without_a_majority_does_not_starve_its_shard() {
     (1..3).for_each(|node| cluster.remove_replica(node, 0));
     let is_stalled = (0..200).any(|number| {
         cluster.run_for(2 * MS);
-        matches!(cluster.try_append(0, 0, &Batch::plain(number)), AppendOutcome::Refused(Refusal::Stalled))
+        matches!(cluster.try_append(0, 0, &Batch::plain(number)), AppendOutcome::Refused(AppendRefusal::Stalled))
     });
     assert!(is_stalled);
     for number in 0..50 {

@@ -1,7 +1,7 @@
 //! Changes of the leader, and the truncations that follow them.
 
 use ailurus_model::{Acks, Offset};
-use ailurus_partition::{AppendOutcome, Refusal};
+use ailurus_partition::{AppendOutcome, AppendRefusal};
 use ailurus_replica::{AckOutcome, ReplicaRole};
 use ailurus_rt::sim::{DiskFaults, seeds};
 use ailurus_storage::WriteCaching;
@@ -117,7 +117,7 @@ fn cached_records_are_truncated_after_a_majority_has_lost_power() {
     cluster.transfer(0, 0);
     assert_eq!(cluster.replica(0, 0).high_watermark(), Some(Offset(1)));
     // The producer continues after the batch that was lost.
-    assert!(matches!(cluster.try_append(0, 0, &Batch::of(1, 2)), AppendOutcome::Refused(Refusal::MayOvertake)));
+    assert!(matches!(cluster.try_append(0, 0, &Batch::of(1, 2)), AppendOutcome::Refused(AppendRefusal::MayOvertake)));
     cluster.produce(0, [Batch::of(1, 2)]);
     assert_eq!(cluster.agreed(0).end, 2);
 }
@@ -131,7 +131,7 @@ fn a_new_leader_serves_nothing_before_its_first_commit() {
     cluster.on(1, 0, |partition| partition.replica().lead().unwrap());
     cluster.until(|cluster| cluster.replica(1, 0).role() == ReplicaRole::Elected);
     assert_eq!(cluster.replica(1, 0).high_watermark(), None);
-    assert!(matches!(cluster.try_append(1, 0, &Batch::plain(1)), AppendOutcome::Refused(Refusal::NotLeader)));
+    assert!(matches!(cluster.try_append(1, 0, &Batch::plain(1)), AppendOutcome::Refused(AppendRefusal::NotLeader)));
     assert_eq!(cluster.run(1, 0, async |partition| partition.replica().read_barrier().await.unwrap()), Offset(1));
     assert_eq!(cluster.replica(1, 0).high_watermark(), Some(Offset(1)));
 }

@@ -4,9 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_model::Offset;
-use ailurus_partition::append::Origin;
+use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{
-    AppendOutcome, CommittedRead, Marker, Outcome, Partition, ReadError, Refusal, TransactionConfirmed,
+    AppendOutcome, AppendRefusal, CommittedRead, Outcome, Partition, PartitionReadError, TransactionConfirmed,
+    TransactionMarker,
 };
 use ailurus_record::{BatchBuilder, BatchHeader, Limits, VerifiedBatch, verify};
 use ailurus_replica::{AckOutcome, Receipt};
@@ -23,16 +24,16 @@ pub(crate) fn transactional(producer: i64, epoch: i16, sequence: i32, record: Re
     verify(builder.build(), &Limits::PRODUCE).unwrap()
 }
 
-pub(crate) fn marker(producer_id: i64, producer_epoch: i16, outcome: Outcome) -> Marker {
-    Marker { producer_id, producer_epoch, coordinator_epoch: 0, outcome, decided_at: None }
+pub(crate) fn marker(producer_id: i64, producer_epoch: i16, outcome: Outcome) -> TransactionMarker {
+    TransactionMarker { producer_id, producer_epoch, coordinator_epoch: 0, outcome, decided_at: None }
 }
 
 /// Appends a batch like a broker whose coordinator confirms every transaction.
 pub(crate) fn append_confirmed(partition: &Partition, batch: &VerifiedBatch) -> AppendOutcome {
-    match partition.append(batch, Origin::Client, rt::unix_ms()) {
-        AppendOutcome::Refused(Refusal::Unverified(guard)) => partition.append_confirmed(
+    match partition.append(batch, AppendOrigin::Client, rt::unix_ms()) {
+        AppendOutcome::Refused(AppendRefusal::Unverified(guard)) => partition.append_confirmed(
             batch,
-            Origin::Client,
+            AppendOrigin::Client,
             rt::unix_ms(),
             TransactionConfirmed { guard, opened_at: Offset(10) },
         ),
@@ -75,7 +76,7 @@ impl Ledger {
         };
         let outcome = cluster.on(leader, 0, |partition| match append(&partition) {
             // A replica that has forgotten the producer asks it to send the batch again.
-            AppendOutcome::Refused(Refusal::MayOvertake) => append(&partition),
+            AppendOutcome::Refused(AppendRefusal::MayOvertake) => append(&partition),
             other => other,
         });
         self.last = Some(receipt(outcome.unwrap()));
@@ -125,7 +126,7 @@ impl Ledger {
     pub(crate) fn check(&self, cluster: &mut Cluster, node: usize, skipped: i64, max_bytes: usize) -> Option<Records> {
         let from = cluster.on(node, 0, |one| one.log_start().plus(skipped).min(one.replica().committed_end()))?;
         let (records, stable) = match cluster.run(node, 0, async move |one| consume(&one, from, max_bytes).await) {
-            Err(ReadError::NotLeader) => return None,
+            Err(PartitionReadError::NotLeader) => return None,
             consumed => consumed.unwrap(),
         };
         let mut expected = self.committed.clone();
@@ -140,7 +141,11 @@ impl Ledger {
 }
 
 /// Returns the records from `from` on, and the last stable offset at which they end.
-async fn consume(partition: &Partition, from: Offset, max_bytes: usize) -> Result<(Records, Offset), ReadError> {
+async fn consume(
+    partition: &Partition,
+    from: Offset,
+    max_bytes: usize,
+) -> Result<(Records, Offset), PartitionReadError> {
     let (mut records, mut next) = (Records::new(), from);
     let number = |bytes: bytes::Bytes| u64::from_le_bytes(*bytes.first_chunk().unwrap());
     loop {

@@ -4,9 +4,10 @@
 use std::rc::Rc;
 
 use ailurus_model::Offset;
-use ailurus_partition::append::Origin;
+use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{
-    AbortedTransaction, AppendOutcome, Guard, Marker, Outcome, Partition, ProducerBudget, Refusal, TransactionConfirmed,
+    AbortedTransaction, AppendOutcome, AppendRefusal, Outcome, Partition, ProducerBudget, TransactionConfirmed,
+    TransactionMarker, VerificationGuard,
 };
 use ailurus_record::VerifiedBatch;
 use ailurus_rt as rt;
@@ -29,7 +30,7 @@ fn batch(producer: i64, epoch: i16, sequence: i32) -> VerifiedBatch {
 }
 
 #[track_caller]
-fn refusal(outcome: AppendOutcome) -> Refusal {
+fn refusal(outcome: AppendOutcome) -> AppendRefusal {
     match outcome {
         AppendOutcome::Refused(refusal) => refusal,
         other => panic!("{other:?}"),
@@ -37,27 +38,27 @@ fn refusal(outcome: AppendOutcome) -> Refusal {
 }
 
 #[track_caller]
-fn guard(outcome: AppendOutcome) -> Guard {
+fn guard(outcome: AppendOutcome) -> VerificationGuard {
     match refusal(outcome) {
-        Refusal::Unverified(guard) => guard,
+        AppendRefusal::Unverified(guard) => guard,
         other => panic!("{other:?}"),
     }
 }
 
 fn append(partition: &Partition, batch: &VerifiedBatch) -> AppendOutcome {
-    partition.append(batch, Origin::Client, rt::unix_ms())
+    partition.append(batch, AppendOrigin::Client, rt::unix_ms())
 }
 
-fn append_with(partition: &Partition, batch: &VerifiedBatch, guard: Guard) -> AppendOutcome {
+fn append_with(partition: &Partition, batch: &VerifiedBatch, guard: VerificationGuard) -> AppendOutcome {
     partition.append_confirmed(
         batch,
-        Origin::Client,
+        AppendOrigin::Client,
         rt::unix_ms(),
         TransactionConfirmed { guard, opened_at: Offset(10) },
     )
 }
 
-fn end(partition: &Partition, marker: Marker) -> AppendOutcome {
+fn end(partition: &Partition, marker: TransactionMarker) -> AppendOutcome {
     partition.append_marker(&marker, rt::unix_ms())
 }
 
@@ -87,15 +88,22 @@ fn a_guard_ends_with_a_marker_of_its_producer_or_with_its_term() {
 fn a_batch_never_joins_another_transaction() {
     alone(async |partition| {
         receipt(append_confirmed(&partition, &batch(1, 0, 0)));
-        assert_eq!(refusal(append(&partition, &Batch::of(1, 1).build())), Refusal::TransactionOpen);
+        assert_eq!(refusal(append(&partition, &Batch::of(1, 1).build())), AppendRefusal::TransactionOpen);
         guard(append_confirmed(&partition, &batch(1, 1, 0)));
         receipt(end(&partition, marker(1, 1, Outcome::Commit)));
-        assert_eq!(refusal(append(&partition, &batch(1, 0, 1))), Refusal::ProducerFenced { current: 1 });
-        assert_eq!(refusal(append(&partition, &batch(1, 1, 1))), Refusal::MayOvertake, "the first batch is refused");
+        assert_eq!(refusal(append(&partition, &batch(1, 0, 1))), AppendRefusal::ProducerFenced { current: 1 });
+        assert_eq!(
+            refusal(append(&partition, &batch(1, 1, 1))),
+            AppendRefusal::MayOvertake,
+            "the first batch is refused"
+        );
         receipt(append_confirmed(&partition, &batch(1, 1, 0)));
         receipt(end(&partition, marker(1, 1, Outcome::Commit)));
         assert!(matches!(append(&partition, &batch(1, 1, 0)), AppendOutcome::Duplicate(_)));
-        assert_eq!(refusal(append(&partition, &batch(1, 1, 2))), Refusal::OutOfOrderSequence { expected: 1, got: 2 });
+        assert_eq!(
+            refusal(append(&partition, &batch(1, 1, 2))),
+            AppendRefusal::OutOfOrderSequence { expected: 1, got: 2 }
+        );
         guard(append(&partition, &batch(1, 1, 1)));
     });
 }
@@ -103,32 +111,33 @@ fn a_batch_never_joins_another_transaction() {
 #[test]
 fn the_batches_of_a_coordinator_have_epochs_but_no_sequence_numbers() {
     alone(async |partition| {
-        let append = |epoch| partition.append(&batch(1, epoch, 0), Origin::Coordinator, rt::unix_ms());
+        let append = |epoch| partition.append(&batch(1, epoch, 0), AppendOrigin::Coordinator, rt::unix_ms());
         let confirmed = TransactionConfirmed { guard: guard(append(3)), opened_at: Offset(0) };
-        receipt(partition.append_confirmed(&batch(1, 3, 0), Origin::Coordinator, rt::unix_ms(), confirmed));
+        receipt(partition.append_confirmed(&batch(1, 3, 0), AppendOrigin::Coordinator, rt::unix_ms(), confirmed));
         assert_eq!(receipt(append(3)).base, Offset(1));
-        assert_eq!(refusal(append(2)), Refusal::ProducerFenced { current: 3 });
+        assert_eq!(refusal(append(2)), AppendRefusal::ProducerFenced { current: 3 });
     });
 }
 
 #[test]
 fn old_markers_are_fenced_or_ignored() {
     alone(async |partition| {
-        let commit = Marker { coordinator_epoch: 5, decided_at: Some(Offset(9)), ..marker(2, 3, Outcome::Commit) };
+        let commit =
+            TransactionMarker { coordinator_epoch: 5, decided_at: Some(Offset(9)), ..marker(2, 3, Outcome::Commit) };
         (0..2).for_each(|_| _ = receipt(end(&partition, commit)));
         let first = receipt(append_confirmed(&partition, &batch(2, 3, 0))).base;
         assert!(matches!(end(&partition, commit), AppendOutcome::Duplicate(_)));
-        let next = Marker { decided_at: Some(Offset(10)), ..commit };
+        let next = TransactionMarker { decided_at: Some(Offset(10)), ..commit };
         assert_eq!(
-            refusal(end(&partition, Marker { producer_epoch: 2, ..next })),
-            Refusal::ProducerFenced { current: 3 }
+            refusal(end(&partition, TransactionMarker { producer_epoch: 2, ..next })),
+            AppendRefusal::ProducerFenced { current: 3 }
         );
-        let fenced = refusal(end(&partition, Marker { coordinator_epoch: 4, ..next }));
-        assert_eq!(fenced, Refusal::CoordinatorFenced { current: 5 });
+        let fenced = refusal(end(&partition, TransactionMarker { coordinator_epoch: 4, ..next }));
+        assert_eq!(fenced, AppendRefusal::CoordinatorFenced { current: 5 });
         let view = partition.describe_producers()[0];
         assert_eq!((view.transaction_start, view.coordinator_epoch, view.last_sequence), (Some(first), 5, 0));
 
-        let by_operator = Marker { coordinator_epoch: -1, ..marker(2, i16::MAX, Outcome::Abort) };
+        let by_operator = TransactionMarker { coordinator_epoch: -1, ..marker(2, i16::MAX, Outcome::Abort) };
         let last = receipt(end(&partition, by_operator));
         assert!(partition.last_stable_offset() <= Some(first), "the marker is not committed yet");
         partition.until_committed(last).await;
@@ -144,7 +153,7 @@ fn open_transactions_are_limited_and_never_forgotten() {
     alone(async |partition| {
         partition.count_producers(&ProducerBudget::new(8 * 400));
         (0..5).for_each(|id| _ = receipt(append_confirmed(&partition, &batch(id, 0, 0))));
-        assert_eq!(refusal(append(&partition, &batch(5, 0, 0))), Refusal::TooManyTransactions);
+        assert_eq!(refusal(append(&partition, &batch(5, 0, 0))), AppendRefusal::TooManyTransactions);
         (100..120).for_each(|id| _ = receipt(append(&partition, &Batch::of(id, 0).build())));
         partition.expire_producers(rt::unix_ms(), 0);
         assert!(
@@ -187,7 +196,7 @@ fn a_transaction_can_end_when_all_disks_are_full() {
         cluster.world.disk(machine).set_faults(DiskFaults { space: Some(4 << 20), ..DiskFaults::default() });
     }
     cluster.run_for(SECOND);
-    assert_eq!(refusal(cluster.try_append(0, 0, &Batch::plain(1))), Refusal::DiskFull);
+    assert_eq!(refusal(cluster.try_append(0, 0, &Batch::plain(1))), AppendRefusal::DiskFull);
     ledger.end_all(&mut cluster, Outcome::Commit);
     assert_eq!(ledger.check(&mut cluster, 0, 0, 1).unwrap().len(), 1);
 }
@@ -201,7 +210,7 @@ fn a_relocated_partition_remembers_when_its_transactions_were_verified() {
         let (guard, transit) = (old.transaction_guard(4, 0).unwrap(), old.leave(async {}).await.unwrap());
         let partition = Partition::take_over(old.replica().log().clone(), &host, transit, old.config());
         partition.replica().until_leader().await.unwrap();
-        let delayed = Marker { decided_at: Some(Offset(9)), ..marker(2, 0, Outcome::Commit) };
+        let delayed = TransactionMarker { decided_at: Some(Offset(9)), ..marker(2, 0, Outcome::Commit) };
         assert!(matches!(end(&partition, delayed), AppendOutcome::Duplicate(_)));
         assert!(partition.is_valid(4, guard) && partition.last_stable_offset() == Some(Offset(0)));
         partition.close();

@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 
 use ailurus_model::{Acks, Offset};
-use ailurus_partition::append::Origin;
-use ailurus_partition::{AppendOutcome, Partition, Refusal, Waiter};
+use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::{AppendOutcome, AppendRefusal, Partition, Waiter};
 use ailurus_replica::{AckOutcome, ReplicaRole};
 use ailurus_rt as rt;
 use ailurus_rt::sim::Dice;
@@ -133,11 +133,11 @@ impl Workload {
 
 /// Appends batches unless `limit` has passed. Returns the offsets of those that are acknowledged.
 async fn send(partition: &Partition, batches: VecDeque<Batch>, limit: rt::Instant) -> Vec<Offset> {
-    let append = |batch: &Batch| match partition.append(&batch.build(), Origin::Client, rt::unix_ms()) {
+    let append = |batch: &Batch| match partition.append(&batch.build(), AppendOrigin::Client, rt::unix_ms()) {
         AppendOutcome::Appended(appended) | AppendOutcome::Duplicate(appended) => Some(appended.receipt),
         AppendOutcome::Refused(refusal) => {
             // A former leader may lack earlier batches, but none may forget recent ones.
-            let is_forgotten = matches!(refusal, Refusal::OutOfOrderSequence { expected, got } if expected > got);
+            let is_forgotten = matches!(refusal, AppendRefusal::OutOfOrderSequence { expected, got } if expected > got);
             assert!(!is_forgotten, "a repeated batch is not recognized: {refusal:?}");
             None
         }

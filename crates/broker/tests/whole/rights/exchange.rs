@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::pin::Pin;
 
-use ailurus_coordinator::transaction::Producer;
+use ailurus_coordinator::transaction::ProducerIdAndEpoch;
 use ailurus_wire::{ErrorCode, Request, Str, TopicId};
 
 use super::table::{all_errors, named};
@@ -18,7 +18,7 @@ pub(super) struct Names {
     pub(super) transaction: &'static str,
     pub(super) member: Str,
     pub(super) generation: i32,
-    pub(super) producer: Producer,
+    pub(super) producer: ProducerIdAndEpoch,
     pub(super) broker: i32,
     pub(super) log_dir: String,
 }

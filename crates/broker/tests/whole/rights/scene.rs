@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ailurus_cluster::command::{Command, Reply};
-use ailurus_coordinator::transaction::Producer;
+use ailurus_coordinator::transaction::ProducerIdAndEpoch;
 use ailurus_rt as rt;
 use ailurus_security as security;
 use ailurus_security::acl::{self, Acl, CLUSTER_NAME, Operation, ResourceType, WILDCARD};
@@ -56,7 +56,7 @@ impl Scene {
             transaction,
             member: "member".into(),
             generation: -1,
-            producer: Producer { id: -1, epoch: -1 },
+            producer: ProducerIdAndEpoch { id: -1, epoch: -1 },
             broker: broker.cluster.local().node().0,
             log_dir: broker.cluster.local().data_dir().display().to_string(),
         };
@@ -107,7 +107,7 @@ impl Scene {
             ..Default::default()
         };
         let given = self.admin.call_until(4, &init, |given| given.error_code.is_none()).await;
-        self.existing.producer = Producer { id: given.producer_id, epoch: given.producer_epoch };
+        self.existing.producer = ProducerIdAndEpoch { id: given.producer_id, epoch: given.producer_epoch };
         self.perform(AddPartitionsToTxn, "first", 3).await;
         if self.api == TxnOffsetCommit {
             self.perform(AddOffsetsToTxn, "", 3).await;

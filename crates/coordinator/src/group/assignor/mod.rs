@@ -7,7 +7,7 @@ mod problem;
 mod range;
 mod uniform;
 
-pub(crate) use crate::group::assignor::problem::{Place, Problem};
+pub(crate) use crate::group::assignor::problem::{AssignablePartition, Problem};
 
 /// A strategy for assigning partitions, which members choose with `group.remote.assignor`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,7 +34,11 @@ impl Assignor {
 
     /// Returns the partitions of each member. `previous` has those of the last assignment. They may
     /// overlap, and need not exist any more.
-    pub(crate) fn assign(self, problem: &Problem, previous: Vec<Vec<Place>>) -> Vec<Vec<Place>> {
+    pub(crate) fn assign(
+        self,
+        problem: &Problem,
+        previous: Vec<Vec<AssignablePartition>>,
+    ) -> Vec<Vec<AssignablePartition>> {
         match self {
             Assignor::Uniform => uniform::assign(problem, previous),
             Assignor::Range => range::assign(problem),
@@ -65,23 +69,24 @@ mod tests {
         problem.classes[problem.members[member]].contains(&topic)
     }
 
-    fn assert_complete(problem: &Problem, assigned: &[Vec<Place>]) {
+    fn assert_complete(problem: &Problem, assigned: &[Vec<AssignablePartition>]) {
         let mut all = assigned.concat();
         all.sort();
         let wanted = |topic: &usize| (0..assigned.len()).any(|member| subscribes(problem, member, *topic));
-        let places = |topic| (0..problem.partitions[topic]).map(move |partition| Place { partition, topic });
-        let expected: BTreeSet<Place> = (0..TOPICS).filter(wanted).flat_map(places).collect();
+        let places =
+            |topic| (0..problem.partitions[topic]).map(move |partition| AssignablePartition { partition, topic });
+        let expected: BTreeSet<AssignablePartition> = (0..TOPICS).filter(wanted).flat_map(places).collect();
         assert_eq!(all, Vec::from_iter(expected), "each partition has one owner");
         for (member, places) in assigned.iter().enumerate() {
             assert!(places.iter().all(|place| subscribes(problem, member, place.topic)));
         }
     }
 
-    fn fresh(problem: &Problem) -> Vec<Vec<Place>> {
+    fn fresh(problem: &Problem) -> Vec<Vec<AssignablePartition>> {
         Assignor::Uniform.assign(problem, vec![Vec::new(); problem.members.len()])
     }
 
-    fn keeps(before: &[Place], after: &[Place]) -> bool {
+    fn keeps(before: &[AssignablePartition], after: &[AssignablePartition]) -> bool {
         before.iter().all(|place| after.contains(place))
     }
 
@@ -93,7 +98,7 @@ mod tests {
             problem in problems(6),
             previous in vec(vec((0..25usize, 0..TOPICS), 0..40), 12),
         ) {
-            let places = |pairs: &Vec<_>| pairs.iter().map(|&(partition, topic)| Place { partition, topic }).collect();
+            let places = |pairs: &Vec<_>| pairs.iter().map(|&(partition, topic)| AssignablePartition { partition, topic }).collect();
             let previous = previous[..problem.members.len()].iter().map(places).collect();
             let assigned = Assignor::Uniform.assign(&problem, previous);
             assert_complete(&problem, &assigned);

@@ -2,7 +2,7 @@
 
 /// A partition. Partitions sort by number first, so that neighbours belong to different topics.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct Place {
+pub(crate) struct AssignablePartition {
     pub(crate) partition: usize,
     pub(crate) topic: usize,
 }

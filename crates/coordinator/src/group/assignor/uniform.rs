@@ -10,14 +10,14 @@
 
 use std::collections::{BTreeSet, BinaryHeap};
 
-use crate::group::assignor::problem::{Place, Problem};
+use crate::group::assignor::problem::{AssignablePartition, Problem};
 
 /// Maximum number of passes over all partitions in step 3. Equal subscriptions need one. A long
 /// chain of overlapping subscriptions may need many, and is evened out further by later
 /// assignments instead of occupying the shard.
 const PASSES_MAX: usize = 16;
 
-pub(super) fn assign(problem: &Problem, mut held: Vec<Vec<Place>>) -> Vec<Vec<Place>> {
+pub(super) fn assign(problem: &Problem, mut held: Vec<Vec<AssignablePartition>>) -> Vec<Vec<AssignablePartition>> {
     let owned = keep_valid(problem, &mut held);
     let mut board = Board::new(problem, held);
     board.hand_out(&owned);
@@ -31,7 +31,7 @@ pub(super) fn assign(problem: &Problem, mut held: Vec<Vec<Place>>) -> Vec<Vec<Pl
 
 /// Removes partitions that a member cannot keep. Returns whether each partition of each topic has
 /// an owner.
-fn keep_valid(problem: &Problem, held: &mut [Vec<Place>]) -> Vec<Vec<bool>> {
+fn keep_valid(problem: &Problem, held: &mut [Vec<AssignablePartition>]) -> Vec<Vec<bool>> {
     let mut owned: Vec<Vec<bool>> = problem.partitions.iter().map(|count| vec![false; *count]).collect();
     for (places, class) in held.iter_mut().zip(&problem.members) {
         places.retain(|place| {
@@ -46,7 +46,7 @@ fn keep_valid(problem: &Problem, held: &mut [Vec<Place>]) -> Vec<Vec<bool>> {
 
 /// A member with its number of partitions, ordered by that number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Load {
+struct MemberLoad {
     partitions: usize,
     member: usize,
 }
@@ -56,34 +56,34 @@ struct Board<'a> {
     problem: &'a Problem,
     classes_by_topic: Vec<Vec<usize>>,
     /// The partitions of each member.
-    held: Vec<Vec<Place>>,
+    held: Vec<Vec<AssignablePartition>>,
     /// The loads of the members of each class.
-    loads: Vec<BTreeSet<Load>>,
+    loads: Vec<BTreeSet<MemberLoad>>,
     /// The first entry of each set in `loads`, which is read far more often than it changes.
-    lightest: Vec<Option<Load>>,
+    lightest: Vec<Option<MemberLoad>>,
 }
 
 impl<'a> Board<'a> {
-    fn new(problem: &'a Problem, held: Vec<Vec<Place>>) -> Self {
+    fn new(problem: &'a Problem, held: Vec<Vec<AssignablePartition>>) -> Self {
         let mut loads = vec![BTreeSet::new(); problem.classes.len()];
         for (member, places) in held.iter().enumerate() {
-            loads[problem.members[member]].insert(Load { partitions: places.len(), member });
+            loads[problem.members[member]].insert(MemberLoad { partitions: places.len(), member });
         }
         let lightest = loads.iter().map(|loads| loads.first().copied()).collect();
         Board { problem, classes_by_topic: problem.classes_by_topic(), held, loads, lightest }
     }
 
-    fn load(&self, member: usize) -> Load {
-        Load { partitions: self.held[member].len(), member }
+    fn load(&self, member: usize) -> MemberLoad {
+        MemberLoad { partitions: self.held[member].len(), member }
     }
 
     /// Returns the subscriber of `topic` with the fewest partitions.
-    fn lightest_of(&self, topic: usize) -> Option<Load> {
+    fn lightest_of(&self, topic: usize) -> Option<MemberLoad> {
         self.classes_by_topic[topic].iter().filter_map(|class| self.lightest[*class]).min()
     }
 
     /// Changes the partitions of a member.
-    fn change<R>(&mut self, member: usize, change: impl FnOnce(&mut Vec<Place>) -> R) -> R {
+    fn change<R>(&mut self, member: usize, change: impl FnOnce(&mut Vec<AssignablePartition>) -> R) -> R {
         let (class, before) = (self.problem.members[member], self.load(member));
         let result = change(&mut self.held[member]);
         let after = self.load(member);
@@ -102,7 +102,7 @@ impl<'a> Board<'a> {
         for topic in topics {
             for partition in (0..owned[topic].len()).filter(|partition| !owned[topic][*partition]) {
                 let Some(receiver) = self.lightest_of(topic) else { break };
-                self.change(receiver.member, |places| places.push(Place { partition, topic }));
+                self.change(receiver.member, |places| places.push(AssignablePartition { partition, topic }));
             }
         }
     }
@@ -116,9 +116,9 @@ impl<'a> Board<'a> {
         let mut floors: Vec<usize> = (0..self.classes_by_topic.len()).map(floor).collect();
         // Each member with the number of its partitions that have not been considered yet.
         let entry = |member| (self.load(member), self.held[member].len());
-        let mut donors: BinaryHeap<(Load, usize)> = (0..self.held.len()).map(entry).collect();
+        let mut donors: BinaryHeap<(MemberLoad, usize)> = (0..self.held.len()).map(entry).collect();
         let mut moved = false;
-        while let Some((Load { member: donor, .. }, unseen)) = donors.pop() {
+        while let Some((MemberLoad { member: donor, .. }, unseen)) = donors.pop() {
             if let Some((at, receiver)) = self.next_move(donor, unseen, &mut floors) {
                 let place = self.change(donor, |places| places.swap_remove(at));
                 self.change(receiver, |places| places.push(place));

@@ -4,8 +4,8 @@ use ailurus_stm::Now;
 use bytes::Bytes;
 
 use crate::error::CoordinatorError;
-use crate::group::classic::{ClassicGroup, Phase};
-use crate::group::format::Record;
+use crate::group::classic::{ClassicGroup, ClassicPhase};
+use crate::group::format::GroupRecord;
 use crate::group::offsets::InUse;
 use crate::group::request::CommitRequest;
 use crate::group::subscription;
@@ -20,7 +20,7 @@ impl ClassicGroup {
         self.check_member(&request.member_id, request.instance_id.as_deref())?;
         self.check_generation(request.generation)?;
         match self.phase {
-            Phase::Completing { .. } if !request.transactional => Err(CoordinatorError::RebalanceInProgress),
+            ClassicPhase::Completing { .. } if !request.transactional => Err(CoordinatorError::RebalanceInProgress),
             _ => Ok(()),
         }
     }
@@ -28,16 +28,16 @@ impl ClassicGroup {
     /// Returns the offsets that must not expire. During a rebalance, the subscriptions may change.
     pub(crate) fn in_use(&self) -> InUse {
         match self.phase {
-            Phase::Empty => InUse::Nothing { since: self.protocol_type.as_ref().and(self.state_since) },
-            Phase::Stable { .. } => self.subscribed(),
-            Phase::Preparing { .. } | Phase::Completing { .. } => InUse::Everything,
+            ClassicPhase::Empty => InUse::Nothing { since: self.protocol_type.as_ref().and(self.state_since) },
+            ClassicPhase::Stable { .. } => self.subscribed(),
+            ClassicPhase::Preparing { .. } | ClassicPhase::Completing { .. } => InUse::Everything,
         }
     }
 
     /// Returns the offsets that OffsetDelete must not delete.
     pub(crate) fn undeletable(&self) -> Result<InUse, CoordinatorError> {
         match self.phase {
-            Phase::Empty => Ok(self.in_use()),
+            ClassicPhase::Empty => Ok(self.in_use()),
             _ if self.protocol_type() == subscription::CONSUMER => Ok(self.subscribed()),
             _ => Err(CoordinatorError::NonEmptyGroup),
         }
@@ -50,18 +50,18 @@ impl ClassicGroup {
 
     /// Returns true if the group has no members, and no member ids that may still join.
     pub(crate) fn is_deserted(&self) -> bool {
-        self.phase == Phase::Empty && self.pending.is_empty()
+        self.phase == ClassicPhase::Empty && self.pending.is_empty()
     }
 
     /// Returns the record of a group without members, if the log has no record of it.
-    pub(crate) fn first_record(&self, now: Now) -> Option<Record> {
+    pub(crate) fn first_record(&self, now: Now) -> Option<GroupRecord> {
         let value = || Some(self.snapshot(now, |_| Bytes::new()));
-        (!self.stored && self.phase == Phase::Empty)
-            .then(|| Record::Group { group: self.id.to_string(), value: value() })
+        (!self.stored && self.phase == ClassicPhase::Empty)
+            .then(|| GroupRecord::Group { group: self.id.to_string(), value: value() })
     }
 
     /// Returns the tombstone of the group, if the log has a record of it.
-    pub(crate) fn tombstone(&self) -> Option<Record> {
-        self.stored.then(|| Record::Group { group: self.id.to_string(), value: None })
+    pub(crate) fn tombstone(&self) -> Option<GroupRecord> {
+        self.stored.then(|| GroupRecord::Group { group: self.id.to_string(), value: None })
     }
 }

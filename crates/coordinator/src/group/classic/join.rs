@@ -1,17 +1,17 @@
 //! JoinGroup: admits members, gives them ids, and decides whether a rebalance starts.
 
 use crate::error::CoordinatorError;
-use crate::group::classic::member::{MEMBER_BYTES, Member, protocol_bytes};
-use crate::group::classic::{ClassicGroup, Phase};
+use crate::group::classic::member::{ClassicMember, MEMBER_BYTES, protocol_bytes};
+use crate::group::classic::{ClassicGroup, ClassicPhase};
 use crate::group::effects::Cx;
-use crate::group::event::{Cause, Why};
-use crate::group::format::Record;
-use crate::group::request::{JoinReply, JoinRequest, JoinedMember, Token};
+use crate::group::event::{RebalanceCause, RebalanceReason};
+use crate::group::format::GroupRecord;
+use crate::group::request::{JoinReply, JoinRequest, JoinedMember, ReplyToken};
 use crate::group::subscription;
 
 /// A JoinGroup request with additions of the driver.
 pub(crate) struct Joining {
-    pub(crate) token: Token,
+    pub(crate) token: ReplyToken,
     /// A new member id, which is used if the member needs one.
     pub(crate) fresh_id: String,
     pub(crate) request: JoinRequest,
@@ -28,7 +28,7 @@ impl ClassicGroup {
             let itself = self.known(&request).filter(|known| member_id.is_empty() || known.id == member_id);
             let known_id = itself.map(|known| known.id.clone()).unwrap_or_default();
             let gone = self.remove_member(cx, &known_id, CoordinatorError::GroupMaxSizeReached);
-            self.after_removal(cx, Cause::of(Why::TooLarge, &gone));
+            self.after_removal(cx, RebalanceCause::of(RebalanceReason::TooLarge, &gone));
             cx.effects.join(token, JoinReply::refused("", CoordinatorError::GroupMaxSizeReached));
         } else if !self.is_compatible(&request) {
             cx.effects.join(token, JoinReply::refused(member_id, CoordinatorError::InconsistentGroupProtocol));
@@ -51,13 +51,13 @@ impl ClassicGroup {
     fn has_space(&self, request: &JoinRequest, max_size: usize) -> bool {
         let known = self.known(request);
         let (stays, present) = match self.phase {
-            Phase::Empty => (false, 0),
-            Phase::Preparing { .. } => {
-                let joined = |member: &Member| member.join.is_some();
+            ClassicPhase::Empty => (false, 0),
+            ClassicPhase::Preparing { .. } => {
+                let joined = |member: &ClassicMember| member.join.is_some();
                 let present = self.members.iter().filter(|member| joined(member) || member.is_static()).count();
                 (known.is_some_and(|known| joined(known) || (known.is_static() && present <= max_size)), present)
             }
-            Phase::Completing { .. } | Phase::Stable { .. } => (known.is_some(), self.members.len()),
+            ClassicPhase::Completing { .. } | ClassicPhase::Stable { .. } => (known.is_some(), self.members.len()),
         };
         let handed_out = if needs_id(request) { self.pending.len() } else { 0 };
         stays || present + handed_out < max_size
@@ -73,7 +73,7 @@ impl ClassicGroup {
     }
 
     /// Returns the member that sent the request, found by its member id or its instance id.
-    fn known(&self, request: &JoinRequest) -> Option<&Member> {
+    fn known(&self, request: &JoinRequest) -> Option<&ClassicMember> {
         let by_instance = || self.members.instance(request.instance_id.as_deref()?);
         self.members.get(&request.member_id).or_else(by_instance)
     }
@@ -88,7 +88,7 @@ impl ClassicGroup {
             && request.protocols.iter().any(|protocol| everyone_has(&protocol.name))
     }
 
-    fn join_unknown(&mut self, cx: &mut Cx<'_>, token: Token, fresh_id: String, request: JoinRequest) {
+    fn join_unknown(&mut self, cx: &mut Cx<'_>, token: ReplyToken, fresh_id: String, request: JoinRequest) {
         let known = request.instance_id.as_deref().and_then(|instance| self.members.instance(instance));
         if let Some(old_id) = known.map(|member| member.id.clone()) {
             self.replace_static(cx, token, &old_id, fresh_id, &request);
@@ -103,46 +103,50 @@ impl ClassicGroup {
         }
     }
 
-    fn add_member(&mut self, cx: &mut Cx<'_>, token: Token, member_id: String, request: &JoinRequest) {
+    fn add_member(&mut self, cx: &mut Cx<'_>, token: ReplyToken, member_id: String, request: &JoinRequest) {
         self.pending.remove(&member_id);
         if self.members.is_empty() {
             self.protocol_type = Some(request.protocol_type.clone());
         }
-        let mut member = Member::new(member_id.clone(), request);
+        let mut member = ClassicMember::new(member_id.clone(), request);
         member.join = Some(token);
         member.session_ends = Some(cx.now.tick.plus_ms(cx.config.new_member_join_timeout_ms));
-        let cause = Cause::of(Why::Joined, [&member]);
+        let cause = RebalanceCause::of(RebalanceReason::Joined, [&member]);
         self.members.add(member);
         self.leader.get_or_insert(member_id);
-        if let Phase::Preparing { initial: Some(initial), .. } = &mut self.phase {
+        if let ClassicPhase::Preparing { initial: Some(initial), .. } = &mut self.phase {
             initial.grew = true;
         }
         self.rebalance(cx, cause);
     }
 
     /// Handles the join of a known member that uses its own member id.
-    fn join_again(&mut self, cx: &mut Cx<'_>, token: Token, request: &JoinRequest) {
+    fn join_again(&mut self, cx: &mut Cx<'_>, token: ReplyToken, request: &JoinRequest) {
         let member = self.members.get(&request.member_id).expect("the caller has checked the member id");
         let unchanged = member.offers(&request.protocols);
         match self.phase {
             // An empty group has no members, also after recovery.
-            Phase::Empty => unreachable!("an empty group has no member to pass the check"),
-            Phase::Preparing { .. } => self.park_join(cx, token, request),
+            ClassicPhase::Empty => unreachable!("an empty group has no member to pass the check"),
+            ClassicPhase::Preparing { .. } => self.park_join(cx, token, request),
             // The member may not have received the previous answer. Send it again.
-            Phase::Completing { .. } if unchanged => self.answer_current(cx, token, &request.member_id),
+            ClassicPhase::Completing { .. } if unchanged => self.answer_current(cx, token, &request.member_id),
             // A leader joins again to have the assignment recomputed, for example because of new
             // partitions.
-            Phase::Stable { .. } if unchanged && !self.is_leader(&request.member_id) => {
+            ClassicPhase::Stable { .. } if unchanged && !self.is_leader(&request.member_id) => {
                 self.answer_current(cx, token, &request.member_id);
             }
-            Phase::Completing { .. } | Phase::Stable { .. } => self.park_join(cx, token, request),
+            ClassicPhase::Completing { .. } | ClassicPhase::Stable { .. } => self.park_join(cx, token, request),
         }
     }
 
-    fn park_join(&mut self, cx: &mut Cx<'_>, token: Token, request: &JoinRequest) {
+    fn park_join(&mut self, cx: &mut Cx<'_>, token: ReplyToken, request: &JoinRequest) {
         let member = self.members.get_mut(&request.member_id).expect("the caller has checked the member id");
-        let why = if member.offers(&request.protocols) { Why::LeaderRejoined } else { Why::Resubscribed };
-        let cause = Cause::of(why, [&*member]);
+        let why = if member.offers(&request.protocols) {
+            RebalanceReason::LeaderRejoined
+        } else {
+            RebalanceReason::Resubscribed
+        };
+        let cause = RebalanceCause::of(why, [&*member]);
         member.update(request);
         if !member.is_new {
             member.session_ends = None;
@@ -157,7 +161,7 @@ impl ClassicGroup {
     }
 
     /// Answers with the current generation, without a rebalance.
-    fn answer_current(&mut self, cx: &mut Cx<'_>, token: Token, member_id: &str) {
+    fn answer_current(&mut self, cx: &mut Cx<'_>, token: ReplyToken, member_id: &str) {
         let reply = self.joined_reply(member_id);
         if let Some(member) = self.members.get_mut(member_id) {
             member.heard_of(cx.now.tick);
@@ -168,7 +172,7 @@ impl ClassicGroup {
     /// Returns the reply that announces the current generation to a member. The leader receives the
     /// list of members, except in Stable, where no assignment is needed.
     pub(super) fn joined_reply(&self, member_id: &str) -> JoinReply {
-        let tell_all = self.is_leader(member_id) && matches!(self.phase, Phase::Completing { .. });
+        let tell_all = self.is_leader(member_id) && matches!(self.phase, ClassicPhase::Completing { .. });
         JoinReply {
             error: None,
             generation: self.generation,
@@ -183,7 +187,7 @@ impl ClassicGroup {
 
     fn joined_members(&self) -> Vec<JoinedMember> {
         let protocol = self.protocol.as_deref().unwrap_or_default();
-        let told = |member: &Member| JoinedMember {
+        let told = |member: &ClassicMember| JoinedMember {
             member_id: member.id.clone(),
             instance_id: member.instance_id.clone(),
             metadata: member.metadata(protocol),
@@ -193,7 +197,14 @@ impl ClassicGroup {
 
     /// Handles a static member that joins without its member id, usually after a restart. It
     /// receives a new member id, and the old one is fenced (KIP-345).
-    fn replace_static(&mut self, cx: &mut Cx<'_>, token: Token, old_id: &str, new_id: String, request: &JoinRequest) {
+    fn replace_static(
+        &mut self,
+        cx: &mut Cx<'_>,
+        token: ReplyToken,
+        old_id: &str,
+        new_id: String,
+        request: &JoinRequest,
+    ) {
         let topics_before = self.topics_of(old_id);
         let member = self.members.get_mut(old_id).expect("the caller found the member by its instance id");
         member.update(request);
@@ -201,7 +212,7 @@ impl ClassicGroup {
         member.client_host.clone_from(&request.client_host);
         let same_topics = topics_before == self.topics_of(old_id);
         let same_protocol = self.vote().as_deref() == self.protocol.as_deref();
-        if matches!(self.phase, Phase::Stable { .. }) && same_topics && same_protocol {
+        if matches!(self.phase, ClassicPhase::Stable { .. }) && same_topics && same_protocol {
             self.replace_in_stable(cx, token, old_id, new_id, request);
         } else {
             self.rename_member(cx, old_id, new_id.clone());
@@ -211,7 +222,7 @@ impl ClassicGroup {
             if member.is_new {
                 member.session_ends = Some(cx.now.tick.plus_ms(cx.config.new_member_join_timeout_ms));
             }
-            let cause = Cause::of(Why::Resubscribed, [&*member]);
+            let cause = RebalanceCause::of(RebalanceReason::Resubscribed, [&*member]);
             self.rebalance(cx, cause);
         }
     }
@@ -221,7 +232,7 @@ impl ClassicGroup {
     fn replace_in_stable(
         &mut self,
         cx: &mut Cx<'_>,
-        token: Token,
+        token: ReplyToken,
         old_id: &str,
         new_id: String,
         request: &JoinRequest,
@@ -248,7 +259,7 @@ impl ClassicGroup {
         }
         // The state does not change, so its timestamp is kept.
         stored.current_state_timestamp = self.state_since;
-        cx.effects.records.push(Record::Group { group: self.id.to_string(), value: Some(stored) });
+        cx.effects.records.push(GroupRecord::Group { group: self.id.to_string(), value: Some(stored) });
         cx.effects.join(token, reply);
     }
 

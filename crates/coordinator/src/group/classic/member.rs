@@ -7,13 +7,13 @@ use ailurus_base::HashMap;
 use ailurus_stm::Tick;
 use bytes::Bytes;
 
-use crate::group::event::{Cause, Why};
+use crate::group::event::{RebalanceCause, RebalanceReason};
 use crate::group::format::MemberMetadata;
-use crate::group::request::{JoinRequest, Protocol, Token};
+use crate::group::request::{JoinProtocol, JoinRequest, ReplyToken};
 
 /// A member of a group, with its metadata, its assignment and its parked requests.
 #[derive(Debug)]
-pub(crate) struct Member {
+pub(crate) struct ClassicMember {
     pub(crate) id: String,
     pub(crate) instance_id: Option<String>,
     pub(crate) client_id: String,
@@ -22,13 +22,13 @@ pub(crate) struct Member {
     pub(crate) rebalance_timeout_ms: i32,
     /// The supported protocols in order of preference. After a reload, this is only the chosen
     /// protocol, because the record does not contain the others.
-    pub(crate) protocols: Vec<Protocol>,
+    pub(crate) protocols: Vec<JoinProtocol>,
     pub(crate) assignment: Bytes,
     /// The parked JoinGroup request. The member has joined the next generation if and only if there
     /// is one.
-    pub(crate) join: Option<Token>,
+    pub(crate) join: Option<ReplyToken>,
     /// The parked SyncGroup request.
-    pub(crate) sync: Option<Token>,
+    pub(crate) sync: Option<ReplyToken>,
     /// Time at which the session ends unless the member sends another request. `None` while a
     /// request is parked: the member cannot send heartbeats then, and the deadline of the rebalance
     /// limits the wait. The first join of a new member is the exception.
@@ -39,9 +39,9 @@ pub(crate) struct Member {
     pub(crate) owes_sync: bool,
 }
 
-impl Member {
+impl ClassicMember {
     pub(crate) fn new(id: String, request: &JoinRequest) -> Self {
-        Member {
+        ClassicMember {
             id,
             instance_id: request.instance_id.clone(),
             client_id: request.client_id.clone(),
@@ -60,8 +60,8 @@ impl Member {
 
     /// Creates a member from the record of a group.
     pub(crate) fn stored(stored: &MemberMetadata, protocol: &str, now: Tick) -> Self {
-        let protocol = Protocol { name: protocol.to_owned(), metadata: stored.subscription.clone() };
-        let mut member = Member {
+        let protocol = JoinProtocol { name: protocol.to_owned(), metadata: stored.subscription.clone() };
+        let mut member = ClassicMember {
             id: stored.member_id.clone(),
             instance_id: stored.instance_id.clone(),
             client_id: stored.client_id.clone(),
@@ -89,7 +89,7 @@ impl Member {
         self.session_timeout_ms = stored.session_timeout_ms;
         self.rebalance_timeout_ms = stored.rebalance_timeout_ms;
         if !self.supports(protocol) || self.metadata(protocol) != stored.subscription {
-            self.protocols = vec![Protocol { name: protocol.to_owned(), metadata: stored.subscription.clone() }];
+            self.protocols = vec![JoinProtocol { name: protocol.to_owned(), metadata: stored.subscription.clone() }];
         }
     }
 
@@ -143,7 +143,7 @@ impl Member {
     }
 
     /// Returns true if `protocols` equals what the member already supports.
-    pub(crate) fn offers(&self, protocols: &[Protocol]) -> bool {
+    pub(crate) fn offers(&self, protocols: &[JoinProtocol]) -> bool {
         self.protocols == protocols
     }
 
@@ -163,12 +163,15 @@ impl Member {
     }
 }
 
-impl Cause {
+impl RebalanceCause {
     /// Creates the cause that `members` have in common. Returns `None` if there are no members.
-    pub(crate) fn of<'a>(why: Why, members: impl IntoIterator<Item = &'a Member>) -> Option<Cause> {
+    pub(crate) fn of<'a>(
+        why: RebalanceReason,
+        members: impl IntoIterator<Item = &'a ClassicMember>,
+    ) -> Option<RebalanceCause> {
         let mut members = members.into_iter();
         let first = members.next()?;
-        Some(Cause {
+        Some(RebalanceCause {
             why,
             count: 1 + members.count(),
             member_id: first.id.clone(),
@@ -183,7 +186,7 @@ impl Cause {
 pub(crate) const MEMBER_BYTES: usize = 1024;
 
 /// Returns the memory used for the protocols of a member, in bytes.
-pub(crate) fn protocol_bytes(protocols: &[Protocol]) -> u64 {
+pub(crate) fn protocol_bytes(protocols: &[JoinProtocol]) -> u64 {
     protocols.iter().map(|protocol| (64 + protocol.name.len() + protocol.metadata.len()) as u64).sum()
 }
 
@@ -198,14 +201,14 @@ fn rebalance_timeout(request: &JoinRequest) -> i32 {
 ///
 /// Invariant: no two members have the same member id or the same instance id.
 #[derive(Default, Debug)]
-pub(crate) struct Members {
+pub(crate) struct ClassicMembers {
     next_place: u64,
-    places: BTreeMap<u64, Member>,
+    places: BTreeMap<u64, ClassicMember>,
     by_id: HashMap<String, u64>,
     by_instance: HashMap<String, u64>,
 }
 
-impl Members {
+impl ClassicMembers {
     pub(crate) fn len(&self) -> usize {
         self.places.len()
     }
@@ -214,28 +217,28 @@ impl Members {
         self.places.is_empty()
     }
 
-    pub(crate) fn get(&self, id: &str) -> Option<&Member> {
+    pub(crate) fn get(&self, id: &str) -> Option<&ClassicMember> {
         self.places.get(self.by_id.get(id)?)
     }
 
-    pub(crate) fn get_mut(&mut self, id: &str) -> Option<&mut Member> {
+    pub(crate) fn get_mut(&mut self, id: &str) -> Option<&mut ClassicMember> {
         self.places.get_mut(self.by_id.get(id)?)
     }
 
     /// Returns the member with this `group.instance.id`.
-    pub(crate) fn instance(&self, instance_id: &str) -> Option<&Member> {
+    pub(crate) fn instance(&self, instance_id: &str) -> Option<&ClassicMember> {
         self.places.get(self.by_instance.get(instance_id)?)
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Member> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &ClassicMember> {
         self.places.values()
     }
 
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Member> {
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut ClassicMember> {
         self.places.values_mut()
     }
 
-    pub(crate) fn add(&mut self, member: Member) -> &mut Member {
+    pub(crate) fn add(&mut self, member: ClassicMember) -> &mut ClassicMember {
         let place = self.next_place;
         self.next_place += 1;
         assert!(self.by_id.insert(member.id.clone(), place).is_none(), "member {} joined twice", member.id);
@@ -246,7 +249,7 @@ impl Members {
         self.places.entry(place).or_insert(member)
     }
 
-    pub(crate) fn remove(&mut self, id: &str) -> Option<Member> {
+    pub(crate) fn remove(&mut self, id: &str) -> Option<ClassicMember> {
         let member = self.places.remove(&self.by_id.remove(id)?)?;
         if let Some(instance) = &member.instance_id {
             self.by_instance.remove(instance);
@@ -255,7 +258,7 @@ impl Members {
     }
 
     /// Changes the id of a member from `old` to `new`. Returns `None` if there is no member `old`.
-    pub(crate) fn rename(&mut self, old: &str, new: String) -> Option<&mut Member> {
+    pub(crate) fn rename(&mut self, old: &str, new: String) -> Option<&mut ClassicMember> {
         let place = self.by_id.remove(old)?;
         assert!(self.by_id.insert(new.clone(), place).is_none(), "member {new} is there already");
         let member = self.places.get_mut(&place)?;
@@ -264,7 +267,7 @@ impl Members {
     }
 
     /// Returns the ids of the members for which `wanted` returns true, in order.
-    pub(crate) fn ids(&self, wanted: impl Fn(&Member) -> bool) -> Vec<String> {
+    pub(crate) fn ids(&self, wanted: impl Fn(&ClassicMember) -> bool) -> Vec<String> {
         self.iter().filter(|member| wanted(member)).map(|member| member.id.clone()).collect()
     }
 }

@@ -11,7 +11,7 @@
 //!
 //! - *Stored* state: the last generation that reached Stable or Empty, with its members and
 //!   assignments. Only `replay.rs` changes it, from a record that is in the log, both live and
-//!   during recovery. An operation that needs such a change adds the record to [`Effects`] and
+//!   during recovery. An operation that needs such a change adds the record to [`GroupEffects`] and
 //!   leaves the stored state as it is.
 //! - *Transient* state: the members that have joined the next generation, parked requests, and
 //!   deadlines. It is never stored and ends with the process. Clients then join again. Operations
@@ -42,17 +42,17 @@ use ailurus_stm::{Now, Tick};
 
 use crate::error::CoordinatorError;
 pub(crate) use crate::group::classic::join::Joining;
-use crate::group::classic::member::{Member, Members};
+use crate::group::classic::member::{ClassicMember, ClassicMembers};
 pub(crate) use crate::group::classic::sync::fits_record;
-use crate::group::effects::{Cx, Effects};
+use crate::group::effects::{Cx, GroupEffects};
 use crate::group::event::{EventKind, GroupEvent};
 use crate::group::format::{GroupMetadata, MemberMetadata};
-use crate::group::request::{DescribedGroup, DescribedMember, GroupState, JoinReply, JoinRequest, SyncReply};
+use crate::group::request::{DescribedMember, GroupState, GroupSummary, JoinReply, JoinRequest, SyncReply};
 use crate::group::subscription;
 
 /// The state of the group, with its deadline.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Phase {
+enum ClassicPhase {
     Empty,
     /// Members are joining. Those that have not joined by the deadline are removed.
     Preparing {
@@ -84,7 +84,7 @@ struct Initial {
 /// A classic group, as described in the [module documentation](self).
 pub(crate) struct ClassicGroup {
     id: Rc<str>,
-    phase: Phase,
+    phase: ClassicPhase,
     /// The current generation. It is 0 for a new group, because Kafka's clients take -1 for "no
     /// generation".
     generation: i32,
@@ -94,7 +94,7 @@ pub(crate) struct ClassicGroup {
     /// Time at which the group became Stable or Empty, in milliseconds since 1970. `None` for a
     /// group that never had members.
     state_since: Option<i64>,
-    members: Members,
+    members: ClassicMembers,
     /// Member ids that were given out (KIP-394) but have not joined yet, with the time at which
     /// they expire.
     pending: BTreeMap<String, Tick>,
@@ -106,13 +106,13 @@ impl ClassicGroup {
     pub(crate) fn new(id: Rc<str>) -> Self {
         ClassicGroup {
             id,
-            phase: Phase::Empty,
+            phase: ClassicPhase::Empty,
             generation: 0,
             protocol_type: None,
             protocol: None,
             leader: None,
             state_since: None,
-            members: Members::default(),
+            members: ClassicMembers::default(),
             pending: BTreeMap::new(),
             stored: false,
         }
@@ -120,10 +120,10 @@ impl ClassicGroup {
 
     pub(crate) fn state(&self) -> GroupState {
         match self.phase {
-            Phase::Empty => GroupState::Empty,
-            Phase::Preparing { .. } => GroupState::PreparingRebalance,
-            Phase::Completing { .. } => GroupState::CompletingRebalance,
-            Phase::Stable { .. } => GroupState::Stable,
+            ClassicPhase::Empty => GroupState::Empty,
+            ClassicPhase::Preparing { .. } => GroupState::PreparingRebalance,
+            ClassicPhase::Completing { .. } => GroupState::CompletingRebalance,
+            ClassicPhase::Stable { .. } => GroupState::Stable,
         }
     }
 
@@ -151,15 +151,15 @@ impl ClassicGroup {
     /// Returns true if the group can be removed from memory without loss, because it is empty and
     /// the log has no record of it.
     pub(crate) fn is_forgettable(&self) -> bool {
-        self.phase == Phase::Empty && !self.stored && self.pending.is_empty()
+        self.phase == ClassicPhase::Empty && !self.stored && self.pending.is_empty()
     }
 
     /// Returns the earliest of all deadlines of the group.
     pub(crate) fn next_deadline(&self) -> Option<Tick> {
         let phase = match self.phase {
-            Phase::Empty => None,
-            Phase::Preparing { deadline, .. } | Phase::Completing { deadline } => Some(deadline),
-            Phase::Stable { deadline } => deadline,
+            ClassicPhase::Empty => None,
+            ClassicPhase::Preparing { deadline, .. } | ClassicPhase::Completing { deadline } => Some(deadline),
+            ClassicPhase::Stable { deadline } => deadline,
         };
         let sessions = self.members.iter().filter_map(|member| member.session_ends);
         sessions.chain(self.pending.values().copied()).chain(phase).min()
@@ -168,11 +168,11 @@ impl ClassicGroup {
     /// Returns the memory used by members and by member ids that have not joined yet, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         let pending = self.pending.keys().map(|id| (member::MEMBER_BYTES + id.len()) as u64);
-        self.members.iter().map(Member::bytes).sum::<u64>() + pending.sum::<u64>()
+        self.members.iter().map(ClassicMember::bytes).sum::<u64>() + pending.sum::<u64>()
     }
 
     /// Refuses all parked requests, because another broker now coordinates the group.
-    pub(crate) fn abandon(&mut self, effects: &mut Effects, error: CoordinatorError) {
+    pub(crate) fn abandon(&mut self, effects: &mut GroupEffects, error: CoordinatorError) {
         for member in self.members.iter_mut() {
             if let Some(token) = member.join.take() {
                 effects.join(token, JoinReply::refused(member.id.clone(), error));
@@ -184,10 +184,10 @@ impl ClassicGroup {
     }
 
     /// Returns the description of the group for DescribeGroups.
-    pub(crate) fn describe(&self) -> DescribedGroup {
-        let stable = matches!(self.phase, Phase::Stable { .. });
+    pub(crate) fn describe(&self) -> GroupSummary {
+        let stable = matches!(self.phase, ClassicPhase::Stable { .. });
         let protocol = if stable { self.protocol.clone().unwrap_or_default() } else { String::new() };
-        let describe = |member: &Member| DescribedMember {
+        let describe = |member: &ClassicMember| DescribedMember {
             member_id: member.id.clone(),
             instance_id: member.instance_id.clone(),
             client_id: member.client_id.clone(),
@@ -195,7 +195,7 @@ impl ClassicGroup {
             metadata: if stable { member.metadata(&protocol) } else { Default::default() },
             assignment: if stable { member.assignment.clone() } else { Default::default() },
         };
-        DescribedGroup {
+        GroupSummary {
             error: None,
             group_id: self.id.to_string(),
             state: self.state(),
@@ -252,9 +252,9 @@ impl ClassicGroup {
 
     /// Creates a record of the group's current state. `assignment` returns the assignment of each
     /// member.
-    fn snapshot(&self, now: Now, assignment: impl Fn(&Member) -> bytes::Bytes) -> GroupMetadata {
+    fn snapshot(&self, now: Now, assignment: impl Fn(&ClassicMember) -> bytes::Bytes) -> GroupMetadata {
         let protocol = self.protocol.as_deref().unwrap_or_default();
-        let member = |member: &Member| MemberMetadata {
+        let member = |member: &ClassicMember| MemberMetadata {
             member_id: member.id.clone(),
             instance_id: member.instance_id.clone(),
             client_id: member.client_id.clone(),

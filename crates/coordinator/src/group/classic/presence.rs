@@ -1,10 +1,10 @@
 //! Presence of members: heartbeats, leaving, and deadlines of members that stopped responding.
 
 use crate::error::CoordinatorError;
-use crate::group::classic::member::Member;
-use crate::group::classic::{ClassicGroup, Phase};
+use crate::group::classic::member::ClassicMember;
+use crate::group::classic::{ClassicGroup, ClassicPhase};
 use crate::group::effects::Cx;
-use crate::group::event::{Cause, EventKind, Why};
+use crate::group::event::{EventKind, RebalanceCause, RebalanceReason};
 use crate::group::request::{HeartbeatRequest, JoinReply, LeavingMember, SyncReply};
 
 impl ClassicGroup {
@@ -13,10 +13,10 @@ impl ClassicGroup {
         self.check_generation(request.generation)?;
         self.heard_of(cx, &request.member_id);
         match self.phase {
-            Phase::Preparing { .. } => Err(CoordinatorError::RebalanceInProgress),
+            ClassicPhase::Preparing { .. } => Err(CoordinatorError::RebalanceInProgress),
             // In Completing, a member may have received its join reply and send a heartbeat before
             // it syncs.
-            Phase::Empty | Phase::Completing { .. } | Phase::Stable { .. } => Ok(()),
+            ClassicPhase::Empty | ClassicPhase::Completing { .. } | ClassicPhase::Stable { .. } => Ok(()),
         }
     }
 
@@ -41,13 +41,17 @@ impl ClassicGroup {
             (member, error)
         });
         let result = result.collect();
-        self.after_removal(cx, Cause::of(Why::Left, &gone));
+        self.after_removal(cx, RebalanceCause::of(RebalanceReason::Left, &gone));
         result
     }
 
     /// Removes one member and returns it. Returns `None` if the member id had been given out but
     /// never joined.
-    fn leave_one(&mut self, cx: &mut Cx<'_>, leaving: &LeavingMember) -> Result<Option<Member>, CoordinatorError> {
+    fn leave_one(
+        &mut self,
+        cx: &mut Cx<'_>,
+        leaving: &LeavingMember,
+    ) -> Result<Option<ClassicMember>, CoordinatorError> {
         let instance_id = leaving.instance_id.as_deref();
         if self.pending.remove(&leaving.member_id).is_some() {
             return Ok(None);
@@ -70,7 +74,7 @@ impl ClassicGroup {
         cx: &mut Cx<'_>,
         member_id: &str,
         error: CoordinatorError,
-    ) -> Option<Member> {
+    ) -> Option<ClassicMember> {
         self.release(cx, member_id, error);
         let removed = self.members.remove(member_id);
         if self.is_leader(member_id) {
@@ -93,16 +97,18 @@ impl ClassicGroup {
     /// Continues after the removal of members or of member ids that had not joined yet. `cause` is
     /// `None` if no member was removed. The removal may complete a rebalance in progress. Otherwise
     /// the removal of a member starts a rebalance.
-    pub(super) fn after_removal(&mut self, cx: &mut Cx<'_>, cause: Option<Cause>) {
+    pub(super) fn after_removal(&mut self, cx: &mut Cx<'_>, cause: Option<RebalanceCause>) {
         match self.phase {
-            Phase::Preparing { .. } => {
+            ClassicPhase::Preparing { .. } => {
                 if let Some(cause) = cause {
                     self.event(cx, EventKind::Removed(cause));
                 }
                 self.close_if_complete(cx);
             }
-            Phase::Completing { .. } | Phase::Stable { .. } if cause.is_some() => self.rebalance(cx, cause),
-            Phase::Empty | Phase::Completing { .. } | Phase::Stable { .. } => {}
+            ClassicPhase::Completing { .. } | ClassicPhase::Stable { .. } if cause.is_some() => {
+                self.rebalance(cx, cause)
+            }
+            ClassicPhase::Empty | ClassicPhase::Completing { .. } | ClassicPhase::Stable { .. } => {}
         }
     }
 
@@ -112,11 +118,19 @@ impl ClassicGroup {
         self.pending.retain(|_, ends| *ends > now);
         let silent = self.members.ids(|member| member.session_ends.is_some_and(|ends| ends <= now));
         let gone = self.remove_members(cx, silent);
-        let is_downgraded = gone.iter().all(Member::has_departed);
-        self.after_removal(cx, Cause::of(if is_downgraded { Why::Downgraded } else { Why::SessionTimedOut }, &gone));
+        let is_downgraded = gone.iter().all(ClassicMember::has_departed);
+        self.after_removal(
+            cx,
+            RebalanceCause::of(
+                if is_downgraded { RebalanceReason::Downgraded } else { RebalanceReason::SessionTimedOut },
+                &gone,
+            ),
+        );
         match self.phase {
-            Phase::Preparing { deadline, initial } if deadline <= now => self.close_at_deadline(cx, initial),
-            Phase::Completing { deadline } | Phase::Stable { deadline: Some(deadline) } if deadline <= now => {
+            ClassicPhase::Preparing { deadline, initial } if deadline <= now => self.close_at_deadline(cx, initial),
+            ClassicPhase::Completing { deadline } | ClassicPhase::Stable { deadline: Some(deadline) }
+                if deadline <= now =>
+            {
                 self.remove_those_who_owe(cx);
             }
             _ => {}
@@ -129,10 +143,10 @@ impl ClassicGroup {
         let owing = self.members.ids(|member| member.owes_sync);
         assert!(!owing.is_empty(), "the deadline goes when the last member has synced");
         let gone = self.remove_members(cx, owing);
-        self.rebalance(cx, Cause::of(Why::NotSynced, &gone));
+        self.rebalance(cx, RebalanceCause::of(RebalanceReason::NotSynced, &gone));
     }
 
-    pub(super) fn remove_members(&mut self, cx: &mut Cx<'_>, ids: Vec<String>) -> Vec<Member> {
+    pub(super) fn remove_members(&mut self, cx: &mut Cx<'_>, ids: Vec<String>) -> Vec<ClassicMember> {
         ids.iter().filter_map(|id| self.remove_member(cx, id, CoordinatorError::UnknownMemberId)).collect()
     }
 }

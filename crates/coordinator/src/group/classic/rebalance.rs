@@ -3,25 +3,25 @@
 use std::collections::BTreeSet;
 
 use crate::error::CoordinatorError;
-use crate::group::classic::{ClassicGroup, Initial, Phase};
+use crate::group::classic::{ClassicGroup, ClassicPhase, Initial};
 use crate::group::effects::Cx;
-use crate::group::event::{Cause, EventKind, Why};
-use crate::group::format::{GroupMetadata, Record};
+use crate::group::event::{EventKind, RebalanceCause, RebalanceReason};
+use crate::group::format::{GroupMetadata, GroupRecord};
 use crate::group::request::{JoinReply, SyncReply};
 
 impl ClassicGroup {
     /// Starts a rebalance unless one is in progress, and completes the join phase if no member is
     /// missing.
-    pub(super) fn rebalance(&mut self, cx: &mut Cx<'_>, cause: Option<Cause>) {
+    pub(super) fn rebalance(&mut self, cx: &mut Cx<'_>, cause: Option<RebalanceCause>) {
         if let Some(cause) = cause
-            && !matches!(self.phase, Phase::Preparing { .. })
+            && !matches!(self.phase, ClassicPhase::Preparing { .. })
         {
             self.event(cx, EventKind::Rebalance(cause));
         }
         match self.phase {
-            Phase::Preparing { .. } => self.close_if_complete(cx),
-            Phase::Empty => self.open_initial(cx),
-            Phase::Completing { .. } | Phase::Stable { .. } => self.open(cx),
+            ClassicPhase::Preparing { .. } => self.close_if_complete(cx),
+            ClassicPhase::Empty => self.open_initial(cx),
+            ClassicPhase::Completing { .. } | ClassicPhase::Stable { .. } => self.open(cx),
         }
     }
 
@@ -31,7 +31,7 @@ impl ClassicGroup {
         let delay = cx.config.initial_rebalance_delay_ms;
         let remaining_ms = self.rebalance_timeout_ms().saturating_sub(delay);
         let initial = (delay > 0).then_some(Initial { remaining_ms, grew: false });
-        self.phase = Phase::Preparing { deadline: cx.now.tick.plus_ms(delay), initial };
+        self.phase = ClassicPhase::Preparing { deadline: cx.now.tick.plus_ms(delay), initial };
         // Without a delay, the join phase ends immediately. No member can be missing, and member
         // ids that have not joined yet will join the next generation.
         if initial.is_none() {
@@ -48,14 +48,14 @@ impl ClassicGroup {
             }
         }
         let deadline = cx.now.tick.plus_ms(self.rebalance_timeout_ms());
-        self.phase = Phase::Preparing { deadline, initial: None };
+        self.phase = ClassicPhase::Preparing { deadline, initial: None };
         self.close_if_complete(cx);
     }
 
     /// Completes the join phase if every member has joined and no member id that was given out may
     /// still join, or if no members are left.
     pub(super) fn close_if_complete(&mut self, cx: &mut Cx<'_>) {
-        let Phase::Preparing { initial, .. } = self.phase else { return };
+        let ClassicPhase::Preparing { initial, .. } = self.phase else { return };
         let all_here = self.pending.is_empty() && self.members.iter().all(|member| member.join.is_some());
         if self.members.is_empty() || (all_here && initial.is_none()) {
             self.close(cx);
@@ -69,7 +69,7 @@ impl ClassicGroup {
             Some(Initial { remaining_ms, grew: true }) if remaining_ms > 0 => {
                 let delay = cx.config.initial_rebalance_delay_ms.min(remaining_ms);
                 let initial = Some(Initial { remaining_ms: remaining_ms - delay, grew: false });
-                self.phase = Phase::Preparing { deadline: cx.now.tick.plus_ms(delay), initial };
+                self.phase = ClassicPhase::Preparing { deadline: cx.now.tick.plus_ms(delay), initial };
             }
             _ => self.close(cx),
         }
@@ -80,7 +80,7 @@ impl ClassicGroup {
     fn close(&mut self, cx: &mut Cx<'_>) {
         let missing = self.members.ids(|member| member.join.is_none() && !member.is_static());
         let gone = self.remove_members(cx, missing);
-        if let Some(cause) = Cause::of(Why::NotRejoined, &gone) {
+        if let Some(cause) = RebalanceCause::of(RebalanceReason::NotRejoined, &gone) {
             self.event(cx, EventKind::Removed(cause));
         }
         if self.members.is_empty() {
@@ -91,7 +91,7 @@ impl ClassicGroup {
             // Only absent static members are left, so the group has no leader. Wait until one of
             // them joins or their sessions end.
             let deadline = cx.now.tick.plus_ms(timeout_ms.max(ABSENT_LOOK_MS));
-            self.phase = Phase::Preparing { deadline, initial: None };
+            self.phase = ClassicPhase::Preparing { deadline, initial: None };
             return;
         };
         let deadline = cx.now.tick.plus_ms(timeout_ms);
@@ -101,7 +101,7 @@ impl ClassicGroup {
         }
         self.generation = next_generation(self.generation);
         self.protocol = self.vote();
-        self.phase = Phase::Completing { deadline };
+        self.phase = ClassicPhase::Completing { deadline };
         self.tell_generation(cx);
     }
 
@@ -121,7 +121,7 @@ impl ClassicGroup {
     /// append fails, the join phase continues and ends again at its deadline.
     fn propose_empty(&mut self, cx: &mut Cx<'_>) {
         let deadline = cx.now.tick.plus_ms(RETRY_EMPTY_MS);
-        self.phase = Phase::Preparing { deadline, initial: None };
+        self.phase = ClassicPhase::Preparing { deadline, initial: None };
         let value = GroupMetadata {
             protocol_type: self.protocol_type().to_owned(),
             generation: next_generation(self.generation),
@@ -130,7 +130,7 @@ impl ClassicGroup {
             current_state_timestamp: Some(cx.now.unix_ms),
             members: Vec::new(),
         };
-        cx.effects.records.push(Record::Group { group: self.id.to_string(), value: Some(value) });
+        cx.effects.records.push(GroupRecord::Group { group: self.id.to_string(), value: Some(value) });
     }
 
     /// Returns the protocol of the next generation. Among the protocols that all members support,

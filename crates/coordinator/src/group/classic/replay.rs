@@ -1,10 +1,10 @@
 //! Replay: the only code that changes the stored state of a group, always from a record in the log.
 
 use crate::error::CoordinatorError;
-use crate::group::classic::member::Member;
-use crate::group::classic::{ClassicGroup, Phase};
+use crate::group::classic::member::ClassicMember;
+use crate::group::classic::{ClassicGroup, ClassicPhase};
 use crate::group::effects::Cx;
-use crate::group::event::{Cause, EventKind, Why};
+use crate::group::event::{EventKind, RebalanceCause, RebalanceReason};
 use crate::group::format::GroupMetadata;
 
 impl ClassicGroup {
@@ -23,16 +23,17 @@ impl ClassicGroup {
         self.replay_members(cx, stored);
         self.leader.clone_from(&stored.leader);
         let patience = match self.phase {
-            Phase::Completing { deadline } => Some(deadline),
-            Phase::Stable { deadline } => deadline,
-            Phase::Empty | Phase::Preparing { .. } => None,
+            ClassicPhase::Completing { deadline } => Some(deadline),
+            ClassicPhase::Stable { deadline } => deadline,
+            ClassicPhase::Empty | ClassicPhase::Preparing { .. } => None,
         };
         // This is false during recovery, when the group was Empty before, so a restart causes no
         // event.
-        if matches!(self.phase, Phase::Completing { .. }) {
+        if matches!(self.phase, ClassicPhase::Completing { .. }) {
             self.event(cx, EventKind::Stable { generation: self.generation });
         }
-        self.phase = if stored.members.is_empty() { Phase::Empty } else { Phase::Stable { deadline: patience } };
+        self.phase =
+            if stored.members.is_empty() { ClassicPhase::Empty } else { ClassicPhase::Stable { deadline: patience } };
         self.hand_out(cx);
         self.end_patience();
     }
@@ -61,7 +62,7 @@ impl ClassicGroup {
             match self.members.get_mut(&member.member_id) {
                 Some(known) => known.adopt(member, protocol),
                 None => {
-                    self.members.add(Member::stored(member, protocol, cx.now.tick));
+                    self.members.add(ClassicMember::stored(member, protocol, cx.now.tick));
                 }
             }
         }
@@ -84,14 +85,14 @@ impl ClassicGroup {
             member.start_session(cx.now.tick);
         }
         if self.members.len() > cx.config.max_size {
-            let cause = Cause::of(Why::TooLarge, self.members.iter());
+            let cause = RebalanceCause::of(RebalanceReason::TooLarge, self.members.iter());
             self.rebalance(cx, cause);
         }
     }
 
     /// Handles a failed append of a record that this group requested.
     pub(crate) fn append_failed(&mut self, cx: &mut Cx<'_>, error: CoordinatorError) {
-        if matches!(self.phase, Phase::Completing { .. }) {
+        if matches!(self.phase, ClassicPhase::Completing { .. }) {
             self.refuse_syncs(cx, error);
         }
     }

@@ -3,21 +3,21 @@
 use ailurus_base::HashMap;
 
 use crate::error::CoordinatorError;
-use crate::group::classic::{ClassicGroup, Phase};
-use crate::group::config::{GroupConfig, admits_write};
+use crate::group::classic::{ClassicGroup, ClassicPhase};
+use crate::group::config::{GroupCoordinatorConfig, admits_write};
 use crate::group::effects::Cx;
-use crate::group::format::{GroupMetadata, Record};
-use crate::group::request::{SyncReply, SyncRequest, Token};
+use crate::group::format::{GroupMetadata, GroupRecord};
+use crate::group::request::{ReplyToken, SyncReply, SyncRequest};
 
 impl ClassicGroup {
-    pub(crate) fn sync(&mut self, cx: &mut Cx<'_>, token: Token, request: SyncRequest) {
+    pub(crate) fn sync(&mut self, cx: &mut Cx<'_>, token: ReplyToken, request: SyncRequest) {
         if let Err(error) = self.check_sync(&request) {
             cx.effects.sync(token, SyncReply::refused(error));
             return;
         }
         let member = self.members.get_mut(&request.member_id).expect("the check has found the member");
         member.owes_sync = false;
-        if let Phase::Stable { .. } = self.phase {
+        if let ClassicPhase::Stable { .. } = self.phase {
             member.heard_of(cx.now.tick);
             let reply = self.assigned(&request.member_id);
             self.end_patience();
@@ -47,14 +47,14 @@ impl ClassicGroup {
         let differs = |asked: &Option<String>, has: &Option<String>| asked.is_some() && asked != has;
         // After a downgrade, members may have been told different protocols. They must join again.
         let is_other =
-            differs(&request.protocol_name, &self.protocol) && !matches!(self.phase, Phase::Preparing { .. });
+            differs(&request.protocol_name, &self.protocol) && !matches!(self.phase, ClassicPhase::Preparing { .. });
         if differs(&request.protocol_type, &self.protocol_type) || is_other {
             return Err(CoordinatorError::InconsistentGroupProtocol);
         }
         match self.phase {
-            Phase::Empty => Err(CoordinatorError::UnknownMemberId),
-            Phase::Preparing { .. } => Err(CoordinatorError::RebalanceInProgress),
-            Phase::Completing { .. } | Phase::Stable { .. } => Ok(()),
+            ClassicPhase::Empty => Err(CoordinatorError::UnknownMemberId),
+            ClassicPhase::Preparing { .. } => Err(CoordinatorError::RebalanceInProgress),
+            ClassicPhase::Completing { .. } | ClassicPhase::Stable { .. } => Ok(()),
         }
     }
 
@@ -67,7 +67,7 @@ impl ClassicGroup {
             // Same error as Kafka's for a group that does not fit into a record.
             return self.refuse_syncs(cx, CoordinatorError::UnknownServerError);
         }
-        cx.effects.records.push(Record::Group { group: self.id.to_string(), value: Some(stored) });
+        cx.effects.records.push(GroupRecord::Group { group: self.id.to_string(), value: Some(stored) });
     }
 
     fn assigned(&self, member_id: &str) -> SyncReply {
@@ -110,7 +110,7 @@ impl ClassicGroup {
     /// Removes the deadline for SyncGroup requests once all members have synced.
     pub(super) fn end_patience(&mut self) {
         let all_in = !self.members.iter().any(|member| member.owes_sync);
-        if let Phase::Stable { deadline } = &mut self.phase
+        if let ClassicPhase::Stable { deadline } = &mut self.phase
             && all_in
         {
             *deadline = None;
@@ -119,7 +119,7 @@ impl ClassicGroup {
 }
 
 /// Returns whether the group may be written as one record.
-pub(crate) fn fits_record(group: &GroupMetadata, config: &GroupConfig) -> bool {
+pub(crate) fn fits_record(group: &GroupMetadata, config: &GroupCoordinatorConfig) -> bool {
     let bytes = group.members.iter().map(|member| member.subscription.len() + member.assignment.len());
     admits_write(bytes.sum(), config.write_bytes_max)
 }

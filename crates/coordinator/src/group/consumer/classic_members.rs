@@ -13,10 +13,10 @@ use crate::group::catalog::Catalog;
 use crate::group::classic::Joining;
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::queries::named;
-use crate::group::consumer::stored::Member;
+use crate::group::consumer::stored::ConsumerGroupMember;
 use crate::group::effects::Cx;
-use crate::group::event::Why;
-use crate::group::format::consumer::{ClassicProfile, Partitions, Profile, Progress, Subscription};
+use crate::group::event::RebalanceReason;
+use crate::group::format::consumer::{ClassicProfile, ConsumerSubscription, MemberProfile, MemberState, PartitionSet};
 use crate::group::request::{HeartbeatRequest, JoinReply, JoinRequest, LeavingMember, SyncReply, SyncRequest};
 use crate::group::subscription::{self, ByTopic, ClassicSubscription};
 
@@ -51,8 +51,8 @@ impl ConsumerGroup {
         self.update_member(cx, id, classic_profile(request, subscription)).map_err(|refusal| refusal.error)?;
         self.reconcile(cx, id, Some(&owned));
         self.start_session(cx, id);
-        self.deadlines.clear(id, Why::NotRejoined);
-        self.start_rebalance_timeout(cx, id, Why::NotSynced);
+        self.deadlines.clear(id, RebalanceReason::NotRejoined);
+        self.start_rebalance_timeout(cx, id, RebalanceReason::NotSynced);
         let generation = self.member(id).current().epoch;
         if let Some(before) = before.filter(|_| replaces_consumer) {
             self.downgrade(cx, &before);
@@ -125,7 +125,7 @@ impl ConsumerGroup {
         let protocol = protocol.ok_or(CoordinatorError::InconsistentGroupProtocol)?;
         // A member that revokes partitions keeps its epoch, and needs the reply to learn of them.
         let current = member.current();
-        if current.epoch != self.stored.target_epoch().epoch && current.progress != Progress::Revoking {
+        if current.epoch != self.stored.target_epoch().epoch && current.progress != MemberState::Revoking {
             return Err(CoordinatorError::RebalanceInProgress);
         }
         let reply = SyncReply {
@@ -135,7 +135,7 @@ impl ConsumerGroup {
             assignment: classic_assignment(member, &protocol.metadata, cx.catalog),
             is_computed: true,
         };
-        self.deadlines.clear(&id, Why::NotSynced);
+        self.deadlines.clear(&id, RebalanceReason::NotSynced);
         self.start_session(cx, &id);
         Ok(reply)
     }
@@ -153,11 +153,11 @@ impl ConsumerGroup {
             group.can_proceed(group.member(&id))
         });
         if !must_join {
-            self.deadlines.clear(&id, Why::NotRejoined);
+            self.deadlines.clear(&id, RebalanceReason::NotRejoined);
             return Ok(());
         }
-        if !self.deadlines.has(&id, Why::NotRejoined) {
-            self.start_rebalance_timeout(cx, &id, Why::NotRejoined);
+        if !self.deadlines.has(&id, RebalanceReason::NotRejoined) {
+            self.start_rebalance_timeout(cx, &id, RebalanceReason::NotRejoined);
         }
         Err(CoordinatorError::RebalanceInProgress)
     }
@@ -165,14 +165,14 @@ impl ConsumerGroup {
     /// Returns whether a join would take the member closer to its target assignment. A join may
     /// stop the member's consumption, so a member that waits joins once all of its partitions are
     /// free.
-    fn can_proceed(&self, member: &Member) -> bool {
+    fn can_proceed(&self, member: &ConsumerGroupMember) -> bool {
         let current = member.current();
         let is_ready = |partition| current.assigned.contains_key(partition) || !self.stored.is_owned(partition);
         current.epoch != self.stored.target_epoch().epoch
             || match current.progress {
-                Progress::Stable => false,
-                Progress::Revoking => true,
-                Progress::Waiting => member.target().iter().all(is_ready),
+                MemberState::Stable => false,
+                MemberState::Revoking => true,
+                MemberState::Waiting => member.target().iter().all(is_ready),
             }
     }
 
@@ -192,20 +192,20 @@ impl ConsumerGroup {
         let mut ids: Vec<Rc<str>> = found.iter().flatten().cloned().collect();
         ids.sort();
         ids.dedup();
-        self.decide(cx, |group, cx| group.remove_members(cx, &ids, Why::Left));
+        self.decide(cx, |group, cx| group.remove_members(cx, &ids, RebalanceReason::Left));
         leaving.into_iter().zip(found.into_iter().map(Result::err)).collect()
     }
 }
 
 /// Returns the profile of the member that sent this join.
-pub(super) fn classic_profile(request: &JoinRequest, subscription: ClassicSubscription) -> Profile {
+pub(super) fn classic_profile(request: &JoinRequest, subscription: ClassicSubscription) -> MemberProfile {
     let (session_timeout_ms, rebalance_timeout_ms) = (request.session_timeout_ms, request.rebalance_timeout_ms);
-    Profile {
+    MemberProfile {
         instance_id: request.instance_id.clone(),
         rack_id: subscription.rack,
         client_id: request.client_id.clone(),
         client_host: request.client_host.clone(),
-        subscription: Rc::new(Subscription { names: subscription.topics, ..Subscription::default() }),
+        subscription: Rc::new(ConsumerSubscription { names: subscription.topics, ..ConsumerSubscription::default() }),
         rebalance_timeout_ms: if rebalance_timeout_ms < 0 { session_timeout_ms } else { rebalance_timeout_ms },
         assignor: None,
         classic: Some(ClassicProfile { session_timeout_ms, protocols: request.protocols.clone() }),
@@ -213,13 +213,13 @@ pub(super) fn classic_profile(request: &JoinRequest, subscription: ClassicSubscr
 }
 
 /// Encodes the member's current assignment for a client that has sent `metadata`.
-pub(super) fn classic_assignment(member: &Member, metadata: &[u8], catalog: &dyn Catalog) -> Bytes {
+pub(super) fn classic_assignment(member: &ConsumerGroupMember, metadata: &[u8], catalog: &dyn Catalog) -> Bytes {
     let topics = named(member.current().assigned.keys(), catalog).into_iter();
     subscription::encode_assignment(metadata, &topics.map(|topic| (topic.name, topic.partitions)).collect())
 }
 
 /// Returns the partitions in `topics` that exist in the catalog.
-pub(super) fn existing(topics: &ByTopic, catalog: &dyn Catalog) -> Partitions {
+pub(super) fn existing(topics: &ByTopic, catalog: &dyn Catalog) -> PartitionSet {
     let known = topics.iter().filter_map(|(name, partitions)| Some((catalog.topic(name)?, partitions)));
     known.flat_map(|(topic, partitions)| partitions.iter().filter_map(move |it| topic.partition(*it))).collect()
 }

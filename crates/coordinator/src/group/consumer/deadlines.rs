@@ -5,32 +5,37 @@ use std::rc::Rc;
 
 use ailurus_stm::Tick;
 
-use crate::group::event::Why;
+use crate::group::event::RebalanceReason;
 
 /// The kinds of deadlines, each named by the reason for the removal.
-const KINDS: [Why; 4] = [Why::SessionTimedOut, Why::NotRevoked, Why::NotRejoined, Why::NotSynced];
+const KINDS: [RebalanceReason; 4] = [
+    RebalanceReason::SessionTimedOut,
+    RebalanceReason::NotRevoked,
+    RebalanceReason::NotRejoined,
+    RebalanceReason::NotSynced,
+];
 
 /// At most one deadline of each kind for each member.
 #[derive(Default)]
 pub(super) struct Deadlines {
-    by_member: BTreeMap<(Rc<str>, Why), Tick>,
-    by_time: BTreeSet<(Tick, Rc<str>, Why)>,
+    by_member: BTreeMap<(Rc<str>, RebalanceReason), Tick>,
+    by_time: BTreeSet<(Tick, Rc<str>, RebalanceReason)>,
 }
 
 impl Deadlines {
     /// Sets a deadline `ms` milliseconds after `now`.
-    pub(super) fn set(&mut self, id: &Rc<str>, kind: Why, now: Tick, ms: i32) {
+    pub(super) fn set(&mut self, id: &Rc<str>, kind: RebalanceReason, now: Tick, ms: i32) {
         self.clear(id, kind);
         let due = now.plus_ms(ms.max(0) as u64);
         self.by_member.insert((id.clone(), kind), due);
         self.by_time.insert((due, id.clone(), kind));
     }
 
-    pub(super) fn has(&self, id: &Rc<str>, kind: Why) -> bool {
+    pub(super) fn has(&self, id: &Rc<str>, kind: RebalanceReason) -> bool {
         self.by_member.contains_key(&(id.clone(), kind))
     }
 
-    pub(super) fn clear(&mut self, id: &Rc<str>, kind: Why) {
+    pub(super) fn clear(&mut self, id: &Rc<str>, kind: RebalanceReason) {
         if let Some(due) = self.by_member.remove(&(id.clone(), kind)) {
             self.by_time.remove(&(due, id.clone(), kind));
         }
@@ -45,7 +50,7 @@ impl Deadlines {
     }
 
     /// Returns the deadlines that have passed.
-    pub(super) fn passed(&self, now: Tick) -> Vec<(Rc<str>, Why)> {
+    pub(super) fn passed(&self, now: Tick) -> Vec<(Rc<str>, RebalanceReason)> {
         self.by_time.iter().take_while(|(due, ..)| *due <= now).map(|(_, id, kind)| (id.clone(), *kind)).collect()
     }
 }

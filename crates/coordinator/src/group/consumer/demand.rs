@@ -12,19 +12,19 @@ use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use ailurus_security::acl::Caller;
 use siphasher::sip::SipHasher13;
 
-use crate::group::assignor::{Assignor, Place, Problem};
+use crate::group::assignor::{AssignablePartition, Assignor, Problem};
 use crate::group::catalog::Catalog;
-use crate::group::config::GroupConfig;
-use crate::group::consumer::stored::{Member, Stored};
-use crate::group::format::consumer::{ConsumerRecord, Profile};
+use crate::group::config::GroupCoordinatorConfig;
+use crate::group::consumer::stored::{ConsumerGroupMember, Stored};
+use crate::group::format::consumer::{ConsumerRecord, MemberProfile};
 
 /// The demand, as described in the [module documentation](self).
-pub(super) struct Demand<'a> {
+pub(super) struct GroupDemand<'a> {
     assignor: Assignor,
     problem: Problem,
     /// The members of `problem`. Static members come first and are ordered by instance id, so that
     /// a restart does not change their ranges.
-    members: Vec<(&'a Rc<str>, &'a Member)>,
+    members: Vec<(&'a Rc<str>, &'a ConsumerGroupMember)>,
     /// The topics of `problem`, each with a hash of its id and its number of partitions.
     topics: Vec<(TopicId, u64)>,
     /// The position of each subscribed name in `topics`. `None` if the topic does not exist.
@@ -33,11 +33,11 @@ pub(super) struct Demand<'a> {
     class_hashes: Vec<u64>,
 }
 
-impl<'a> Demand<'a> {
-    pub(super) fn new(stored: &'a Stored, catalog: &dyn Catalog, config: &GroupConfig) -> Self {
+impl<'a> GroupDemand<'a> {
+    pub(super) fn new(stored: &'a Stored, catalog: &dyn Catalog, config: &GroupCoordinatorConfig) -> Self {
         let mut members: Vec<_> = stored.members().collect();
         members.sort_by_key(|(id, member)| identity(id, member));
-        let mut demand = Demand {
+        let mut demand = GroupDemand {
             assignor: chosen_assignor(stored, config),
             problem: Problem::default(),
             members: Vec::new(),
@@ -53,12 +53,12 @@ impl<'a> Demand<'a> {
             let class = *class.or_insert_with(|| demand.add_class(stored, member.profile(), catalog));
             demand.problem.members.push(class);
         }
-        Demand { members, ..demand }
+        GroupDemand { members, ..demand }
     }
 
     /// Adds the class of the members with the subscription of `first`. Rights are checked only for
     /// the address of `first`, so that the number of checks does not grow with that of the members.
-    fn add_class(&mut self, stored: &'a Stored, first: &'a Profile, catalog: &dyn Catalog) -> usize {
+    fn add_class(&mut self, stored: &'a Stored, first: &'a MemberProfile, catalog: &dyn Catalog) -> usize {
         let (subscription, host) = (&first.subscription, first.client_host.trim_start_matches('/').parse().ok());
         let is_visible = |topic: &&String| match &subscription.principal {
             Some(principal) => host.is_some_and(|host| catalog.may_describe(Caller { principal, host }, topic)),
@@ -106,11 +106,14 @@ impl<'a> Demand<'a> {
     pub(super) fn assign(&self) -> Vec<ConsumerRecord> {
         let numbers: HashMap<TopicId, usize> = self.topics.iter().map(|(id, _)| *id).zip(0..).collect();
         let place = |it: &TopicIdPartition| {
-            Some(Place { partition: usize::try_from(it.partition.0).ok()?, topic: *numbers.get(&it.topic)? })
+            Some(AssignablePartition {
+                partition: usize::try_from(it.partition.0).ok()?,
+                topic: *numbers.get(&it.topic)?,
+            })
         };
         let previous = self.members.iter().map(|(_, member)| member.target().iter().filter_map(place).collect());
         let assigned = self.assignor.assign(&self.problem, previous.collect());
-        let partition = |place: &Place| TopicIdPartition {
+        let partition = |place: &AssignablePartition| TopicIdPartition {
             topic: self.topics[place.topic].0,
             partition: PartitionId(place.partition as i32),
         };
@@ -125,7 +128,7 @@ impl<'a> Demand<'a> {
 }
 
 /// Returns whether the member is dynamic, and the name that stays the same when it restarts.
-fn identity<'a>(id: &'a str, member: &'a Member) -> (bool, &'a str) {
+fn identity<'a>(id: &'a str, member: &'a ConsumerGroupMember) -> (bool, &'a str) {
     member.profile().instance_id.as_deref().map_or((true, id), |instance_id| (false, instance_id))
 }
 
@@ -138,7 +141,7 @@ fn hash(bytes: &[u8], number: u64) -> u64 {
 
 /// Returns the assignor that most members prefer. Ties are broken by the order of
 /// `group.consumer.assignors`.
-pub(super) fn chosen_assignor(stored: &Stored, config: &GroupConfig) -> Assignor {
+pub(super) fn chosen_assignor(stored: &Stored, config: &GroupCoordinatorConfig) -> Assignor {
     let votes = |assignor: &Assignor| {
         stored.members().filter(|(_, member)| member.profile().assignor.as_deref() == Some(assignor.name())).count()
     };

@@ -8,21 +8,23 @@ use ailurus_security::Principal;
 use crate::codec::string_fits;
 use crate::error::CoordinatorError;
 use crate::group::classic::ClassicGroup;
-use crate::group::config::{GroupConfig, admits_subscription};
+use crate::group::config::{GroupCoordinatorConfig, admits_subscription};
 use crate::group::consumer::ConsumerGroup;
 use crate::group::effects::Cx;
-use crate::group::event::{EventKind, Why};
-use crate::group::format::consumer::{ConsumerRecord, Current, Held, Profile, Progress, Subscription, by_topic};
+use crate::group::event::{EventKind, RebalanceReason};
+use crate::group::format::consumer::{
+    ConsumerRecord, ConsumerSubscription, CurrentAssignment, MemberProfile, MemberState, PartitionEpochs, by_topic,
+};
 use crate::group::request::consumer::{
     AWAY_EPOCH, ConsumerHeartbeat, ConsumerHeartbeatReply, GroupRefusal, JOIN_EPOCH, LEAVE_EPOCH,
 };
-use crate::pattern::Pattern;
+use crate::pattern::RegexPattern;
 
-type Reply = Result<ConsumerHeartbeatReply, GroupRefusal>;
+type HeartbeatResult = Result<ConsumerHeartbeatReply, GroupRefusal>;
 
 impl ConsumerHeartbeat {
     /// Checks the request as far as that is possible without its group.
-    pub(crate) fn check(&self, config: &GroupConfig) -> Result<(), GroupRefusal> {
+    pub(crate) fn check(&self, config: &GroupCoordinatorConfig) -> Result<(), GroupRefusal> {
         let joins = self.member_epoch == JOIN_EPOCH;
         let optional = [&self.instance_id, &self.rack_id, &self.regex].into_iter().flatten();
         let names = || self.topics.iter().flatten();
@@ -64,7 +66,7 @@ impl ConsumerHeartbeat {
 
 impl ConsumerGroup {
     /// Handles a heartbeat that has passed [`ConsumerHeartbeat::check`].
-    pub(crate) fn heartbeat(&mut self, cx: &mut Cx<'_>, request: ConsumerHeartbeat) -> Reply {
+    pub(crate) fn heartbeat(&mut self, cx: &mut Cx<'_>, request: ConsumerHeartbeat) -> HeartbeatResult {
         self.try_decide(cx, |group, cx| match request.member_epoch {
             LEAVE_EPOCH | AWAY_EPOCH => group.leave(cx, &request),
             _ => group.join_or_continue(cx, request),
@@ -78,7 +80,7 @@ impl ConsumerGroup {
         cx: &mut Cx<'_>,
         classic: &ClassicGroup,
         request: ConsumerHeartbeat,
-    ) -> Reply {
+    ) -> HeartbeatResult {
         self.try_decide(cx, |group, cx| {
             group.upgrade(cx, classic)?;
             group.join_or_continue(cx, request)
@@ -86,7 +88,7 @@ impl ConsumerGroup {
     }
 
     /// Handles the heartbeat of a member that joins or remains.
-    fn join_or_continue(&mut self, cx: &mut Cx<'_>, mut request: ConsumerHeartbeat) -> Reply {
+    fn join_or_continue(&mut self, cx: &mut Cx<'_>, mut request: ConsumerHeartbeat) -> HeartbeatResult {
         let id: Rc<str> = Rc::from(request.member_id.as_str());
         if request.member_epoch == JOIN_EPOCH {
             self.admit(cx, &id, request.instance_id.as_deref())?;
@@ -140,7 +142,8 @@ impl ConsumerGroup {
     pub(super) fn replace(&mut self, before: &Rc<str>, id: &Rc<str>) {
         let member = self.member(before);
         let (profile, target) = (member.profile().clone(), member.has_target().then(|| member.target().clone()));
-        let current = Current { epoch: JOIN_EPOCH, previous_epoch: JOIN_EPOCH, ..for_successor(member.current()) };
+        let current =
+            CurrentAssignment { epoch: JOIN_EPOCH, previous_epoch: JOIN_EPOCH, ..for_successor(member.current()) };
         self.remove_member(before);
         self.write(ConsumerRecord::Profile(id.clone(), Some(profile)));
         self.write(ConsumerRecord::Target(id.clone(), target));
@@ -166,7 +169,7 @@ impl ConsumerGroup {
         if member.is_classic() {
             return Err(CoordinatorError::UnknownMemberId.into());
         }
-        let (Current { epoch, previous_epoch, assigned, revoking, .. }, told) =
+        let (CurrentAssignment { epoch, previous_epoch, assigned, revoking, .. }, told) =
             (member.current(), request.member_epoch);
         let is_its_own = |partition| assigned.contains_key(partition) || revoking.contains_key(partition);
         let owns_no_more = || request.owned.as_ref().is_some_and(|owned| owned.iter().all(is_its_own));
@@ -178,11 +181,15 @@ impl ConsumerGroup {
     }
 
     /// Returns the member's profile with the fields of the request.
-    fn changed_profile(&self, config: &GroupConfig, request: &mut ConsumerHeartbeat) -> Result<Profile, GroupRefusal> {
+    fn changed_profile(
+        &self,
+        config: &GroupCoordinatorConfig,
+        request: &mut ConsumerHeartbeat,
+    ) -> Result<MemberProfile, GroupRefusal> {
         let before = self.stored.member(&request.member_id).map(|it| it.profile().clone()).unwrap_or_default();
         // A member that joins may be another process, which inherits nothing but its identity.
         let before = match request.member_epoch {
-            JOIN_EPOCH => Profile { instance_id: before.instance_id, ..Profile::default() },
+            JOIN_EPOCH => MemberProfile { instance_id: before.instance_id, ..MemberProfile::default() },
             _ => before,
         };
         let mut subscription = before.subscription;
@@ -190,17 +197,17 @@ impl ConsumerGroup {
             let names = request.topics.take().unwrap_or_else(|| subscription.names.clone());
             let regex = request.regex.take().or_else(|| subscription.regex.clone()).filter(|it| !it.is_empty());
             if let Some(regex) = regex.as_ref().filter(|regex| !self.stored.matches().contains_key(*regex)) {
-                Pattern::compile(regex, config.regex_bytes_max)
+                RegexPattern::compile(regex, config.regex_bytes_max)
                     .map_err(|why| GroupRefusal::new(CoordinatorError::InvalidRegularExpression, why))?;
             }
-            subscription = Rc::new(Subscription { names, regex, principal: None });
+            subscription = Rc::new(ConsumerSubscription { names, regex, principal: None });
         }
         // An authorizer may have been switched on since the member subscribed.
         let principal = request.principal.as_ref().filter(|_| subscription.regex.is_some()).map(Principal::as_str);
         if subscription.principal.as_deref() != principal {
             Rc::make_mut(&mut subscription).principal = principal.map(str::to_owned);
         }
-        Ok(Profile {
+        Ok(MemberProfile {
             instance_id: request.instance_id.take().or(before.instance_id),
             rack_id: request.rack_id.take().or(before.rack_id).filter(|rack| !rack.is_empty()),
             client_id: std::mem::take(&mut request.client_id),
@@ -218,12 +225,12 @@ impl ConsumerGroup {
         &mut self,
         cx: &mut Cx<'_>,
         id: &Rc<str>,
-        profile: Profile,
+        profile: MemberProfile,
     ) -> Result<(), GroupRefusal> {
         let before = self.stored.member(id).map(|member| member.profile());
         let why = match before {
-            None => Some(Why::Joined),
-            Some(before) => (before.subscription != profile.subscription).then_some(Why::Resubscribed),
+            None => Some(RebalanceReason::Joined),
+            Some(before) => (before.subscription != profile.subscription).then_some(RebalanceReason::Resubscribed),
         };
         if before != Some(&profile) {
             self.write(ConsumerRecord::Profile(id.clone(), Some(profile)));
@@ -241,16 +248,16 @@ impl ConsumerGroup {
         ))
     }
 
-    fn leave(&mut self, cx: &mut Cx<'_>, request: &ConsumerHeartbeat) -> Reply {
+    fn leave(&mut self, cx: &mut Cx<'_>, request: &ConsumerHeartbeat) -> HeartbeatResult {
         self.check_member(&request.member_id, request.instance_id.as_deref())?;
         let id: Rc<str> = Rc::from(request.member_id.as_str());
         // franz-go does not repeat its instance id in this request.
         if request.member_epoch == AWAY_EPOCH && self.member(&id).profile().instance_id.is_some() {
-            let away = Current { epoch: AWAY_EPOCH, ..for_successor(self.member(&id).current()) };
+            let away = CurrentAssignment { epoch: AWAY_EPOCH, ..for_successor(self.member(&id).current()) };
             self.write(ConsumerRecord::Current(id.clone(), Some(away)));
             self.start_session(cx, &id);
         } else {
-            self.remove_members(cx, &[id], Why::Left);
+            self.remove_members(cx, &[id], RebalanceReason::Left);
         }
         Ok(ConsumerHeartbeatReply { member_epoch: request.member_epoch, heartbeat_interval_ms: 0, assignment: None })
     }
@@ -258,7 +265,7 @@ impl ConsumerGroup {
 
 /// Returns the assignment that a static member leaves to its successor: nothing is being revoked,
 /// and all partitions count as assigned at epoch 0.
-fn for_successor(current: &Current) -> Current {
+fn for_successor(current: &CurrentAssignment) -> CurrentAssignment {
     let assigned = current.assigned.keys().map(|partition| (*partition, JOIN_EPOCH)).collect();
-    Current { progress: Progress::Stable, assigned, revoking: Held::new(), ..*current }
+    CurrentAssignment { progress: MemberState::Stable, assigned, revoking: PartitionEpochs::new(), ..*current }
 }

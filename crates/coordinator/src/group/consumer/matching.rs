@@ -12,9 +12,9 @@ use ailurus_stm::{Now, Tick};
 use crate::group::catalog::Catalog;
 use crate::group::consumer::stored::Stored;
 use crate::group::format::consumer::{ConsumerRecord, Matches};
-use crate::pattern::Pattern;
+use crate::pattern::RegexPattern;
 
-/// Work of one step, in the unit of [`Pattern::work`]. This takes a few milliseconds at worst.
+/// Work of one step, in the unit of [`RegexPattern::work`]. This takes a few milliseconds at worst.
 const STEP_WORK: usize = 1 << 20;
 /// Work for visiting a topic without matching its name.
 const VISIT_WORK: usize = 128;
@@ -129,8 +129,8 @@ impl Search {
     }
 }
 
-fn compile(regex: &str, work: &mut usize) -> Option<Pattern> {
-    let pattern = Pattern::compile_stored(regex)?;
+fn compile(regex: &str, work: &mut usize) -> Option<RegexPattern> {
+    let pattern = RegexPattern::compile_stored(regex)?;
     *work = work.saturating_sub(pattern.compile_work());
     Some(pattern)
 }

@@ -11,11 +11,13 @@ use crate::error::CoordinatorError;
 use crate::group::classic::{ClassicGroup, fits_record};
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::classic_members::{classic_assignment, classic_profile, existing};
-use crate::group::consumer::demand::Demand;
-use crate::group::consumer::stored::Member;
+use crate::group::consumer::demand::GroupDemand;
+use crate::group::consumer::stored::ConsumerGroupMember;
 use crate::group::effects::Cx;
-use crate::group::format::consumer::{ConsumerRecord, Current, GroupEpoch, Held, Progress, TargetEpoch};
-use crate::group::format::{GroupMetadata, MemberMetadata, Record};
+use crate::group::format::consumer::{
+    ConsumerRecord, CurrentAssignment, GroupEpoch, MemberState, PartitionEpochs, TargetEpoch,
+};
+use crate::group::format::{GroupMetadata, GroupRecord, MemberMetadata};
 use crate::group::request::consumer::GroupRefusal;
 use crate::group::request::{GroupState, JoinRequest};
 use crate::group::subscription::{self, ClassicSubscription};
@@ -51,7 +53,7 @@ impl ConsumerGroup {
         }
         classic.joins().for_each(|(join, _)| self.adopt_revocations(cx, &join));
         // With a matching fingerprint, the upgrade of a stable group alone starts no new epoch.
-        let demand = Demand::new(&self.stored, cx.catalog, cx.config);
+        let demand = GroupDemand::new(&self.stored, cx.catalog, cx.config);
         if classic.state() == GroupState::Stable && demand.partitions_count() == demand.targets_count() {
             self.write(ConsumerRecord::Epoch(Some(GroupEpoch { epoch, fingerprint: demand.fingerprint() })));
         }
@@ -66,7 +68,7 @@ impl ConsumerGroup {
         // The leader of a classic group is free to give a partition to several members.
         target.retain(|partition| !self.stored.is_owned(partition));
         let assigned = target.iter().map(|partition| (*partition, epoch)).collect();
-        let current = Current { epoch, previous_epoch: epoch, assigned, ..Current::default() };
+        let current = CurrentAssignment { epoch, previous_epoch: epoch, assigned, ..CurrentAssignment::default() };
         let id: Rc<str> = Rc::from(join.member_id.as_str());
         self.write(ConsumerRecord::Profile(id.clone(), Some(classic_profile(join, subscription))));
         self.write(ConsumerRecord::Target(id.clone(), Some(target)));
@@ -80,9 +82,10 @@ impl ConsumerGroup {
         let subscription = join.protocols.first().and_then(|protocol| ClassicSubscription::parse(&protocol.metadata));
         let owned = existing(&subscription.map(|it| it.owned).unwrap_or_default(), cx.catalog).into_iter();
         let current = self.member(&join.member_id).current();
-        let revoking: Held = owned.filter(|it| !self.stored.is_owned(it)).map(|it| (it, current.epoch)).collect();
+        let revoking: PartitionEpochs =
+            owned.filter(|it| !self.stored.is_owned(it)).map(|it| (it, current.epoch)).collect();
         if !revoking.is_empty() {
-            let current = Current { progress: Progress::Revoking, revoking, ..current.clone() };
+            let current = CurrentAssignment { progress: MemberState::Revoking, revoking, ..current.clone() };
             self.write(ConsumerRecord::Current(Rc::from(join.member_id.as_str()), Some(current)));
         }
     }
@@ -102,7 +105,7 @@ impl ConsumerGroup {
         let Some(mut classic) = is_allowed.then(|| self.as_classic(cx)).flatten() else { return false };
         classic.members.push(MemberMetadata { member_id: departed.to_owned(), ..Default::default() });
         self.remove_everything();
-        self.draft.records.push(Record::Group { group: self.id.to_string(), value: Some(classic) });
+        self.draft.records.push(GroupRecord::Group { group: self.id.to_string(), value: Some(classic) });
         true
     }
 
@@ -125,7 +128,13 @@ impl ConsumerGroup {
         fits_record(&classic, cx.config).then_some(classic)
     }
 
-    fn as_classic_member(&self, cx: &Cx<'_>, id: &Rc<str>, member: &Member, protocol: &str) -> Option<MemberMetadata> {
+    fn as_classic_member(
+        &self,
+        cx: &Cx<'_>,
+        id: &Rc<str>,
+        member: &ConsumerGroupMember,
+        protocol: &str,
+    ) -> Option<MemberMetadata> {
         let profile = member.profile();
         let classic = profile.classic.as_ref()?;
         let metadata = &classic.protocols.iter().find(|offered| offered.name == protocol)?.metadata;

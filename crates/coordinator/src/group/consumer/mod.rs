@@ -41,11 +41,11 @@ use ailurus_stm::Tick;
 
 use crate::group::consumer::deadlines::Deadlines;
 use crate::group::consumer::matching::Matcher;
-use crate::group::consumer::stored::{Member, Stored};
+use crate::group::consumer::stored::{ConsumerGroupMember, Stored};
 use crate::group::effects::Cx;
-use crate::group::event::{Cause, EventKind, GroupEvent, Why};
-use crate::group::format::Record;
-use crate::group::format::consumer::{ConsumerRecord, Partitions};
+use crate::group::event::{EventKind, GroupEvent, RebalanceCause, RebalanceReason};
+use crate::group::format::GroupRecord;
+use crate::group::format::consumer::{ConsumerRecord, PartitionSet};
 use crate::group::request::GroupState;
 
 /// Memory used for a consumer group without members, in bytes: its structure and the first node of
@@ -62,13 +62,13 @@ pub(crate) struct ConsumerGroup {
     /// While it is current, a heartbeat need not examine the other members.
     up_to_date: Option<Revision>,
     /// Empty between two decisions.
-    draft: Draft,
+    draft: DecisionDraft,
 }
 
 /// The decision in progress.
 #[derive(Default)]
-struct Draft {
-    records: Vec<Record>,
+struct DecisionDraft {
+    records: Vec<GroupRecord>,
     /// The records that restore the stored state, in the order of the changes.
     undo: Vec<ConsumerRecord>,
     /// The size up to which the group may grow, in bytes.
@@ -83,7 +83,7 @@ impl ConsumerGroup {
             deadlines: Deadlines::default(),
             matcher: Matcher::default(),
             up_to_date: None,
-            draft: Draft::default(),
+            draft: DecisionDraft::default(),
         }
     }
 
@@ -129,7 +129,7 @@ impl ConsumerGroup {
     fn decide<R>(&mut self, cx: &mut Cx<'_>, decision: impl FnOnce(&mut Self, &mut Cx<'_>) -> R) -> R {
         self.draft.bytes_max = self.bytes().saturating_add(cx.space);
         let result = decision(self, cx);
-        let Draft { mut records, undo, .. } = std::mem::take(&mut self.draft);
+        let DecisionDraft { mut records, undo, .. } = std::mem::take(&mut self.draft);
         for record in undo.into_iter().rev() {
             self.stored.apply(record);
         }
@@ -140,7 +140,7 @@ impl ConsumerGroup {
     /// Adds a record to the decision in progress, whose further steps see the result.
     fn write(&mut self, record: ConsumerRecord) {
         self.draft.undo.push(self.stored.apply(record.clone()));
-        self.draft.records.push(Record::Consumer { group: self.id.clone(), record });
+        self.draft.records.push(GroupRecord::Consumer { group: self.id.clone(), record });
     }
 
     /// Returns whether the decision in progress may use this much more memory.
@@ -149,12 +149,12 @@ impl ConsumerGroup {
     }
 
     /// Returns a member that the caller knows to exist.
-    fn member(&self, id: &str) -> &Member {
+    fn member(&self, id: &str) -> &ConsumerGroupMember {
         self.stored.member(id).expect("the caller has checked the member id")
     }
 
     /// Moves a member towards its target assignment. Returns whether its partitions have changed.
-    fn reconcile(&mut self, cx: &mut Cx<'_>, id: &Rc<str>, owned: Option<&Partitions>) -> bool {
+    fn reconcile(&mut self, cx: &mut Cx<'_>, id: &Rc<str>, owned: Option<&PartitionSet>) -> bool {
         let member = self.member(id);
         let Some(next) = reconcile::next(&self.stored, member, owned) else { return false };
         let (has_changed, generation) = (!next.assigned.keys().eq(member.current().assigned.keys()), next.epoch);
@@ -169,9 +169,9 @@ impl ConsumerGroup {
         cx.effects.events.push(GroupEvent { group: self.id.to_string(), members: self.members_count(), kind });
     }
 
-    fn cause(&self, why: Why, id: &str, count: usize) -> Cause {
+    fn cause(&self, why: RebalanceReason, id: &str, count: usize) -> RebalanceCause {
         let profile = self.member(id).profile();
         let (client_id, client_host) = (profile.client_id.clone(), profile.client_host.clone());
-        Cause { why, count, member_id: id.to_owned(), client_id, client_host }
+        RebalanceCause { why, count, member_id: id.to_owned(), client_id, client_host }
     }
 }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use crate::group::consumer::ConsumerGroup;
 use crate::group::effects::Cx;
-use crate::group::event::{EventKind, Why};
+use crate::group::event::{EventKind, RebalanceReason};
 use crate::group::format::consumer::ConsumerRecord;
 
 /// Delay before the next attempt if the removal of a member could not be appended, in milliseconds.
@@ -19,11 +19,11 @@ impl ConsumerGroup {
             Some(classic) => classic.session_timeout_ms,
             None => cx.catalog.group_config(&self.id).consumer_session_timeout_ms,
         };
-        self.deadlines.set(id, Why::SessionTimedOut, cx.now.tick, timeout_ms);
+        self.deadlines.set(id, RebalanceReason::SessionTimedOut, cx.now.tick, timeout_ms);
     }
 
     /// Sets a deadline of this kind that ends after the member's rebalance timeout.
-    pub(super) fn start_rebalance_timeout(&mut self, cx: &Cx<'_>, id: &Rc<str>, kind: Why) {
+    pub(super) fn start_rebalance_timeout(&mut self, cx: &Cx<'_>, id: &Rc<str>, kind: RebalanceReason) {
         let timeout_ms = self.member(id).profile().rebalance_timeout_ms;
         self.deadlines.set(id, kind, cx.now.tick, timeout_ms);
     }
@@ -50,7 +50,7 @@ impl ConsumerGroup {
     }
 
     /// Removes members, and gives their partitions to the remaining ones.
-    pub(super) fn remove_members(&mut self, cx: &mut Cx<'_>, ids: &[Rc<str>], why: Why) {
+    pub(super) fn remove_members(&mut self, cx: &mut Cx<'_>, ids: &[Rc<str>], why: RebalanceReason) {
         let Some(first) = ids.first() else { return };
         let cause = self.cause(why, first, ids.len());
         ids.iter().for_each(|id| self.remove_member(id));

@@ -5,11 +5,11 @@ use ailurus_model::{PartitionId, TopicIdPartition};
 
 use crate::error::CoordinatorError;
 use crate::group::catalog::Catalog;
-use crate::group::config::GroupConfig;
+use crate::group::config::GroupCoordinatorConfig;
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::demand::chosen_assignor;
-use crate::group::consumer::stored::Member;
-use crate::group::format::consumer::{Current, by_topic};
+use crate::group::consumer::stored::ConsumerGroupMember;
+use crate::group::format::consumer::{CurrentAssignment, by_topic};
 use crate::group::offsets::InUse;
 use crate::group::request::consumer::{DescribedConsumer, DescribedConsumerGroup, NamedPartitions};
 use crate::group::request::{CommitRequest, FetchRequest};
@@ -68,7 +68,7 @@ impl ConsumerGroup {
     }
 
     /// Returns the description of the group for ConsumerGroupDescribe.
-    pub(crate) fn describe(&self, catalog: &dyn Catalog, config: &GroupConfig) -> DescribedConsumerGroup {
+    pub(crate) fn describe(&self, catalog: &dyn Catalog, config: &GroupCoordinatorConfig) -> DescribedConsumerGroup {
         DescribedConsumerGroup {
             state: self.state(),
             epoch: self.stored.epoch().epoch,
@@ -80,7 +80,7 @@ impl ConsumerGroup {
 }
 
 /// Returns whether the member has owned all partitions of the commit since the commit's epoch.
-fn has_owned_all(current: &Current, request: &CommitRequest) -> bool {
+fn has_owned_all(current: &CurrentAssignment, request: &CommitRequest) -> bool {
     request.topics.iter().all(|(name, commits)| {
         let Some(known) = request.topic_ids.get(name) else { return commits.is_empty() };
         // The offsets of a topic that has just been deleted are not stored anyway.
@@ -93,7 +93,7 @@ fn has_owned_all(current: &Current, request: &CommitRequest) -> bool {
     })
 }
 
-fn describe_member(id: &str, member: &Member, catalog: &dyn Catalog) -> DescribedConsumer {
+fn describe_member(id: &str, member: &ConsumerGroupMember, catalog: &dyn Catalog) -> DescribedConsumer {
     let profile = member.profile();
     DescribedConsumer {
         member_id: id.to_owned(),

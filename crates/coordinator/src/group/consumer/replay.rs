@@ -5,8 +5,8 @@ use std::rc::Rc;
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::matching::Matcher;
 use crate::group::effects::Cx;
-use crate::group::event::Why;
-use crate::group::format::consumer::{ConsumerRecord, Progress};
+use crate::group::event::RebalanceReason;
+use crate::group::format::consumer::{ConsumerRecord, MemberState};
 
 impl ConsumerGroup {
     /// Applies a record that is in the log, both live and during recovery.
@@ -22,11 +22,11 @@ impl ConsumerGroup {
                 }
             }
             ConsumerRecord::Profile(id, profile) => {
-                self.deadlines.clear(id, Why::SessionTimedOut);
+                self.deadlines.clear(id, RebalanceReason::SessionTimedOut);
                 self.watch(cx, id);
                 if profile.as_ref().is_some_and(|profile| profile.classic.is_none()) {
-                    self.deadlines.clear(id, Why::NotRejoined);
-                    self.deadlines.clear(id, Why::NotSynced);
+                    self.deadlines.clear(id, RebalanceReason::NotRejoined);
+                    self.deadlines.clear(id, RebalanceReason::NotSynced);
                 }
                 let regex = profile.as_ref().and_then(|profile| profile.subscription.regex.as_ref());
                 if regex.is_some_and(|regex| !self.stored.matches().contains_key(regex)) {
@@ -54,16 +54,16 @@ impl ConsumerGroup {
     fn watch(&mut self, cx: &Cx<'_>, id: &Rc<str>) {
         if self.stored.member(id).is_none() {
             self.deadlines.clear_all(id);
-        } else if !self.deadlines.has(id, Why::SessionTimedOut) {
+        } else if !self.deadlines.has(id, RebalanceReason::SessionTimedOut) {
             self.start_session(cx, id);
         }
     }
 
     fn watch_revocation(&mut self, cx: &Cx<'_>, id: &Rc<str>) {
-        if self.stored.member(id).is_some_and(|member| member.current().progress == Progress::Revoking) {
-            self.start_rebalance_timeout(cx, id, Why::NotRevoked);
+        if self.stored.member(id).is_some_and(|member| member.current().progress == MemberState::Revoking) {
+            self.start_rebalance_timeout(cx, id, RebalanceReason::NotRevoked);
         } else {
-            self.deadlines.clear(id, Why::NotRevoked);
+            self.deadlines.clear(id, RebalanceReason::NotRevoked);
         }
     }
 }

@@ -11,7 +11,8 @@ use ailurus_base::HashMap;
 use ailurus_model::TopicIdPartition;
 
 use crate::group::format::consumer::{
-    ConsumerRecord, Current, GroupEpoch, Matches, Partitions, Profile, Progress, Subscription, TargetEpoch,
+    ConsumerRecord, ConsumerSubscription, CurrentAssignment, GroupEpoch, Matches, MemberProfile, MemberState,
+    PartitionSet, TargetEpoch,
 };
 use crate::group::request::GroupState;
 
@@ -30,12 +31,12 @@ const LISTED_NAME_BYTES: usize = 8;
 
 /// The value of a record. Without a record, it is the default value.
 #[derive(Default, Debug)]
-struct Part<T> {
+struct RecordValue<T> {
     value: T,
     is_stored: bool,
 }
 
-impl<T: Default> Part<T> {
+impl<T: Default> RecordValue<T> {
     fn replace(&mut self, value: Option<T>) -> Option<T> {
         let was_stored = replace(&mut self.is_stored, value.is_some());
         let before = replace(&mut self.value, value.unwrap_or_default());
@@ -45,22 +46,22 @@ impl<T: Default> Part<T> {
 
 /// A member of a consumer group.
 #[derive(Default, Debug)]
-pub(super) struct Member {
-    profile: Part<Profile>,
-    target: Part<Partitions>,
-    current: Part<Current>,
+pub(super) struct ConsumerGroupMember {
+    profile: RecordValue<MemberProfile>,
+    target: RecordValue<PartitionSet>,
+    current: RecordValue<CurrentAssignment>,
 }
 
-impl Member {
-    pub(super) fn profile(&self) -> &Profile {
+impl ConsumerGroupMember {
+    pub(super) fn profile(&self) -> &MemberProfile {
         &self.profile.value
     }
 
-    pub(super) fn target(&self) -> &Partitions {
+    pub(super) fn target(&self) -> &PartitionSet {
         &self.target.value
     }
 
-    pub(super) fn current(&self) -> &Current {
+    pub(super) fn current(&self) -> &CurrentAssignment {
         &self.current.value
     }
 
@@ -82,7 +83,7 @@ impl Member {
         if !self.exists() {
             return 0;
         }
-        let Profile { instance_id, rack_id, client_id, client_host, assignor, classic, .. } = self.profile();
+        let MemberProfile { instance_id, rack_id, client_id, client_host, assignor, classic, .. } = self.profile();
         let optional = [instance_id, instance_id, rack_id, assignor].into_iter().flatten().map(String::len);
         let names = id.len() + client_id.len() + client_host.len() + optional.sum::<usize>();
         let protocols = classic.iter().flat_map(|classic| &classic.protocols);
@@ -97,29 +98,29 @@ pub(super) fn names_bytes(names: &BTreeSet<String>, regex: &str) -> u64 {
     NAMES_BYTES + 2 * regex.len() as u64 + names.iter().map(|name| NAME_BYTES + name.len() as u64).sum::<u64>()
 }
 
-fn subscription_bytes(subscription: &Subscription) -> u64 {
+fn subscription_bytes(subscription: &ConsumerSubscription) -> u64 {
     let principal = subscription.principal.as_ref().map_or(0, String::len);
     names_bytes(&subscription.names, subscription.regex.as_deref().unwrap_or_default()) + principal as u64
 }
 
 /// Returns the memory that is counted for each member with this subscription, in bytes. The members
 /// share it, but a description of the group repeats it for each of them, and must be bounded too.
-fn listed_bytes(subscription: &Subscription) -> u64 {
+fn listed_bytes(subscription: &ConsumerSubscription) -> u64 {
     subscription.names.iter().chain(&subscription.regex).map(|name| (LISTED_NAME_BYTES + name.len()) as u64).sum()
 }
 
 /// The stored state, as described in the [module documentation](self).
 #[derive(Default, Debug)]
 pub(super) struct Stored {
-    epoch: Part<GroupEpoch>,
-    target_epoch: Part<TargetEpoch>,
+    epoch: RecordValue<GroupEpoch>,
+    target_epoch: RecordValue<TargetEpoch>,
     /// Members are boxed, because each node of the map allocates space for eleven values.
-    members: BTreeMap<Rc<str>, Box<Member>>,
+    members: BTreeMap<Rc<str>, Box<ConsumerGroupMember>>,
     matches: BTreeMap<String, Matches>,
     /// The instance id and the member id of each static member.
     instances: BTreeSet<(String, Rc<str>)>,
     /// The different subscriptions, each with its number of members.
-    subscriptions: BTreeMap<Rc<Subscription>, usize>,
+    subscriptions: BTreeMap<Rc<ConsumerSubscription>, usize>,
     /// Number of members whose current assignment contains each partition. It can exceed one only
     /// while a log is read, or if another program wrote the log.
     owners: HashMap<TopicIdPartition, u32>,
@@ -136,12 +137,12 @@ impl Stored {
         self.target_epoch.value
     }
 
-    pub(super) fn member(&self, id: &str) -> Option<&Member> {
+    pub(super) fn member(&self, id: &str) -> Option<&ConsumerGroupMember> {
         self.members.get(id).map(Box::as_ref)
     }
 
     /// Iterates over the members, ordered by id.
-    pub(super) fn members(&self) -> impl ExactSizeIterator<Item = (&Rc<str>, &Member)> + Clone {
+    pub(super) fn members(&self) -> impl ExactSizeIterator<Item = (&Rc<str>, &ConsumerGroupMember)> + Clone {
         self.members.iter().map(|(id, member)| (id, &**member))
     }
 
@@ -152,7 +153,7 @@ impl Stored {
     }
 
     /// Iterates over the different subscriptions.
-    pub(super) fn subscriptions(&self) -> impl Iterator<Item = &Subscription> {
+    pub(super) fn subscriptions(&self) -> impl Iterator<Item = &ConsumerSubscription> {
         self.subscriptions.keys().map(Rc::as_ref)
     }
 
@@ -167,18 +168,18 @@ impl Stored {
 
     /// Returns the number of names and matches, summed over the different subscriptions.
     pub(super) fn names_count(&self) -> usize {
-        let matches = |it: &Subscription| Some(self.matches.get(it.regex.as_ref()?)?.topics.len());
+        let matches = |it: &ConsumerSubscription| Some(self.matches.get(it.regex.as_ref()?)?.topics.len());
         self.subscriptions().map(|it| it.names.len() + matches(it).unwrap_or(0)).sum()
     }
 
     /// Iterates over the names of the topics of a subscription. A name may occur twice.
-    pub(super) fn topics_of<'a>(&'a self, subscription: &'a Subscription) -> impl Iterator<Item = &'a String> {
+    pub(super) fn topics_of<'a>(&'a self, subscription: &'a ConsumerSubscription) -> impl Iterator<Item = &'a String> {
         subscription.names.iter().chain(self.matches_of(subscription))
     }
 
     /// Iterates over the names that match the expression of a subscription, whatever the rights of
     /// its principal.
-    pub(super) fn matches_of(&self, subscription: &Subscription) -> impl Iterator<Item = &String> + use<'_> {
+    pub(super) fn matches_of(&self, subscription: &ConsumerSubscription) -> impl Iterator<Item = &String> + use<'_> {
         let matches = subscription.regex.as_ref().and_then(|regex| self.matches.get(regex));
         matches.into_iter().flat_map(|matches| &matches.topics)
     }
@@ -199,7 +200,8 @@ impl Stored {
 
     pub(super) fn state(&self) -> GroupState {
         let epoch = self.target_epoch().epoch;
-        let has_arrived = |current: &Current| current.progress == Progress::Stable && current.epoch == epoch;
+        let has_arrived =
+            |current: &CurrentAssignment| current.progress == MemberState::Stable && current.epoch == epoch;
         if self.members.is_empty() {
             GroupState::Empty
         } else if self.epoch().epoch != epoch {
@@ -229,7 +231,7 @@ impl Stored {
     }
 
     /// Changes a member, which is added or removed as necessary.
-    fn change<R>(&mut self, id: &Rc<str>, change: impl FnOnce(&mut Member) -> R) -> R {
+    fn change<R>(&mut self, id: &Rc<str>, change: impl FnOnce(&mut ConsumerGroupMember) -> R) -> R {
         let member = self.members.entry(id.clone()).or_default();
         self.bytes -= member.bytes(id);
         let result = change(member);
@@ -240,8 +242,8 @@ impl Stored {
         result
     }
 
-    fn set_profile(&mut self, id: &Rc<str>, mut profile: Option<Profile>) -> Option<Profile> {
-        let instance = |profile: &Profile| Some((profile.instance_id.clone()?, id.clone()));
+    fn set_profile(&mut self, id: &Rc<str>, mut profile: Option<MemberProfile>) -> Option<MemberProfile> {
+        let instance = |profile: &MemberProfile| Some((profile.instance_id.clone()?, id.clone()));
         let added = profile.as_ref().and_then(instance);
         if let Some(profile) = &mut profile {
             self.share(&mut profile.subscription);
@@ -258,7 +260,7 @@ impl Stored {
     }
 
     /// Counts one more member with this subscription, and points it to an equal stored one if any.
-    fn share(&mut self, subscription: &mut Rc<Subscription>) {
+    fn share(&mut self, subscription: &mut Rc<ConsumerSubscription>) {
         let entry = self.subscriptions.entry(subscription.clone());
         *subscription = entry.key().clone();
         let members = entry.or_default();
@@ -269,7 +271,7 @@ impl Stored {
         self.bytes += listed_bytes(subscription);
     }
 
-    fn unshare(&mut self, subscription: &Subscription) {
+    fn unshare(&mut self, subscription: &ConsumerSubscription) {
         let members = self.subscriptions.get_mut(subscription).expect("the subscription of a member is counted");
         *members -= 1;
         self.bytes -= listed_bytes(subscription);
@@ -279,7 +281,7 @@ impl Stored {
         }
     }
 
-    fn set_current(&mut self, id: &Rc<str>, current: Option<Current>) -> Option<Current> {
+    fn set_current(&mut self, id: &Rc<str>, current: Option<CurrentAssignment>) -> Option<CurrentAssignment> {
         for partition in current.iter().flat_map(owned) {
             *self.owners.entry(*partition).or_default() += 1;
         }
@@ -307,6 +309,6 @@ impl Stored {
     }
 }
 
-fn owned(current: &Current) -> impl Iterator<Item = &TopicIdPartition> {
+fn owned(current: &CurrentAssignment) -> impl Iterator<Item = &TopicIdPartition> {
     current.assigned.keys().chain(current.revoking.keys())
 }

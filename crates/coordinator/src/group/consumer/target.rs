@@ -3,7 +3,7 @@
 use ailurus_rt::Limit;
 
 use crate::group::consumer::ConsumerGroup;
-use crate::group::consumer::demand::Demand;
+use crate::group::consumer::demand::GroupDemand;
 use crate::group::consumer::stored::{PARTITION_BYTES, names_bytes};
 use crate::group::effects::Cx;
 use crate::group::event::EventKind;
@@ -61,7 +61,7 @@ impl ConsumerGroup {
         if is_searching && self.stored.members().all(|(_, member)| member.has_target()) {
             return true;
         }
-        let demand = Demand::new(&self.stored, cx.catalog, cx.config);
+        let demand = GroupDemand::new(&self.stored, cx.catalog, cx.config);
         let (stored, fingerprint) = (self.stored.epoch(), demand.fingerprint());
         let is_assigned = stored.epoch == self.stored.target_epoch().epoch;
         let lacks_target = is_assigned && self.stored.members().any(|(_, member)| !member.has_target());

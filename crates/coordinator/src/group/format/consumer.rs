@@ -18,17 +18,17 @@ use std::rc::Rc;
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use bytes::{BufMut, Bytes};
 
-use crate::codec::{FormatError, Reader};
+use crate::codec::{FormatError, RecordDecoder};
 use crate::codec::{
     put_compact_list, put_compact_nullable, put_compact_string, put_string, put_tag, put_tags, put_uvarint,
 };
-use crate::group::request::Protocol;
+use crate::group::request::JoinProtocol;
 
 /// A set of partitions.
-pub type Partitions = BTreeSet<TopicIdPartition>;
+pub type PartitionSet = BTreeSet<TopicIdPartition>;
 
 /// Partitions of a member, each with the member epoch at which it was assigned (KIP-1251).
-pub type Held = BTreeMap<TopicIdPartition, i32>;
+pub type PartitionEpochs = BTreeMap<TopicIdPartition, i32>;
 
 /// One part of the state of a consumer group. A value of `None` is a tombstone.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -36,13 +36,13 @@ pub enum ConsumerRecord {
     /// The group epoch.
     Epoch(Option<GroupEpoch>),
     /// The profile of the member with this id.
-    Profile(Rc<str>, Option<Profile>),
+    Profile(Rc<str>, Option<MemberProfile>),
     /// The epoch of the target assignment.
     TargetEpoch(Option<TargetEpoch>),
     /// The target assignment of the member with this id.
-    Target(Rc<str>, Option<Partitions>),
+    Target(Rc<str>, Option<PartitionSet>),
     /// The current assignment of the member with this id.
-    Current(Rc<str>, Option<Current>),
+    Current(Rc<str>, Option<CurrentAssignment>),
     /// The topics that match this regular expression.
     Matches(String, Option<Matches>),
 }
@@ -68,7 +68,7 @@ pub struct TargetEpoch {
 
 /// The properties that a member has reported.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Profile {
+pub struct MemberProfile {
     /// The member's `group.instance.id`.
     pub instance_id: Option<String>,
     /// The member's rack.
@@ -78,7 +78,7 @@ pub struct Profile {
     /// The address of the member.
     pub client_host: String,
     /// The member's subscription. Members with equal subscriptions share it.
-    pub subscription: Rc<Subscription>,
+    pub subscription: Rc<ConsumerSubscription>,
     /// Time in which the member must revoke partitions, in milliseconds.
     pub rebalance_timeout_ms: i32,
     /// The assignor that the member prefers.
@@ -89,7 +89,7 @@ pub struct Profile {
 
 /// The topics that a member wants to consume.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-pub struct Subscription {
+pub struct ConsumerSubscription {
     /// Names of topics, which need not exist.
     pub names: BTreeSet<String>,
     /// A regular expression for further topics. It is never empty.
@@ -105,27 +105,27 @@ pub struct ClassicProfile {
     /// Session timeout in milliseconds.
     pub session_timeout_ms: i32,
     /// The supported protocols in order of preference.
-    pub protocols: Vec<Protocol>,
+    pub protocols: Vec<JoinProtocol>,
 }
 
 /// The partitions that a member owns, and its progress towards its target assignment.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Current {
+pub struct CurrentAssignment {
     /// The member epoch.
     pub epoch: i32,
     /// The member epoch before that. The member still has it if a reply was lost.
     pub previous_epoch: i32,
     /// The progress of the member towards its target assignment.
-    pub progress: Progress,
+    pub progress: MemberState,
     /// The partitions that the member may consume.
-    pub assigned: Held,
+    pub assigned: PartitionEpochs,
     /// The partitions that the member was told to give up, and still owns.
-    pub revoking: Held,
+    pub revoking: PartitionEpochs,
 }
 
 /// The progress of a member towards its target assignment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Progress {
+pub enum MemberState {
     /// The member has all partitions of the target assignment of its epoch.
     #[default]
     Stable = 0,
@@ -171,7 +171,12 @@ impl ConsumerRecord {
         use ConsumerRecord::*;
         matches!(
             self,
-            Epoch(None) | Profile(_, None) | TargetEpoch(None) | Target(_, None) | Current(_, None) | Matches(_, None)
+            Epoch(None)
+                | MemberProfile(_, None)
+                | TargetEpoch(None)
+                | Target(_, None)
+                | CurrentAssignment(_, None)
+                | Matches(_, None)
         )
     }
 
@@ -199,7 +204,7 @@ impl ConsumerRecord {
 
     /// Decodes a record whose `key` has been read up to the end of the group id. `version` must
     /// have passed [`ConsumerRecord::has_key`].
-    pub(super) fn decode(version: i16, key: &mut Reader<'_>, value: Option<&[u8]>) -> Result<Self, FormatError> {
+    pub(super) fn decode(version: i16, key: &mut RecordDecoder<'_>, value: Option<&[u8]>) -> Result<Self, FormatError> {
         let mut id = || key.string("member id").map(Rc::from);
         Ok(match version {
             EPOCH_KEY => {
@@ -227,17 +232,17 @@ fn encode<T>(value: &Option<T>, put: impl FnOnce(&mut Vec<u8>, &T)) -> Option<By
 
 fn decode<T>(
     value: Option<&[u8]>,
-    read: impl FnOnce(&mut Reader<'_>) -> Result<T, FormatError>,
+    read: impl FnOnce(&mut RecordDecoder<'_>) -> Result<T, FormatError>,
 ) -> Result<Option<T>, FormatError> {
-    let Some(mut from) = value.map(Reader::new) else { return Ok(None) };
+    let Some(mut from) = value.map(RecordDecoder::new) else { return Ok(None) };
     from.version("consumer group value", 0, 0)?;
     read(&mut from).map(Some)
 }
 
 /// Reads the tagged fields of a structure, and returns the one with tag 0.
 fn read_tag<T>(
-    from: &mut Reader<'_>,
-    read: impl Fn(&mut Reader<'_>) -> Result<Option<T>, FormatError>,
+    from: &mut RecordDecoder<'_>,
+    read: impl Fn(&mut RecordDecoder<'_>) -> Result<Option<T>, FormatError>,
 ) -> Result<Option<T>, FormatError> {
     let mut found = None;
     from.tags(|tag, mut field| {
@@ -255,7 +260,7 @@ fn put_epoch(out: &mut Vec<u8>, epoch: i32, number: i64) {
     put_tags(out, (number != 0).then_some(&number.to_be_bytes()));
 }
 
-fn read_epoch(from: &mut Reader<'_>) -> Result<(i32, i64), FormatError> {
+fn read_epoch(from: &mut RecordDecoder<'_>) -> Result<(i32, i64), FormatError> {
     Ok((from.i32("epoch")?, read_tag(from, |field| field.i64("tagged number").map(Some))?.unwrap_or(0)))
 }
 
@@ -263,7 +268,7 @@ fn put_names(out: &mut Vec<u8>, names: &BTreeSet<String>) {
     put_compact_list(out, names.iter(), |out, name| put_compact_string(out, name));
 }
 
-fn read_names(from: &mut Reader<'_>) -> Result<BTreeSet<String>, FormatError> {
+fn read_names(from: &mut RecordDecoder<'_>) -> Result<BTreeSet<String>, FormatError> {
     Ok(from.list("topics", |from| from.string("topic"))?.into_iter().collect())
 }
 
@@ -271,7 +276,7 @@ fn read_names(from: &mut Reader<'_>) -> Result<BTreeSet<String>, FormatError> {
 /// those of Kafka.
 const PRINCIPAL_TAG: u32 = 10_000;
 
-fn put_profile(out: &mut Vec<u8>, profile: &Profile) {
+fn put_profile(out: &mut Vec<u8>, profile: &MemberProfile) {
     put_compact_nullable(out, profile.instance_id.as_deref());
     put_compact_nullable(out, profile.rack_id.as_deref());
     put_compact_string(out, &profile.client_id);
@@ -291,7 +296,7 @@ fn put_profile(out: &mut Vec<u8>, profile: &Profile) {
     }
 }
 
-fn read_profile(from: &mut Reader<'_>) -> Result<Profile, FormatError> {
+fn read_profile(from: &mut RecordDecoder<'_>) -> Result<MemberProfile, FormatError> {
     let (instance_id, rack_id) = (from.nullable("instance id")?, from.nullable("rack")?);
     let (client_id, client_host) = (from.string("client id")?, from.string("client host")?);
     let names = read_names(from)?;
@@ -306,8 +311,18 @@ fn read_profile(from: &mut Reader<'_>) -> Result<Profile, FormatError> {
         }
         Ok(())
     })?;
-    let subscription = Rc::new(Subscription { names, regex, principal: principal.filter(|_| classic.is_none()) });
-    Ok(Profile { instance_id, rack_id, client_id, client_host, subscription, rebalance_timeout_ms, assignor, classic })
+    let subscription =
+        Rc::new(ConsumerSubscription { names, regex, principal: principal.filter(|_| classic.is_none()) });
+    Ok(MemberProfile {
+        instance_id,
+        rack_id,
+        client_id,
+        client_host,
+        subscription,
+        rebalance_timeout_ms,
+        assignor,
+        classic,
+    })
 }
 
 fn classic_field(classic: &ClassicProfile) -> Vec<u8> {
@@ -324,13 +339,13 @@ fn classic_field(classic: &ClassicProfile) -> Vec<u8> {
     out
 }
 
-fn read_classic(from: &mut Reader<'_>) -> Result<Option<ClassicProfile>, FormatError> {
+fn read_classic(from: &mut RecordDecoder<'_>) -> Result<Option<ClassicProfile>, FormatError> {
     if from.uvarint("classic member")? == 0 {
         return Ok(None);
     }
     let session_timeout_ms = from.i32("session timeout")?;
     let protocols = from.list("protocols", |from| {
-        let protocol = Protocol { name: from.string("protocol")?, metadata: from.bytes("metadata")? };
+        let protocol = JoinProtocol { name: from.string("protocol")?, metadata: from.bytes("metadata")? };
         from.skip_tags().map(|()| protocol)
     })?;
     Ok(Some(ClassicProfile { session_timeout_ms, protocols }))
@@ -340,7 +355,7 @@ fn put_numbers(out: &mut Vec<u8>, numbers: impl ExactSizeIterator<Item = i32>) {
     put_compact_list(out, numbers, |out, number| out.put_i32(number));
 }
 
-fn put_target(out: &mut Vec<u8>, target: &Partitions) {
+fn put_target(out: &mut Vec<u8>, target: &PartitionSet) {
     put_compact_list(out, by_topic(target.iter().copied()).into_iter(), |out, (topic, partitions)| {
         out.put_slice(&topic.to_bytes());
         put_numbers(out, partitions.into_iter());
@@ -349,7 +364,7 @@ fn put_target(out: &mut Vec<u8>, target: &Partitions) {
     put_tags(out, None);
 }
 
-fn put_held(out: &mut Vec<u8>, held: &Held) {
+fn put_held(out: &mut Vec<u8>, held: &PartitionEpochs) {
     let mut epochs = held.values().copied();
     put_compact_list(out, by_topic(held.keys().copied()).into_iter(), |out, (topic, partitions)| {
         let mut field = Vec::new();
@@ -362,8 +377,8 @@ fn put_held(out: &mut Vec<u8>, held: &Held) {
 
 /// Reads partitions by topic. Partitions without an epoch of their own, as in records from before
 /// KIP-1251, get `epoch`.
-fn read_held(from: &mut Reader<'_>, epoch: i32) -> Result<Held, FormatError> {
-    let mut held = Held::new();
+fn read_held(from: &mut RecordDecoder<'_>, epoch: i32) -> Result<PartitionEpochs, FormatError> {
+    let mut held = PartitionEpochs::new();
     from.list("topics", |from| {
         let topic = from.topic_id()?;
         let partitions = from.list("partitions", |from| from.i32("partition"))?;
@@ -376,7 +391,7 @@ fn read_held(from: &mut Reader<'_>, epoch: i32) -> Result<Held, FormatError> {
     Ok(held)
 }
 
-fn put_current(out: &mut Vec<u8>, current: &Current) {
+fn put_current(out: &mut Vec<u8>, current: &CurrentAssignment) {
     out.put_i32(current.epoch);
     out.put_i32(current.previous_epoch);
     out.put_u8(current.progress as u8);
@@ -385,16 +400,16 @@ fn put_current(out: &mut Vec<u8>, current: &Current) {
     put_tags(out, None);
 }
 
-fn read_current(from: &mut Reader<'_>) -> Result<Current, FormatError> {
+fn read_current(from: &mut RecordDecoder<'_>) -> Result<CurrentAssignment, FormatError> {
     let epoch = from.i32("member epoch")?;
-    Ok(Current {
+    Ok(CurrentAssignment {
         epoch,
         previous_epoch: from.i32("previous member epoch")?,
         // A state that this broker does not know makes the member reconcile again.
         progress: match from.array("member state")? {
-            [0] => Progress::Stable,
-            [1] => Progress::Revoking,
-            [_] => Progress::Waiting,
+            [0] => MemberState::Stable,
+            [1] => MemberState::Revoking,
+            [_] => MemberState::Waiting,
         },
         assigned: read_held(from, epoch.max(0))?,
         revoking: read_held(from, epoch.max(0))?,
@@ -408,6 +423,6 @@ fn put_matches(out: &mut Vec<u8>, matches: &Matches) {
     put_tags(out, None);
 }
 
-fn read_matches(from: &mut Reader<'_>) -> Result<Matches, FormatError> {
+fn read_matches(from: &mut RecordDecoder<'_>) -> Result<Matches, FormatError> {
     Ok(Matches { topics: read_names(from)?, revision: from.i64("revision")?, timestamp: from.i64("timestamp")? })
 }

@@ -29,7 +29,7 @@ use ailurus_model::TopicId;
 use bytes::{BufMut, Bytes};
 
 pub use crate::codec::FormatError;
-use crate::codec::{Reader, put_bytes, put_compact_string, put_nullable, put_string, put_tags};
+use crate::codec::{RecordDecoder, put_bytes, put_compact_string, put_nullable, put_string, put_tags};
 use crate::group::format::consumer::ConsumerRecord;
 use crate::group::format::share::ShareChange;
 
@@ -92,7 +92,7 @@ pub struct MemberMetadata {
 
 /// A record of `__consumer_offsets`.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Record {
+pub enum GroupRecord {
     /// An offset was committed or removed.
     Offset {
         /// The group's id.
@@ -140,51 +140,50 @@ const FLEXIBLE: i16 = 4;
 /// Tag of the topic id in an offset value.
 const TOPIC_ID_TAG: u32 = 0;
 
-impl Record {
+impl GroupRecord {
     /// Returns the id of the group to which the record belongs.
     pub fn group(&self) -> &str {
         match self {
-            Record::Offset { group, .. } | Record::Group { group, .. } => group,
-            Record::Consumer { group, .. } => group,
-            Record::Share { group, .. } => group,
+            GroupRecord::Offset { group, .. } | GroupRecord::Group { group, .. } => group,
+            GroupRecord::Consumer { group, .. } => group,
+            GroupRecord::Share { group, .. } => group,
         }
     }
 
     /// Encodes the record as key and value. A tombstone has no value.
     pub fn encode(&self) -> (Bytes, Option<Bytes>) {
         match self {
-            Record::Offset { group, topic, partition, value } => {
+            GroupRecord::Offset { group, topic, partition, value } => {
                 (offset_key(group, topic, *partition), value.as_ref().map(offset_value))
             }
-            Record::Group { group, value } => (group_key(group), value.as_ref().map(group_value)),
-            Record::Consumer { group, record } => record.encode(group),
-            Record::Share { group, change } => change.encode(group),
+            GroupRecord::Group { group, value } => (group_key(group), value.as_ref().map(group_value)),
+            GroupRecord::Consumer { group, record } => record.encode(group),
+            GroupRecord::Share { group, change } => change.encode(group),
         }
     }
 
     /// Decodes the key and value of a record. Returns `Ok(None)` if the key belongs to another kind
     /// of coordinator.
-    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Record>, FormatError> {
-        let mut key = Reader::new(key);
+    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, FormatError> {
+        let mut key = RecordDecoder::new(key);
         match key.i16("key version")? {
             0 | 1 => {
                 let group = key.string("group")?;
                 let topic = key.string("topic")?;
                 let partition = key.i32("partition")?;
                 let value = value.map(read_offset).transpose()?;
-                Ok(Some(Record::Offset { group, topic, partition, value }))
+                Ok(Some(GroupRecord::Offset { group, topic, partition, value }))
             }
             GROUP_KEY => {
                 let group = key.string("group")?;
-                Ok(Some(Record::Group { group, value: value.map(read_group).transpose()? }))
+                Ok(Some(GroupRecord::Group { group, value: value.map(read_group).transpose()? }))
             }
             version if ConsumerRecord::has_key(version) => {
                 let group = Rc::from(key.string("group")?);
-                Ok(Some(Record::Consumer { group, record: ConsumerRecord::decode(version, &mut key, value)? }))
+                Ok(Some(GroupRecord::Consumer { group, record: ConsumerRecord::decode(version, &mut key, value)? }))
             }
-            other => {
-                Ok(ShareChange::decode(other, &mut key, value)?.map(|(group, change)| Record::Share { group, change }))
-            }
+            other => Ok(ShareChange::decode(other, &mut key, value)?
+                .map(|(group, change)| GroupRecord::Share { group, change })),
         }
     }
 }
@@ -256,7 +255,7 @@ fn group_value(value: &GroupMetadata) -> Bytes {
 }
 
 fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, FormatError> {
-    let mut reader = Reader::new(bytes);
+    let mut reader = RecordDecoder::new(bytes);
     let version = reader.version("offset value", FLEXIBLE, FLEXIBLE)?;
     let offset = reader.i64("offset")?;
     let leader_epoch = if version >= 3 { reader.i32("leader epoch")? } else { -1 };
@@ -275,7 +274,7 @@ fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, FormatError> {
 }
 
 fn read_group(bytes: &[u8]) -> Result<GroupMetadata, FormatError> {
-    let mut reader = Reader::new(bytes);
+    let mut reader = RecordDecoder::new(bytes);
     let version = reader.version("group value", FLEXIBLE, FLEXIBLE)?;
     let protocol_type = reader.string("protocol type")?;
     let generation = reader.i32("generation")?;
@@ -295,7 +294,7 @@ fn read_group(bytes: &[u8]) -> Result<GroupMetadata, FormatError> {
     })
 }
 
-fn read_member(reader: &mut Reader<'_>, version: i16) -> Result<MemberMetadata, FormatError> {
+fn read_member(reader: &mut RecordDecoder<'_>, version: i16) -> Result<MemberMetadata, FormatError> {
     let member_id = reader.string("member id")?;
     let instance_id = if version >= 3 { reader.nullable("instance id")? } else { None };
     let client_id = reader.string("client id")?;

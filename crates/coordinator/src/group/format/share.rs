@@ -14,8 +14,8 @@ use bytes::{BufMut, Bytes};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::codec::{FormatError, Reader, put_string};
-use crate::share::progress::Progress;
+use crate::codec::{FormatError, RecordDecoder, put_string};
+use crate::share::progress::ShareProgress;
 
 const GROUP_KEY: i16 = 0x4000;
 const MEMBER_KEY: i16 = 0x4001;
@@ -58,7 +58,7 @@ pub struct SharePartitionState {
     /// The number of the claim's latest write.
     pub sequence: u64,
     /// The progress. `None` until the first leader has chosen a start offset.
-    pub progress: Option<Progress>,
+    pub progress: Option<ShareProgress>,
 }
 
 /// The content of a record about a share group. A value of `None` is a tombstone.
@@ -99,7 +99,7 @@ impl ShareChange {
     /// `None` if the key type belongs to no share group.
     pub(super) fn decode(
         key_type: i16,
-        key: &mut Reader<'_>,
+        key: &mut RecordDecoder<'_>,
         value: Option<&[u8]>,
     ) -> Result<Option<(String, ShareChange)>, FormatError> {
         if !(GROUP_KEY..=PARTITION_KEY).contains(&key_type) {
@@ -115,7 +115,8 @@ impl ShareChange {
             _ => {
                 let partition =
                     TopicIdPartition { topic: key.topic_id()?, partition: PartitionId(key.i32("partition")?) };
-                let is_valid = |state: &SharePartitionState| state.progress.as_ref().is_none_or(Progress::is_valid);
+                let is_valid =
+                    |state: &SharePartitionState| state.progress.as_ref().is_none_or(ShareProgress::is_valid);
                 ShareChange::Partition(partition, decode_value(value, is_valid)?)
             }
         };
@@ -133,7 +134,7 @@ fn decode_value<T: DeserializeOwned>(
 ) -> Result<Option<T>, FormatError> {
     const WHAT: &str = "value of a share group";
     let Some(value) = value else { return Ok(None) };
-    let version = Reader::new(value).i16(WHAT)?;
+    let version = RecordDecoder::new(value).i16(WHAT)?;
     if version != VALUE_VERSION {
         return Err(FormatError::Version { what: WHAT, version, max: VALUE_VERSION });
     }

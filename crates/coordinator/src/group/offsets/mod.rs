@@ -14,21 +14,21 @@ use ailurus_model::TopicId;
 use crate::codec::string_fits;
 use crate::error::CoordinatorError;
 use crate::group::effects::Cx;
-use crate::group::format::{CommittedOffset, Record};
+use crate::group::format::{CommittedOffset, GroupRecord};
 use crate::group::offsets::lag::{Readable, TopicLag};
 use crate::group::request::{CommitPartition, CommitRequest, FetchRequest, FetchedPartition, FetchedTopics};
 use crate::group::request::{OffsetDeleteRequest, PartitionErrors};
 
 /// The committed offsets of a group.
-pub(crate) struct Offsets {
+pub(crate) struct CommittedOffsets {
     group_id: Rc<str>,
-    topics: BTreeMap<String, BTreeMap<i32, Kept>>,
+    topics: BTreeMap<String, BTreeMap<i32, OffsetEntry>>,
     /// Memory used by the offsets, in bytes.
     bytes: u64,
 }
 
 /// A committed offset in memory.
-struct Kept {
+struct OffsetEntry {
     stored: CommittedOffset,
     /// Sequence number of the offset within its state machine, in the order of commits.
     place: u64,
@@ -69,9 +69,9 @@ fn offset_bytes(metadata: &str) -> u64 {
     160 + metadata.len() as u64
 }
 
-impl Offsets {
+impl CommittedOffsets {
     pub(crate) fn new(group_id: Rc<str>) -> Self {
-        Offsets { group_id, topics: BTreeMap::new(), bytes: 0 }
+        CommittedOffsets { group_id, topics: BTreeMap::new(), bytes: 0 }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -102,7 +102,7 @@ impl Offsets {
                     }
                 };
                 self.bytes += offset_bytes(&offset.metadata);
-                if let Some(before) = partitions.insert(partition, Kept { stored: offset.clone(), place }) {
+                if let Some(before) = partitions.insert(partition, OffsetEntry { stored: offset.clone(), place }) {
                     self.bytes -= offset_bytes(&before.stored.metadata);
                 }
             }
@@ -177,8 +177,8 @@ impl Offsets {
         answer
     }
 
-    fn offset_record(&self, topic: &str, partition: i32, value: Option<CommittedOffset>) -> Record {
-        Record::Offset { group: self.group_id.to_string(), topic: topic.to_owned(), partition, value }
+    fn offset_record(&self, topic: &str, partition: i32, value: Option<CommittedOffset>) -> GroupRecord {
+        GroupRecord::Offset { group: self.group_id.to_string(), topic: topic.to_owned(), partition, value }
     }
 
     /// Returns the committed offsets, and -1 for partitions without one. Offsets count only if
@@ -196,7 +196,7 @@ impl Offsets {
                 topics.iter().map(fetch).collect()
             }
             None => {
-                let all = |(topic, partitions): (&String, &BTreeMap<i32, Kept>)| {
+                let all = |(topic, partitions): (&String, &BTreeMap<i32, OffsetEntry>)| {
                     let current = partitions.iter().filter(|(_, kept)| there(topic, kept.stored.topic_id));
                     let fetched: Vec<_> = current.map(|(partition, kept)| fetched(*partition, &kept.stored)).collect();
                     (!fetched.is_empty()).then(|| (topic.clone(), fetched))
@@ -274,7 +274,7 @@ impl Offsets {
 
     /// Writes tombstones for the offsets for which `gone` returns true. Returns the number of
     /// remaining offsets.
-    fn remove_offsets(&self, cx: &mut Cx<'_>, gone: impl Fn(&str, &Kept) -> bool) -> usize {
+    fn remove_offsets(&self, cx: &mut Cx<'_>, gone: impl Fn(&str, &OffsetEntry) -> bool) -> usize {
         let mut kept = 0;
         for (topic, partitions) in &self.topics {
             for (partition, kept_here) in partitions {

@@ -20,11 +20,11 @@ use crate::group::subscription;
 
 /// Identifies a parked request. The driver chooses the token and waits for its answer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct Token(pub u64);
+pub struct ReplyToken(pub u64);
 
 /// An assignment protocol that a member supports.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Protocol {
+pub struct JoinProtocol {
     /// The protocol's name, such as `range` or `cooperative-sticky`.
     pub name: String,
     /// The member's metadata for this protocol. The broker reads only the subscribed topics of
@@ -53,7 +53,7 @@ pub struct JoinRequest {
     /// The protocol type: `consumer`, `connect`, ...
     pub protocol_type: String,
     /// The supported protocols in order of preference.
-    pub protocols: Vec<Protocol>,
+    pub protocols: Vec<JoinProtocol>,
     /// Whether a dynamic member without an id must first obtain one and join again (v4+, KIP-394).
     pub requires_known_member_id: bool,
     /// Whether a leader understands that it must skip the assignment (v9+, KIP-814).
@@ -367,7 +367,7 @@ pub struct DescribedMember {
 
 /// The description of one group in the reply to DescribeGroups, versions 0-6.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct DescribedGroup {
+pub struct GroupSummary {
     /// The error, if any. GROUP_ID_NOT_FOUND is sent only from v6 on; earlier versions rely on the
     /// state `Dead`.
     pub error: Option<CoordinatorError>,
@@ -383,7 +383,7 @@ pub struct DescribedGroup {
     pub members: Vec<DescribedMember>,
 }
 
-impl DescribedGroup {
+impl GroupSummary {
     /// Removes the subscription and the assignment of each consumer that has a topic which is not
     /// visible. They are removed as a whole, because their user data may repeat the name.
     pub fn hide_topics(&mut self, is_visible: impl Fn(&str) -> bool) {
@@ -396,7 +396,7 @@ impl DescribedGroup {
 
     /// Creates the description of a group that cannot be shown.
     pub fn refused(group_id: impl Into<String>, error: CoordinatorError) -> Self {
-        DescribedGroup {
+        GroupSummary {
             error: Some(error),
             group_id: group_id.into(),
             state: GroupState::Dead,
@@ -441,7 +441,7 @@ impl GroupType {
 
 /// A group in the reply to ListGroups.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ListedGroup {
+pub struct GroupOverview {
     /// The group's id.
     pub group_id: String,
     /// The group's protocol type. Empty if it has none.

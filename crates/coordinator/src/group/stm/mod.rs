@@ -30,22 +30,22 @@ use crate::codec::string_fits;
 use crate::error::CoordinatorError;
 use crate::group::catalog::{Catalog, MemoryCatalog};
 use crate::group::classic::Joining;
-use crate::group::config::{GroupConfig, admits_memory, admits_subscription, admits_write};
-use crate::group::effects::{Cx, Effects};
-use crate::group::format::Record;
+use crate::group::config::{GroupCoordinatorConfig, admits_memory, admits_subscription, admits_write};
+use crate::group::effects::{Cx, GroupEffects};
+use crate::group::format::GroupRecord;
 use crate::group::offsets::lag::{GroupLag, Readable};
 use crate::group::offsets::pending::{OffsetKey, Pending, PendingOffset, pending_bytes};
 use crate::group::request::consumer::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,
 };
 use crate::group::request::{
-    CommitRequest, DescribedGroup, FetchRequest, FetchedPartition, FetchedTopics, GroupState, GroupType,
-    HeartbeatRequest, JoinReply, JoinRequest, LeaveReply, LeaveRequest, ListFilter, ListedGroup, OffsetDeleteRequest,
-    PartitionErrors, SyncReply, SyncRequest, Token,
+    CommitRequest, FetchRequest, FetchedPartition, FetchedTopics, GroupOverview, GroupState, GroupSummary, GroupType,
+    HeartbeatRequest, JoinReply, JoinRequest, LeaveReply, LeaveRequest, ListFilter, OffsetDeleteRequest,
+    PartitionErrors, ReplyToken, SyncReply, SyncRequest,
 };
 use crate::group::state::{Group, group_bytes};
-use crate::share::budget::Budget;
-use crate::share::groups::{Decision, ShareGroups, records};
+use crate::share::budget::GroupBudget;
+use crate::share::groups::{ShareDecision, ShareGroups, records};
 
 /// Maximum number of groups whose deadlines are processed in one step. A consumer group may need
 /// milliseconds to assign partitions or to match topics, and other work must get its turn.
@@ -54,7 +54,11 @@ const DUE_GROUPS_MAX: usize = 4;
 const RECORD_BYTES: usize = 64;
 
 /// Returns whether records for this number of partitions of each topic may be written at once.
-fn is_storable<'a>(config: &GroupConfig, group: &str, topics: impl Iterator<Item = (&'a str, usize)>) -> bool {
+fn is_storable<'a>(
+    config: &GroupCoordinatorConfig,
+    group: &str,
+    topics: impl Iterator<Item = (&'a str, usize)>,
+) -> bool {
     let bytes = topics.map(|(topic, partitions)| partitions * (group.len() + topic.len() + RECORD_BYTES));
     admits_write(bytes.sum(), config.write_bytes_max)
 }
@@ -62,9 +66,9 @@ fn is_storable<'a>(config: &GroupConfig, group: &str, topics: impl Iterator<Item
 /// The groups of one partition of `__consumer_offsets`, as described in the [module
 /// documentation](self).
 pub struct GroupStm {
-    config: Rc<GroupConfig>,
+    config: Rc<GroupCoordinatorConfig>,
     catalog: Rc<dyn Catalog>,
-    groups: HashMap<Rc<str>, Slot>,
+    groups: HashMap<Rc<str>, GroupSlot>,
     /// The share groups. No id is both here and in `groups`.
     shares: ShareGroups,
     /// The time at which each group must be checked next. Never later than the group's next
@@ -78,7 +82,7 @@ pub struct GroupStm {
     held: Rc<Cell<u64>>,
 }
 
-struct Slot {
+struct GroupSlot {
     group: Group,
     /// The group's share of `held`, in bytes.
     bytes: u64,
@@ -88,15 +92,15 @@ struct Slot {
 
 impl GroupStm {
     /// Creates a state machine without groups.
-    pub fn new(config: Rc<GroupConfig>) -> Self {
+    pub fn new(config: Rc<GroupCoordinatorConfig>) -> Self {
         Self::with_held(config, Rc::default())
     }
 
     /// Creates a state machine without groups that adds the memory of its groups to `held`, a
     /// counter shared with other state machines.
-    pub(crate) fn with_held(config: Rc<GroupConfig>, held: Rc<Cell<u64>>) -> Self {
+    pub(crate) fn with_held(config: Rc<GroupCoordinatorConfig>, held: Rc<Cell<u64>>) -> Self {
         let catalog = Rc::new(MemoryCatalog::default());
-        let shares = ShareGroups::new(Budget::new(held.clone(), config.group_bytes_max));
+        let shares = ShareGroups::new(GroupBudget::new(held.clone(), config.group_bytes_max));
         GroupStm {
             config,
             catalog,
@@ -128,8 +132,8 @@ impl GroupStm {
     pub(crate) fn decide_share(
         &self,
         group_id: &str,
-        effects: &mut Effects,
-        decide: impl FnOnce(&ShareGroups) -> Decision,
+        effects: &mut GroupEffects,
+        decide: impl FnOnce(&ShareGroups) -> ShareDecision,
     ) -> Result<(), CoordinatorError> {
         // Pending offsets create their group when their transaction commits.
         if self.groups.contains_key(group_id) || !self.pending.keys_of(group_id).is_empty() {
@@ -141,7 +145,7 @@ impl GroupStm {
 
     /// Handles JoinGroup. `uuid` is a new random number from which a member id is made if the
     /// member needs one. The answer is sent under `token`, possibly by a later call.
-    pub fn join(&mut self, now: Now, token: Token, uuid: u128, request: JoinRequest, effects: &mut Effects) {
+    pub fn join(&mut self, now: Now, token: ReplyToken, uuid: u128, request: JoinRequest, effects: &mut GroupEffects) {
         if let Err(error) = self.check_join(&request) {
             effects.join(token, JoinReply::refused(request.member_id, error));
             return;
@@ -205,7 +209,7 @@ impl GroupStm {
     }
 
     /// Handles SyncGroup. The answer is sent under `token`, possibly by a later call.
-    pub fn sync(&mut self, now: Now, token: Token, request: SyncRequest, effects: &mut Effects) {
+    pub fn sync(&mut self, now: Now, token: ReplyToken, request: SyncRequest, effects: &mut GroupEffects) {
         if let Err(error) = self.check_known(&request.group_id) {
             effects.sync(token, SyncReply::refused(error));
             return;
@@ -226,7 +230,7 @@ impl GroupStm {
         &mut self,
         now: Now,
         request: &HeartbeatRequest,
-        effects: &mut Effects,
+        effects: &mut GroupEffects,
     ) -> Result<(), CoordinatorError> {
         self.check_known(&request.group_id)?;
         let result = self.with_group(now, &request.group_id, effects, |group, cx| group.heartbeat(cx, request));
@@ -243,7 +247,7 @@ impl GroupStm {
         &mut self,
         now: Now,
         request: ConsumerHeartbeat,
-        effects: &mut Effects,
+        effects: &mut GroupEffects,
     ) -> Result<ConsumerHeartbeatReply, GroupRefusal> {
         request.check(&self.config)?;
         let group_id = request.group_id.clone();
@@ -259,7 +263,7 @@ impl GroupStm {
     }
 
     /// Handles LeaveGroup.
-    pub fn leave(&mut self, now: Now, request: LeaveRequest, effects: &mut Effects) -> LeaveReply {
+    pub fn leave(&mut self, now: Now, request: LeaveRequest, effects: &mut GroupEffects) -> LeaveReply {
         let LeaveRequest { group_id, members } = request;
         match self.check_known(&group_id) {
             Err(CoordinatorError::UnknownMemberId) => {
@@ -283,7 +287,7 @@ impl GroupStm {
     }
 
     /// Handles OffsetCommit. The group id may be empty, because old consumers commit without one.
-    pub fn commit(&mut self, now: Now, request: CommitRequest, effects: &mut Effects) -> PartitionErrors {
+    pub fn commit(&mut self, now: Now, request: CommitRequest, effects: &mut GroupEffects) -> PartitionErrors {
         let checked = match self.groups.get(request.group_id.as_str()) {
             Some(slot) => slot.group.check_commit(&request),
             None if self.shares.contains(&request.group_id) => Err(CoordinatorError::GroupIdNotFound),
@@ -338,7 +342,7 @@ impl GroupStm {
         &mut self,
         now: Now,
         request: OffsetDeleteRequest,
-        effects: &mut Effects,
+        effects: &mut GroupEffects,
     ) -> Result<PartitionErrors, CoordinatorError> {
         let group_id = request.group_id.clone();
         if group_id.is_empty() {
@@ -353,7 +357,7 @@ impl GroupStm {
     }
 
     /// Handles DeleteGroups for one group.
-    pub fn delete(&mut self, now: Now, group_id: &str, effects: &mut Effects) -> Result<(), CoordinatorError> {
+    pub fn delete(&mut self, now: Now, group_id: &str, effects: &mut GroupEffects) -> Result<(), CoordinatorError> {
         if self.shares.contains(group_id) {
             return self.decide_share(group_id, effects, |shares| shares.delete(group_id));
         }
@@ -368,9 +372,9 @@ impl GroupStm {
     }
 
     /// Handles DescribeGroups for one group.
-    pub fn describe(&self, group_id: &str) -> DescribedGroup {
+    pub fn describe(&self, group_id: &str) -> GroupSummary {
         let described = self.groups.get(group_id).and_then(|slot| slot.group.describe());
-        described.unwrap_or_else(|| DescribedGroup::refused(group_id, CoordinatorError::GroupIdNotFound))
+        described.unwrap_or_else(|| GroupSummary::refused(group_id, CoordinatorError::GroupIdNotFound))
     }
 
     /// Handles ConsumerGroupDescribe for one group.
@@ -388,18 +392,18 @@ impl GroupStm {
     }
 
     /// Handles ListGroups. The groups are ordered by id.
-    pub fn list(&self, filter: &ListFilter) -> Vec<ListedGroup> {
+    pub fn list(&self, filter: &ListFilter) -> Vec<GroupOverview> {
         let wanted = |names: &[String], name: &str| {
             names.is_empty() || names.iter().any(|wanted| wanted.eq_ignore_ascii_case(name))
         };
         // A filter may have many more names than there are types and states. Compare them only once
         // for each pair.
         let mut known = HashMap::default();
-        let is_wanted = |group: &ListedGroup| {
+        let is_wanted = |group: &GroupOverview| {
             let names = (group.group_type.name(), group.state.name());
             *known.entry(names).or_insert_with(|| wanted(&filter.types, names.0) && wanted(&filter.states, names.1))
         };
-        let groups = self.groups.values().map(|slot| &slot.group).map(|group| ListedGroup {
+        let groups = self.groups.values().map(|slot| &slot.group).map(|group| GroupOverview {
             group_id: group.id().to_string(),
             protocol_type: group.protocol_type().to_owned(),
             state: group.state(),
@@ -412,7 +416,7 @@ impl GroupStm {
 
     /// Writes tombstones for the expired offsets of a group. A group with pending offsets is in
     /// use.
-    pub fn expire(&mut self, now: Now, group_id: &str, effects: &mut Effects) {
+    pub fn expire(&mut self, now: Now, group_id: &str, effects: &mut GroupEffects) {
         if self.groups.contains_key(group_id) && self.pending.keys_of(group_id).is_empty() {
             self.with_group(now, group_id, effects, |group, cx| group.expire(cx));
         }
@@ -434,7 +438,7 @@ impl GroupStm {
         group_id: &str,
         deleted: impl Fn(&str, TopicId) -> bool,
         before: u64,
-        effects: &mut Effects,
+        effects: &mut GroupEffects,
     ) {
         effects.records.extend(records(group_id, self.shares.forget_topics(group_id, &deleted)));
         if self.groups.contains_key(group_id) {
@@ -457,7 +461,7 @@ impl GroupStm {
 
     /// Processes deadlines that have passed, at most once for each group. The remaining ones, and
     /// those that this call sets to the current time, are processed by the next call.
-    pub fn on_time(&mut self, now: Now, effects: &mut Effects) {
+    pub fn on_time(&mut self, now: Now, effects: &mut GroupEffects) {
         effects.records.extend(self.shares.on_time(now.tick));
         let due = self.timers.iter().take_while(|(due, _)| *due <= now.tick);
         let due: Vec<Rc<str>> = due.take(DUE_GROUPS_MAX).map(|(_, group_id)| group_id.clone()).collect();
@@ -488,7 +492,7 @@ impl GroupStm {
 
     /// Applies the records of a decision after they were appended to the log. Adds the answers that
     /// waited for them to `effects`.
-    pub fn appended(&mut self, now: Now, records: &[Record], effects: &mut Effects) {
+    pub fn appended(&mut self, now: Now, records: &[GroupRecord], effects: &mut GroupEffects) {
         for record in records {
             self.replay(now, record, effects);
         }
@@ -496,20 +500,20 @@ impl GroupStm {
     }
 
     /// Applies one record of the log.
-    fn replay(&mut self, now: Now, record: &Record, effects: &mut Effects) {
-        if let Record::Offset { group, topic, partition, value: None } = record {
+    fn replay(&mut self, now: Now, record: &GroupRecord, effects: &mut GroupEffects) {
+        if let GroupRecord::Offset { group, topic, partition, value: None } = record {
             self.change_pending(|pending| pending.forget(group, topic, *partition));
         }
         let (config, catalog, space) = (self.config.clone(), self.catalog.clone(), self.space());
         let mut cx = Cx { now, config: &config, catalog: &*catalog, space, effects };
         match record {
-            Record::Share { group, change } => self.shares.replay(now.tick, group, change),
-            Record::Group { group, value: None } if !self.groups.contains_key(group.as_str()) => {}
-            Record::Offset { group, value: None, .. } if !self.groups.contains_key(group.as_str()) => {}
-            Record::Group { group, value } => self.group(group).replay_group(&mut cx, value.as_ref()),
-            Record::Consumer { group, record } if record.is_tombstone() && !self.groups.contains_key(group) => {}
-            Record::Consumer { group, record } => self.group(group).replay_consumer(&mut cx, record),
-            Record::Offset { group, topic, partition, value } => {
+            GroupRecord::Share { group, change } => self.shares.replay(now.tick, group, change),
+            GroupRecord::Group { group, value: None } if !self.groups.contains_key(group.as_str()) => {}
+            GroupRecord::Offset { group, value: None, .. } if !self.groups.contains_key(group.as_str()) => {}
+            GroupRecord::Group { group, value } => self.group(group).replay_group(&mut cx, value.as_ref()),
+            GroupRecord::Consumer { group, record } if record.is_tombstone() && !self.groups.contains_key(group) => {}
+            GroupRecord::Consumer { group, record } => self.group(group).replay_consumer(&mut cx, record),
+            GroupRecord::Offset { group, topic, partition, value } => {
                 let place = self.next_place;
                 self.next_place += 1;
                 self.group(group).replay_offset(topic, *partition, value.as_ref(), place);
@@ -519,17 +523,17 @@ impl GroupStm {
 
     /// Applies a record that was read while the state machine loads. After the last record,
     /// [`GroupStm::loaded`] must be called.
-    pub fn load(&mut self, now: Now, record: &Record) {
-        let mut effects = Effects::default();
+    pub fn load(&mut self, now: Now, record: &GroupRecord) {
+        let mut effects = GroupEffects::default();
         self.replay(now, record, &mut effects);
         assert!(
             effects.answers.is_empty() && effects.records.is_empty(),
-            "no request can wait before the slice is loaded"
+            "no request can wait before the state is loaded"
         );
     }
 
     /// Completes loading, after all records have been applied.
-    pub fn loaded(&mut self, now: Now, effects: &mut Effects) {
+    pub fn loaded(&mut self, now: Now, effects: &mut GroupEffects) {
         self.shares.loaded(now.tick);
         for group_id in self.groups.keys().cloned().collect::<Vec<_>>() {
             self.with_group(now, &group_id, effects, |group, cx| group.loaded(cx));
@@ -540,8 +544,16 @@ impl GroupStm {
     /// Handles a failed append of a decision's records. Refuses the parked requests that wait for
     /// these records. The driver must refuse the answers of the decision itself
     /// ([`crate::Refuse`]).
-    pub fn append_failed(&mut self, now: Now, records: &[Record], error: CoordinatorError, effects: &mut Effects) {
-        for record in records.iter().filter(|record| matches!(record, Record::Group { .. } | Record::Consumer { .. })) {
+    pub fn append_failed(
+        &mut self,
+        now: Now,
+        records: &[GroupRecord],
+        error: CoordinatorError,
+        effects: &mut GroupEffects,
+    ) {
+        for record in
+            records.iter().filter(|record| matches!(record, GroupRecord::Group { .. } | GroupRecord::Consumer { .. }))
+        {
             if self.groups.contains_key(record.group()) {
                 self.with_group(now, record.group(), effects, |group, cx| group.append_failed(cx, error));
             }
@@ -551,8 +563,8 @@ impl GroupStm {
 
     /// Drops all state, because another broker now leads the partition. All parked requests are
     /// answered with `error`.
-    pub fn close(mut self, error: CoordinatorError) -> Effects {
-        let mut effects = Effects::default();
+    pub fn close(mut self, error: CoordinatorError) -> GroupEffects {
+        let mut effects = GroupEffects::default();
         for slot in self.groups.values_mut() {
             slot.group.abandon(&mut effects, error);
         }
@@ -562,7 +574,7 @@ impl GroupStm {
     fn group(&mut self, group_id: &str) -> &mut Group {
         if !self.groups.contains_key(group_id) {
             let id: Rc<str> = Rc::from(group_id);
-            self.groups.insert(id.clone(), Slot { group: Group::new(id), bytes: 0, armed: None });
+            self.groups.insert(id.clone(), GroupSlot { group: Group::new(id), bytes: 0, armed: None });
         }
         &mut self.groups.get_mut(group_id).expect("a missing group was just added").group
     }
@@ -571,16 +583,16 @@ impl GroupStm {
         &mut self,
         now: Now,
         group_id: &str,
-        effects: &mut Effects,
+        effects: &mut GroupEffects,
         verb: impl FnOnce(&mut Group, &mut Cx<'_>) -> R,
     ) -> R {
         let (config, catalog, space) = (self.config.clone(), self.catalog.clone(), self.space());
         verb(self.group(group_id), &mut Cx { now, config: &config, catalog: &*catalog, space, effects })
     }
 
-    fn rearm_all(&mut self, records: &[Record]) {
+    fn rearm_all(&mut self, records: &[GroupRecord]) {
         let mut last = None;
-        for group_id in records.iter().map(Record::group) {
+        for group_id in records.iter().map(GroupRecord::group) {
             if last != Some(group_id) {
                 self.rearm(group_id);
                 last = Some(group_id);
@@ -623,8 +635,8 @@ const PENDING_RESERVE_PART: u64 = 64;
 /// Offsets in transactions.
 impl GroupStm {
     /// Applies a record that was appended in the transaction of a producer.
-    pub fn replay_pending(&mut self, producer_id: i64, record: Record) {
-        let Record::Offset { group, topic, partition, value: Some(offset) } = record else { return };
+    pub fn replay_pending(&mut self, producer_id: i64, record: GroupRecord) {
+        let GroupRecord::Offset { group, topic, partition, value: Some(offset) } = record else { return };
         let (key, place) = (Rc::new(OffsetKey { group, topic, partition }), self.next_place);
         self.next_place += 1;
         self.change_pending(|pending| pending.insert(producer_id, key, PendingOffset { offset, place }));
@@ -660,8 +672,8 @@ impl GroupStm {
         result
     }
 
-    fn has_pending(&self, record: &Record) -> bool {
-        matches!(record, Record::Offset { group, topic, partition, .. } if self.pending.contains(group, topic, *partition))
+    fn has_pending(&self, record: &GroupRecord) -> bool {
+        matches!(record, GroupRecord::Offset { group, topic, partition, .. } if self.pending.contains(group, topic, *partition))
     }
 
     /// Returns whether there is memory to keep the offsets of a commit pending. Each partition has
@@ -686,8 +698,8 @@ impl GroupStm {
     }
 }
 
-fn tombstone(key: &OffsetKey) -> Record {
-    Record::Offset { group: key.group.clone(), topic: key.topic.clone(), partition: key.partition, value: None }
+fn tombstone(key: &OffsetKey) -> GroupRecord {
+    GroupRecord::Offset { group: key.group.clone(), topic: key.topic.clone(), partition: key.partition, value: None }
 }
 
 impl Drop for GroupStm {

@@ -13,7 +13,11 @@ fn random_numbers_become_valid_uuids() {
 #[test]
 fn members_of_all_partitions_share_their_memory() {
     let now = Now { tick: Tick(0), unix_ms: 0 };
-    let config = GroupConfig { group_bytes_max: 100_000, initial_rebalance_delay_ms: 0, ..GroupConfig::default() };
+    let config = GroupCoordinatorConfig {
+        group_bytes_max: 100_000,
+        initial_rebalance_delay_ms: 0,
+        ..GroupCoordinatorConfig::default()
+    };
     let (config, held) = (Rc::new(config), Rc::new(Cell::new(0)));
     let stms = [0, 1].map(|_| GroupStm::with_held(config.clone(), held.clone()));
     let [mut one, mut other] = stms;
@@ -24,13 +28,13 @@ fn members_of_all_partitions_share_their_memory() {
             member_id: id.to_owned(),
             session_timeout_ms: 10_000,
             protocol_type: "consumer".to_owned(),
-            protocols: vec![crate::group::request::Protocol { name: "range".to_owned(), metadata }],
+            protocols: vec![crate::group::request::JoinProtocol { name: "range".to_owned(), metadata }],
             ..JoinRequest::default()
         };
-        let mut effects = Effects::default();
-        stm.join(now, Token(0), 1, request, &mut effects);
+        let mut effects = GroupEffects::default();
+        stm.join(now, ReplyToken(0), 1, request, &mut effects);
         match effects.answers.pop() {
-            Some((_, crate::Answer::Join(reply))) => (reply.error, reply.member_id),
+            Some((_, crate::ParkedReply::Join(reply))) => (reply.error, reply.member_id),
             other => unreachable!("a join without delay is answered: {other:?}"),
         }
     };
@@ -47,10 +51,10 @@ fn members_of_all_partitions_share_their_memory() {
         assignments: vec![(id.clone(), vec![0; bytes].into())],
         ..SyncRequest::default()
     };
-    let mut effects = Effects::default();
-    one.sync(now, Token(1), sync(60_000), &mut effects);
+    let mut effects = GroupEffects::default();
+    one.sync(now, ReplyToken(1), sync(60_000), &mut effects);
     assert!(effects.records.is_empty(), "no space for the assignment");
-    one.sync(now, Token(2), sync(1_000), &mut effects);
+    one.sync(now, ReplyToken(2), sync(1_000), &mut effects);
     one.appended(now, &std::mem::take(&mut effects.records), &mut effects);
     assert!(held.get() > 61_000 && held.get() < 70_000, "{} bytes", held.get());
     drop(one);
@@ -61,7 +65,7 @@ fn members_of_all_partitions_share_their_memory() {
 #[test]
 fn offsets_share_the_memory_of_groups() {
     let now = Now { tick: Tick(0), unix_ms: 0 };
-    let config = Rc::new(GroupConfig { group_bytes_max: 10_000, ..GroupConfig::default() });
+    let config = Rc::new(GroupCoordinatorConfig { group_bytes_max: 10_000, ..GroupCoordinatorConfig::default() });
     let held = Rc::new(Cell::new(0));
     let mut stm = GroupStm::with_held(config, held.clone());
     let commit = |stm: &mut GroupStm, group: &str, partition: i32, metadata: &str| {
@@ -69,7 +73,7 @@ fn offsets_share_the_memory_of_groups() {
         let one = crate::group::request::CommitPartition { partition, offset: 1, leader_epoch: -1, metadata };
         let topics = vec![("t".to_owned(), vec![one])];
         let request = CommitRequest { group_id: group.to_owned(), generation: -1, topics, ..Default::default() };
-        let mut effects = Effects::default();
+        let mut effects = GroupEffects::default();
         let error = stm.commit(now, request, &mut effects)[0].1[0].1;
         stm.appended(now, &std::mem::take(&mut effects.records), &mut effects);
         error
@@ -79,7 +83,7 @@ fn offsets_share_the_memory_of_groups() {
     assert_eq!(groups, 4, "{} bytes", held.get());
     assert_eq!(commit(&mut stm, "g0", 0, ""), None, "an offset that is there may move on");
     assert_eq!(commit(&mut stm, "g0", 1, &"x".repeat(2000)), full);
-    let mut effects = Effects::default();
+    let mut effects = GroupEffects::default();
     assert_eq!(stm.delete(now, "g0", &mut effects), Ok(()));
     stm.appended(now, &std::mem::take(&mut effects.records), &mut effects);
     assert_eq!(commit(&mut stm, "g9", 0, ""), None);
@@ -93,7 +97,7 @@ fn offsets_share_the_memory_of_groups() {
 #[test]
 fn a_short_request_stores_no_large_state() {
     let now = Now { tick: Tick(0), unix_ms: 0 };
-    let (mut stm, mut effects) = (GroupStm::new(Rc::default()), Effects::default());
+    let (mut stm, mut effects) = (GroupStm::new(Rc::default()), GroupEffects::default());
     let long = "x".repeat(i16::MAX as usize);
     let mut commit = |group: &str, count: usize| {
         let partition = |_| crate::group::request::CommitPartition {
@@ -124,28 +128,28 @@ fn a_short_request_stores_no_large_state() {
 fn strings_that_are_too_long_for_a_record_are_refused() {
     let now = Now { tick: Tick(0), unix_ms: 0 };
     let mut stm = GroupStm::new(Rc::default());
-    let mut effects = Effects::default();
+    let mut effects = GroupEffects::default();
     let (long, longer) = ("x".repeat(i16::MAX as usize - UUID_SUFFIX_LEN), "x".repeat(i16::MAX as usize + 1));
     let join = |group: &str, client: &str| JoinRequest {
         group_id: group.to_owned(),
         client_id: client.to_owned(),
         session_timeout_ms: 10_000,
         protocol_type: "consumer".to_owned(),
-        protocols: vec![crate::group::request::Protocol { name: "range".to_owned(), metadata: Default::default() }],
+        protocols: vec![crate::group::request::JoinProtocol { name: "range".to_owned(), metadata: Default::default() }],
         requires_known_member_id: true,
         ..JoinRequest::default()
     };
-    stm.join(now, Token(0), 1, join("g", &long), &mut effects);
-    stm.join(now, Token(1), 2, join("g", &(long + "x")), &mut effects);
-    stm.join(now, Token(2), 3, join(&longer, "c"), &mut effects);
+    stm.join(now, ReplyToken(0), 1, join("g", &long), &mut effects);
+    stm.join(now, ReplyToken(1), 2, join("g", &(long + "x")), &mut effects);
+    stm.join(now, ReplyToken(2), 3, join(&longer, "c"), &mut effects);
     for (token, protocols) in [(3, 100), (4, 101)] {
-        let name = |n| crate::group::request::Protocol { name: format!("{n}"), metadata: Default::default() };
+        let name = |n| crate::group::request::JoinProtocol { name: format!("{n}"), metadata: Default::default() };
         let many = JoinRequest { protocols: (0..protocols).map(name).collect(), ..join("g", "c") };
-        stm.join(now, Token(token), 4, many, &mut effects);
+        stm.join(now, ReplyToken(token), 4, many, &mut effects);
     }
-    let error = |answer: &crate::Answer| match answer {
-        crate::Answer::Join(reply) => reply.error,
-        crate::Answer::Sync(_) => unreachable!("no member sent a sync request"),
+    let error = |answer: &crate::ParkedReply| match answer {
+        crate::ParkedReply::Join(reply) => reply.error,
+        crate::ParkedReply::Sync(_) => unreachable!("no member sent a sync request"),
     };
     let errors: Vec<_> = effects.answers.iter().map(|(_, answer)| error(answer)).collect();
     let refused = Some(CoordinatorError::InvalidRequest);
@@ -160,7 +164,7 @@ fn strings_that_are_too_long_for_a_record_are_refused() {
         topics: vec![(topic.to_owned(), vec![partition.clone()])],
         ..CommitRequest::default()
     };
-    let mut effects = Effects::default();
+    let mut effects = GroupEffects::default();
     assert_eq!(stm.commit(now, commit("h", &longer), &mut effects)[0].1, [(0, refused)]);
     assert_eq!(stm.commit(now, commit(&longer, "t"), &mut effects)[0].1, [(0, Some(CoordinatorError::InvalidGroupId))]);
     assert!(effects.records.is_empty());

@@ -5,18 +5,18 @@ use std::ops::Range;
 use ailurus_model::Offset;
 use ailurus_stm::Tick;
 
-use crate::share::delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Demand, Holder};
-use crate::share::progress::{Mark, Progress};
-use crate::share::window::{Rules, Window};
+use crate::share::delivery::{AcknowledgeType, Acknowledgement, AcquireMode, FetchDemand, LockHolder};
+use crate::share::progress::{DeliveryMark, ShareProgress};
+use crate::share::window::{ShareWindow, WindowConfig};
 
 struct Stage {
-    window: Window,
-    rules: Rules,
+    window: ShareWindow,
+    rules: WindowConfig,
     now: Tick,
 }
 
-fn holder(name: &str) -> Holder {
-    Holder(name.as_bytes()[0].into())
+fn holder(name: &str) -> LockHolder {
+    LockHolder(name.as_bytes()[0].into())
 }
 
 fn range(text: &str) -> Range<Offset> {
@@ -37,22 +37,23 @@ fn acknowledgement(words: &[&str]) -> Acknowledgement {
     Acknowledgement::new(offsets.start.0, offsets.end.0 - 1, vec![ack_type.unwrap()]).unwrap()
 }
 
-fn show(progress: &Progress) -> String {
+fn show(progress: &ShareProgress) -> String {
     let runs = progress.runs.iter().map(|run| match run.mark {
-        Mark::COMPLETE => format!(" {}*done", run.length),
-        Mark(failures) => format!(" {}*{failures}", run.length),
+        DeliveryMark::COMPLETE => format!(" {}*done", run.length),
+        DeliveryMark(failures) => format!(" {}*{failures}", run.length),
     });
     format!("{}{}", progress.start, runs.collect::<String>())
 }
 
 impl Stage {
     fn new(deliveries_max: u8, in_flight_max: i64) -> Self {
-        let window = Window::new(&Progress::at(Offset::ZERO), Offset::ZERO);
-        Stage { window, rules: Rules { lock_ms: 100, deliveries_max, in_flight_max }, now: Tick(0) }
+        let window = ShareWindow::new(&ShareProgress::at(Offset::ZERO), Offset::ZERO);
+        Stage { window, rules: WindowConfig { lock_ms: 100, deliveries_max, in_flight_max }, now: Tick(0) }
     }
 
     fn fetch(&mut self, mode: AcquireMode, member: &str, records: &str, batches: &[&str]) -> String {
-        let mut demand = Demand { holder: holder(member), mode, records: records.parse().unwrap(), range_length: 500 };
+        let mut demand =
+            FetchDemand { holder: holder(member), mode, records: records.parse().unwrap(), range_length: 500 };
         let mut acquired = Vec::new();
         batches.iter().all(|batch| match batch.strip_prefix('!') {
             Some(void) => self.window.skip(self.rules, range(void)),
@@ -84,7 +85,7 @@ impl Stage {
                 self.window.expire(self.now, self.rules);
             }
             ["start", offset] => self.window.follow_log_start(Offset(offset.parse().unwrap())),
-            ["reload", end] => self.window = Window::new(&self.window.progress(), Offset(end.parse().unwrap())),
+            ["reload", end] => self.window = ShareWindow::new(&self.window.progress(), Offset(end.parse().unwrap())),
             _ => panic!("unknown command {words:?}"),
         }
         "ok".into()

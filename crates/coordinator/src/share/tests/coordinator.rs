@@ -10,11 +10,11 @@ use bytes::Bytes;
 
 use crate::error::CoordinatorError;
 use crate::group::catalog::MemoryCatalog;
-use crate::group::format::Record;
+use crate::group::format::GroupRecord;
 use crate::group::format::share::Claim;
-use crate::share::budget::Budget;
-use crate::share::groups::{Decision, ShareGroups, records};
-use crate::share::progress::{Mark, Progress, Run};
+use crate::share::budget::GroupBudget;
+use crate::share::groups::{ShareDecision, ShareGroups, records};
+use crate::share::progress::{DeliveryMark, ProgressRun, ShareProgress};
 use crate::share::request::{LeaderRequest, LeaderVerb, MembershipRules, ShareHeartbeat};
 
 const RULES: MembershipRules = MembershipRules { members_max: 3, member_bytes_max: 1 << 20, session_timeout_ms: 1000 };
@@ -36,30 +36,32 @@ impl Stage {
     fn new() -> Self {
         let (catalog, held) = (MemoryCatalog::default(), Rc::<Cell<u64>>::default());
         catalog.set("t", PARTITION.topic, 2);
-        let groups = ShareGroups::new(Budget::new(held.clone(), MEMORY));
+        let groups = ShareGroups::new(GroupBudget::new(held.clone(), MEMORY));
         Stage { groups, catalog, held, log: BTreeMap::new(), state_epochs: BTreeMap::new(), now: Tick(0) }
     }
 
     fn replay(&mut self, key: &[u8], value: Option<&[u8]>) {
-        let Some(Record::Share { group, change }) = Record::decode(key, value).unwrap() else { panic!("another kind") };
+        let Some(GroupRecord::Share { group, change }) = GroupRecord::decode(key, value).unwrap() else {
+            panic!("another kind")
+        };
         self.groups.replay(self.now, &group, &change);
     }
 
-    fn write(&mut self, records: Vec<Record>) {
-        for (key, value) in records.iter().map(Record::encode) {
+    fn write(&mut self, records: Vec<GroupRecord>) {
+        for (key, value) in records.iter().map(GroupRecord::encode) {
             self.replay(&key, value.as_deref());
             self.log.insert(key, value);
         }
     }
 
-    fn decide(&mut self, decide: impl FnOnce(&Stage) -> Decision) -> Result<(), CoordinatorError> {
+    fn decide(&mut self, decide: impl FnOnce(&Stage) -> ShareDecision) -> Result<(), CoordinatorError> {
         decide(self).map(|changes| self.write(records("g", changes)))
     }
 
     /// Loads the compacted log, with the record of the group itself last.
     fn reload(&mut self) {
         let held = self.held.get();
-        self.groups = ShareGroups::new(Budget::new(self.held.clone(), MEMORY));
+        self.groups = ShareGroups::new(GroupBudget::new(self.held.clone(), MEMORY));
         self.log.clone().iter().rev().for_each(|(key, value)| self.replay(key, value.as_deref()));
         assert_eq!(self.held.get(), held);
     }
@@ -102,7 +104,7 @@ impl Stage {
     }
 
     fn store(&mut self, claim: u64, sequence: u64, start: i64) -> Result<(), CoordinatorError> {
-        self.ask(claim, LeaderVerb::Store { sequence, progress: Progress::at(Offset(start)) })
+        self.ask(claim, LeaderVerb::Store { sequence, progress: ShareProgress::at(Offset(start)) })
     }
 
     fn start(&self) -> Option<i64> {
@@ -179,14 +181,15 @@ fn members_and_progress_stay_within_the_memory() {
     let long = "x".repeat(MEMORY as usize);
     assert_eq!((stage.beat("a", 0, &[&long]), stage.held.get()), ("GROUP_MAX_SIZE_REACHED".into(), 0));
     stage.beat("a", 0, &["t"]);
-    let progress = Progress { start: Offset(1), runs: vec![Run { length: 1, mark: Mark(1) }; 1000] };
+    let progress =
+        ShareProgress { start: Offset(1), runs: vec![ProgressRun { length: 1, mark: DeliveryMark(1) }; 1000] };
     assert_eq!(stage.claim(1, 1), Ok(()));
     assert_eq!(
         stage.ask(1, LeaderVerb::Store { sequence: 1, progress }),
         Err(CoordinatorError::InvalidCommitOffsetSize)
     );
-    let _all = Budget::new(stage.held.clone(), MEMORY).charge(MEMORY);
-    let progress = Progress { start: Offset(1), runs: vec![Run { length: 1, mark: Mark(1) }; 10] };
+    let _all = GroupBudget::new(stage.held.clone(), MEMORY).charge(MEMORY);
+    let progress = ShareProgress { start: Offset(1), runs: vec![ProgressRun { length: 1, mark: DeliveryMark(1) }; 10] };
     assert_eq!(stage.ask(1, LeaderVerb::Store { sequence: 2, progress }), Ok(()), "a few runs are reserved");
     assert_eq!(stage.beat("a", 1, &[]), "1");
 }
@@ -195,9 +198,12 @@ fn members_and_progress_stay_within_the_memory() {
 fn the_format_of_records_does_not_change() {
     let mut stage = Stage::new();
     stage.beat("a", 0, &["t"]);
-    let runs = vec![Run { length: 2, mark: Mark(1) }, Run { length: 300, mark: Mark::COMPLETE }];
+    let runs = vec![
+        ProgressRun { length: 2, mark: DeliveryMark(1) },
+        ProgressRun { length: 300, mark: DeliveryMark::COMPLETE },
+    ];
     stage.claim(7, 3).unwrap();
-    stage.ask(7, LeaderVerb::Store { sequence: 1, progress: Progress { start: Offset(5), runs } }).unwrap();
+    stage.ask(7, LeaderVerb::Store { sequence: 1, progress: ShareProgress { start: Offset(5), runs } }).unwrap();
     let hex = |bytes: &Bytes| format!("{bytes:x}");
     let stored: Vec<_> = stage.log.iter().map(|(key, value)| (hex(key), hex(value.as_ref().unwrap()))).collect();
     let expected = [
@@ -207,6 +213,6 @@ fn the_format_of_records_does_not_change() {
     ];
     assert_eq!(stored, expected.map(|(key, value)| (key.to_owned(), value.to_owned())));
     for (key, value) in stage.log.iter().map(|(key, value)| (key, value.as_deref().unwrap())) {
-        assert!((0..value.len()).all(|length| Record::decode(key, Some(&value[..length])).is_err()));
+        assert!((0..value.len()).all(|length| GroupRecord::decode(key, Some(&value[..length])).is_err()));
     }
 }

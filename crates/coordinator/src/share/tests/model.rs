@@ -5,11 +5,11 @@ use ailurus_stm::Tick;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 
-use crate::share::delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Acquired, Demand, Holder};
-use crate::share::progress::{Mark, Progress};
-use crate::share::window::{Rules, Window};
+use crate::share::delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Acquired, FetchDemand, LockHolder};
+use crate::share::progress::{DeliveryMark, ShareProgress};
+use crate::share::window::{ShareWindow, WindowConfig};
 
-const RULES: Rules = Rules { lock_ms: 100, deliveries_max: 4, in_flight_max: 12 };
+const RULES: WindowConfig = WindowConfig { lock_ms: 100, deliveries_max: 4, in_flight_max: 12 };
 const BATCH: usize = 5;
 const LOG_END: usize = 20 * BATCH;
 
@@ -20,17 +20,17 @@ fn is_void(offset: usize) -> bool {
 
 #[derive(Clone, Debug)]
 enum Step {
-    Fetch(Holder, AcquireMode, i64),
+    Fetch(LockHolder, AcquireMode, i64),
     /// Acknowledges offsets that begin this far after the start offset.
-    Acknowledge(Holder, usize, Vec<AcknowledgeType>),
-    Close(Holder),
+    Acknowledge(LockHolder, usize, Vec<AcknowledgeType>),
+    Close(LockHolder),
     Wait(u64),
     MoveLogStart(usize),
     Reload,
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    let holder = || (0..2u64).prop_map(Holder);
+    let holder = || (0..2u64).prop_map(LockHolder);
     let mode = prop::sample::select(&[AcquireMode::BatchOptimized, AcquireMode::RecordLimit][..]);
     let ack_types = &[
         AcknowledgeType::Gap,
@@ -53,7 +53,7 @@ fn step() -> impl Strategy<Value = Step> {
 #[derive(Clone, Copy, Default)]
 struct Record {
     failures: u8,
-    lock: Option<(Holder, Tick)>,
+    lock: Option<(LockHolder, Tick)>,
     is_complete: bool,
 }
 
@@ -67,13 +67,13 @@ impl Record {
         (self.lock, self.is_complete) = (None, true);
     }
 
-    fn is_held_by(&self, wanted: Holder) -> bool {
+    fn is_held_by(&self, wanted: LockHolder) -> bool {
         self.lock.is_some_and(|(holder, _)| holder == wanted)
     }
 }
 
 struct Pair {
-    window: Window,
+    window: ShareWindow,
     records: Vec<Record>,
     now: Tick,
 }
@@ -83,7 +83,7 @@ impl Pair {
         self.records.iter().position(|record| !record.is_complete).expect("the model is longer than the log")
     }
 
-    fn fetch(&mut self, mut demand: Demand) -> Vec<Acquired> {
+    fn fetch(&mut self, mut demand: FetchDemand) -> Vec<Acquired> {
         let mut acquired = Vec::new();
         let first = self.window.next_available(Offset::ZERO, RULES).map_or(LOG_END, |range| range.start.0 as usize);
         for base in (first / BATCH * BATCH..LOG_END).step_by(BATCH) {
@@ -101,11 +101,11 @@ impl Pair {
     }
 
     /// The model does not choose the records. It checks that the choice is allowed.
-    fn check_fetch(&mut self, holder: Holder, mode: AcquireMode, records: i64) {
+    fn check_fetch(&mut self, holder: LockHolder, mode: AcquireMode, records: i64) {
         let is_free = |record: &Record| record.lock.is_none() && !record.is_complete;
         let in_flight = self.start()..LOG_END.min(self.start() + RULES.in_flight_max as usize);
         let must_deliver = in_flight.into_iter().any(|offset| !is_void(offset) && is_free(&self.records[offset]));
-        let acquired = self.fetch(Demand { holder, mode, records, range_length: 7 });
+        let acquired = self.fetch(FetchDemand { holder, mode, records, range_length: 7 });
         let overshoot = if mode == AcquireMode::RecordLimit { 0 } else { BATCH as i64 - 1 };
         let (count, start) =
             (acquired.iter().map(|it| it.offsets.end.since(it.offsets.start)).sum::<i64>(), self.start());
@@ -121,7 +121,7 @@ impl Pair {
         }
     }
 
-    fn check_acknowledge(&mut self, holder: Holder, first: usize, ack_types: Vec<AcknowledgeType>) {
+    fn check_acknowledge(&mut self, holder: LockHolder, first: usize, ack_types: Vec<AcknowledgeType>) {
         let records = &mut self.records[first..first + ack_types.len()];
         let allows = |(record, ack_type): (&Record, &AcknowledgeType)| {
             record.is_held_by(holder) || (record.is_complete && *ack_type == AcknowledgeType::Gap)
@@ -158,18 +158,19 @@ impl Pair {
                 self.records[..log_start].iter_mut().for_each(Record::complete);
             }
             Step::Reload => {
-                self.window = Window::new(&self.window.progress(), Offset(LOG_END as i64));
+                self.window = ShareWindow::new(&self.window.progress(), Offset(LOG_END as i64));
                 self.records.iter_mut().for_each(|record| record.lock = None);
             }
         }
     }
 
     fn compare(&self) {
-        let (progress, mut marks) = (self.window.progress(), vec![Mark::COMPLETE; self.start()]);
+        let (progress, mut marks) = (self.window.progress(), vec![DeliveryMark::COMPLETE; self.start()]);
         assert!(progress.is_valid() && progress.start.0 as usize == self.start());
         marks.extend(progress.runs.iter().flat_map(|run| vec![run.mark; run.length as usize]));
-        marks.resize(self.records.len(), Mark(0));
-        let mark = |record: &Record| if record.is_complete { Mark::COMPLETE } else { Mark(record.failures) };
+        marks.resize(self.records.len(), DeliveryMark(0));
+        let mark =
+            |record: &Record| if record.is_complete { DeliveryMark::COMPLETE } else { DeliveryMark(record.failures) };
         assert_eq!(marks, self.records.iter().map(mark).collect::<Vec<_>>());
     }
 }
@@ -179,7 +180,7 @@ proptest! {
 
     #[test]
     fn the_window_agrees_with_the_model(steps in prop::collection::vec(step(), 200)) {
-        let window = Window::new(&Progress::at(Offset::ZERO), Offset::ZERO);
+        let window = ShareWindow::new(&ShareProgress::at(Offset::ZERO), Offset::ZERO);
         let mut pair = Pair { window, records: vec![Record::default(); 2 * LOG_END], now: Tick(0) };
         for step in steps {
             let (before, version, is_reload) = (pair.window.progress(), pair.window.version(), matches!(step, Step::Reload));

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use ailurus_cluster::Cluster;
 use ailurus_model::{NodeId, Offset, Term, TopicIdPartition};
-use ailurus_partition::{AbortedTransaction, CommittedRead, Partition, Read, Waiter, WaiterRegistration};
+use ailurus_partition::{AbortedTransaction, BatchesRead, CommittedRead, Partition, Waiter, WaiterRegistration};
 use ailurus_rt::{self as rt, Foreign, Instant, Notice, Permit};
 use ailurus_wire::ErrorCode;
 use bytes::Bytes;
@@ -130,7 +130,7 @@ impl PartitionRead {
         }
     }
 
-    fn of(read: Read, last_stable: Offset, aborted: Vec<AbortedTransaction>) -> Self {
+    fn of(read: BatchesRead, last_stable: Offset, aborted: Vec<AbortedTransaction>) -> Self {
         PartitionRead {
             error: ErrorCode::None,
             high_watermark: read.high_watermark.0,

@@ -12,10 +12,10 @@ use std::rc::Rc;
 
 use ailurus_cluster::Cluster;
 use ailurus_coordinator::transaction::{
-    AddMode, AddPartitions, Partitions, Producer, TransactionVersion, VERIFICATIONS_MAX,
+    AddMode, AddPartitionsToTxn, ProducerIdAndEpoch, TransactionPartitions, TransactionVersion, VERIFICATIONS_MAX,
 };
 use ailurus_model::TopicIdPartition;
-use ailurus_partition::{Guard, Partition, TransactionConfirmed};
+use ailurus_partition::{Partition, TransactionConfirmed, VerificationGuard};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::ProduceResponse;
@@ -63,14 +63,18 @@ pub(crate) async fn add_partitions(
     items
 }
 
-fn producer_of(item: &Item) -> Option<Producer> {
+fn producer_of(item: &Item) -> Option<ProducerIdAndEpoch> {
     let header = &item.batch.header;
-    header.is_transactional().then_some(Producer { id: header.producer_id, epoch: header.producer_epoch })
+    header.is_transactional().then_some(ProducerIdAndEpoch { id: header.producer_id, epoch: header.producer_epoch })
 }
 
 /// Returns the indexes in `items` of the batches that would be refused for lack of a permission,
 /// each with a new guard. Partitions that this broker does not lead refuse their batches later.
-async fn unverified(cluster: &Cluster, producer: Producer, items: &[Item]) -> Vec<(usize, Guard)> {
+async fn unverified(
+    cluster: &Cluster,
+    producer: ProducerIdAndEpoch,
+    items: &[Item],
+) -> Vec<(usize, VerificationGuard)> {
     let transactional = items.iter().enumerate().filter(|(_, item)| producer_of(item).is_some());
     let (places, wanted): (Vec<_>, _) =
         transactional.map(|(place, item)| (place, Ok((item.target, item.confirmed.as_deref().copied())))).unzip();
@@ -87,15 +91,19 @@ async fn unverified(cluster: &Cluster, producer: Producer, items: &[Item]) -> Ve
 async fn verify(
     request: &Request,
     id: &str,
-    producer: Producer,
-    unverified: &[(usize, Guard)],
+    producer: ProducerIdAndEpoch,
+    unverified: &[(usize, VerificationGuard)],
     items: &mut Vec<Item>,
     response: &mut ProduceResponse,
 ) {
     let how =
         if request.version() >= ADDS_VERSION_MIN { AddMode::Add(TransactionVersion::Two) } else { AddMode::Verify };
     let partitions = named(request.cluster(), unverified.iter().map(|(place, _)| items[*place].target));
-    match request.transactions().add_partitions(AddPartitions { id: id.to_owned(), producer, how, partitions }).await {
+    match request
+        .transactions()
+        .add_partitions(AddPartitionsToTxn { id: id.to_owned(), producer, how, partitions })
+        .await
+    {
         Ok(opened_at) => {
             for (place, guard) in unverified {
                 items[*place].confirmed = Some(Box::new(TransactionConfirmed { guard: *guard, opened_at }));
@@ -126,8 +134,8 @@ async fn note_refused(cluster: &Cluster, items: Vec<Item>) {
 
 /// Returns the partitions by the names of their topics. A topic that was deleted meanwhile is left
 /// out; it gets no markers, and needs none.
-fn named(cluster: &Cluster, ids: impl Iterator<Item = TopicIdPartition>) -> Partitions {
-    let (state, mut partitions) = (cluster.state(), Partitions::new());
+fn named(cluster: &Cluster, ids: impl Iterator<Item = TopicIdPartition>) -> TransactionPartitions {
+    let (state, mut partitions) = (cluster.state(), TransactionPartitions::new());
     for id in ids {
         if let Some(topic) = state.topic_by_id(id.topic) {
             partitions.entry(topic.name.to_string()).or_default().insert(id.partition.0);

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use ailurus_cluster::Cluster;
 use ailurus_model::Acks;
-use ailurus_partition::append::Origin;
-use ailurus_partition::{AppendOutcome, Appended, BacklogSlot, COPIES_INTERVAL, Partition};
+use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::{AppendOutcome, AppendedBatch, BacklogSlot, COPIES_INTERVAL, Partition};
 use ailurus_record::{Limits, RecordStream, VerifiedBatch};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::ErrorCode;
@@ -101,7 +101,7 @@ async fn append_when_due(
     item: &Item,
     slot: BacklogSlot,
     terms: Terms,
-) -> Result<(Rc<Partition>, Appended), Failure> {
+) -> Result<(Rc<Partition>, AppendedBatch), Failure> {
     let due = async {
         slot.until_due().await;
         owner.until_space().await;
@@ -124,7 +124,7 @@ fn append(
     Item { batch, confirmed, .. }: &Item,
     acks: Acks,
     now: i64,
-) -> Result<(Rc<Partition>, Appended), Failure> {
+) -> Result<(Rc<Partition>, AppendedBatch), Failure> {
     let partition = partition.filter(|partition| partition.is_leader());
     let partition = partition.ok_or_else(|| Failure::of(ErrorCode::NotLeaderOrFollower))?;
     if acks == Acks::All && lacks_replicas(owner, &partition) {
@@ -132,8 +132,8 @@ fn append(
         return Err(Failure::of(ErrorCode::NotEnoughReplicas));
     }
     let outcome = match confirmed {
-        Some(confirmed) => partition.append_confirmed(batch, Origin::Client, now, **confirmed),
-        None => partition.append(batch, Origin::Client, now),
+        Some(confirmed) => partition.append_confirmed(batch, AppendOrigin::Client, now, **confirmed),
+        None => partition.append(batch, AppendOrigin::Client, now),
     };
     match outcome {
         AppendOutcome::Appended(appended) | AppendOutcome::Duplicate(appended) => Ok((partition, appended)),
@@ -154,7 +154,7 @@ fn lacks_replicas(owner: &Cluster, partition: &Partition) -> bool {
 
 /// Waits until `min.insync.replicas` replicas have a batch that a majority has acknowledged. With
 /// `write.caching`, nothing waits for flushes, and it is enough that so many are in sync.
-async fn until_enough_copies(owner: &Cluster, partition: &Partition, appended: Appended) -> Result<(), ErrorCode> {
+async fn until_enough_copies(owner: &Cluster, partition: &Partition, appended: AppendedBatch) -> Result<(), ErrorCode> {
     let replica = partition.replica();
     while replica.copies_count(appended.receipt) < in_sync_min(owner, partition) {
         let (leads, caches) = (partition.is_leader(), replica.log().caches());
@@ -169,7 +169,7 @@ async fn until_enough_copies(owner: &Cluster, partition: &Partition, appended: A
     Ok(())
 }
 
-async fn until_acked(owner: &Cluster, partition: &Partition, appended: Appended, acks: Acks) -> ItemResult {
+async fn until_acked(owner: &Cluster, partition: &Partition, appended: AppendedBatch, acks: Acks) -> ItemResult {
     let outcome = match appended.is_transactional {
         // If `write.caching` could lose the batch, its transaction would be committed without it.
         true => Box::pin(partition.until_committed(appended.receipt)).await,

@@ -1,6 +1,6 @@
 //! The response to a produce request, which is filled in partition by partition.
 
-use ailurus_partition::Refusal;
+use ailurus_partition::AppendRefusal;
 use ailurus_record::RecordError;
 use ailurus_record::error::RecordFault;
 use ailurus_rt::Limit;
@@ -56,11 +56,11 @@ impl From<RecordError> for Failure {
     }
 }
 
-impl From<Refusal> for Failure {
-    fn from(refusal: Refusal) -> Self {
+impl From<AppendRefusal> for Failure {
+    fn from(refusal: AppendRefusal) -> Self {
         let (code, message) = errors::of_append(&refusal);
         let records = match refusal {
-            Refusal::KeyMissing { record } => vec![record],
+            AppendRefusal::KeyMissing { record } => vec![record],
             _ => Vec::new(),
         };
         Failure { code, message, records }

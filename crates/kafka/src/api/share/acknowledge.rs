@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_coordinator::share::{AcknowledgeType, Acknowledgement, Holder};
+use ailurus_coordinator::share::{AcknowledgeType, Acknowledgement, LockHolder};
 use ailurus_model::{ShardId, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
@@ -107,7 +107,7 @@ fn parse(first: i64, last: i64, types: &[i8], may_renew: bool) -> Result<Acknowl
 async fn apply(
     owner: &KafkaShard,
     group_id: &str,
-    holder: Holder,
+    holder: LockHolder,
     partitions: Vec<(TopicIdPartition, Vec<Acknowledgement>)>,
 ) -> Vec<Result<(), Explained>> {
     let mut commits = Vec::with_capacity(partitions.len());

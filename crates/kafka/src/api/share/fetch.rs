@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_coordinator::share::{AcquireMode, Acquired, Delivery, Demand};
+use ailurus_coordinator::share::{AcquireMode, Acquired, Delivery, FetchDemand};
 use ailurus_model::{ShardId, TopicId, TopicIdPartition};
 use ailurus_rt::{self as rt, Instant};
 use ailurus_wire::share_fetch::{
@@ -236,7 +236,7 @@ async fn acquire_at_owners(
     limits: Limits,
 ) -> Deliveries {
     let Limits { mode, records_max: records, range_length, .. } = limits;
-    let mut demand = Demand { holder: session.holder(), mode, records, range_length };
+    let mut demand = FetchDemand { holder: session.holder(), mode, records, range_length };
     let (mut deliveries, mut bytes) = (Deliveries::new(), 0);
     for (owner, partitions) in owners {
         // An owner must hear of new partitions even if the fetch wants no more records.

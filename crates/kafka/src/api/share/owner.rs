@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_coordinator::share::{Delivery, Demand, Holder, ShareError, SharePartition};
+use ailurus_coordinator::share::{Delivery, FetchDemand, LockHolder, ShareError, SharePartition};
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 
@@ -25,7 +25,7 @@ type ForPartition<T> = (TopicIdPartition, Result<T, ShareError>);
 pub(super) struct OwnerFetch {
     pub(super) group_id: Arc<str>,
     pub(super) partitions: Vec<Wanted>,
-    pub(super) demand: Demand,
+    pub(super) demand: FetchDemand,
     pub(super) bytes_max: usize,
     /// Whether the first batch is returned even if it exceeds `bytes_max`.
     pub(super) at_least_one: bool,
@@ -36,7 +36,7 @@ pub(super) struct OwnerDelivery {
     /// The partitions with records or with an error.
     pub(super) partitions: Vec<ForPartition<Delivery>>,
     /// The amount that the fetch may still acquire.
-    pub(super) demand: Demand,
+    pub(super) demand: FetchDemand,
     pub(super) bytes: usize,
     pub(super) held: Option<Foreign<Permit>>,
 }
@@ -83,7 +83,7 @@ pub(super) async fn acquire_here(shard: &KafkaShard, fetch: OwnerFetch, waiting:
 }
 
 /// Undoes the acquisitions of a fetch. `deliveries` are in the order of `opened`.
-fn take_back(opened: &[ForPartition<Rc<SharePartition>>], deliveries: &[ForPartition<Delivery>], holder: Holder) {
+fn take_back(opened: &[ForPartition<Rc<SharePartition>>], deliveries: &[ForPartition<Delivery>], holder: LockHolder) {
     let mut opened = opened.iter();
     for (id, delivery) in deliveries {
         if let (Some((_, Ok(share))), Ok(delivery)) = (opened.find(|(other, _)| other == id), delivery) {
@@ -97,7 +97,7 @@ fn take_back(opened: &[ForPartition<Rc<SharePartition>>], deliveries: &[ForParti
 pub(super) async fn wait_here(
     shard: &KafkaShard,
     group_id: &str,
-    holder: Holder,
+    holder: LockHolder,
     partitions: &[Wanted],
     (min_bytes, deadline): (u64, Instant),
     waiting: &Waiting,
@@ -119,7 +119,7 @@ pub(super) async fn wait_here(
 
 /// Estimates the bytes from the first available record on. Returns 1 without counting if
 /// `min_bytes` is at most 1.
-fn available_bytes(share: &SharePartition, holder: Holder, min_bytes: u64) -> Result<u64, ShareError> {
+fn available_bytes(share: &SharePartition, holder: LockHolder, min_bytes: u64) -> Result<u64, ShareError> {
     Ok(match share.available(holder, Offset::ZERO)? {
         None => 0,
         Some(_) if min_bytes <= 1 => 1,

@@ -8,7 +8,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use ailurus_coordinator::share::Holder;
+use ailurus_coordinator::share::LockHolder;
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Foreign, Lane, Sharded};
 use ailurus_security::acl::Operation;
@@ -68,7 +68,7 @@ impl Session {
         let enter = move |home: &Rc<KafkaShard>| {
             let mut table = home.share_sessions();
             if let Some((connection, place)) = opens {
-                table.open(&at_home, connection, Holder(rt::random_u64()), place)?;
+                table.open(&at_home, connection, LockHolder(rt::random_u64()), place)?;
             }
             table.advance(&at_home, epoch, update)
         };
@@ -81,7 +81,7 @@ impl Session {
         &self.key.group_id
     }
 
-    pub(super) fn holder(&self) -> Holder {
+    pub(super) fn holder(&self) -> LockHolder {
         self.opening.holder
     }
 
@@ -125,7 +125,7 @@ pub(crate) async fn close_all_of(shards: Sharded<KafkaShard>, connection: u64) {
 }
 
 /// Asks all shards, because a session may hold records of partitions that it has forgotten.
-async fn release(shards: Sharded<KafkaShard>, group_id: Arc<str>, holder: Holder) {
+async fn release(shards: Sharded<KafkaShard>, group_id: Arc<str>, holder: LockHolder) {
     shards.map(Lane::Kafka, move |owner: &Rc<KafkaShard>| owner.share_partitions().release(&group_id, holder)).await;
 }
 

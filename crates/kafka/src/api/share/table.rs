@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ailurus_base::sync::Units;
-use ailurus_coordinator::share::{Budget, Charge, Holder};
+use ailurus_coordinator::share::{Charge, GroupBudget, LockHolder};
 use ailurus_model::TopicIdPartition;
 use ailurus_rt::Foreign;
 use ailurus_rt::Limit;
@@ -51,7 +51,7 @@ pub(super) struct Wanted {
 /// One opening of a session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Opening {
-    pub(super) holder: Holder,
+    pub(super) holder: LockHolder,
     /// How often the holder has opened the session before.
     count: u64,
 }
@@ -70,7 +70,7 @@ struct Session {
 
 /// The share sessions of one shard.
 pub(crate) struct SessionTable {
-    budget: Budget,
+    budget: GroupBudget,
     sessions: BTreeMap<SessionKey, Session>,
 }
 
@@ -80,7 +80,7 @@ fn bytes(key: &SessionKey, partitions: usize) -> u64 {
 }
 
 impl SessionTable {
-    pub(crate) fn new(budget: Budget) -> Self {
+    pub(crate) fn new(budget: GroupBudget) -> Self {
         SessionTable { budget, sessions: BTreeMap::new() }
     }
 
@@ -90,7 +90,7 @@ impl SessionTable {
         &mut self,
         key: &SessionKey,
         connection: u64,
-        holder: Holder,
+        holder: LockHolder,
         place: Option<Foreign<Units>>,
     ) -> Result<(), ErrorCode> {
         if let Some(session) = self.sessions.get_mut(key) {
@@ -143,7 +143,7 @@ impl SessionTable {
     }
 
     /// Removes the sessions of a connection, and returns their groups and holders.
-    pub(super) fn close_all_of(&mut self, connection: u64) -> Vec<(Arc<str>, Holder)> {
+    pub(super) fn close_all_of(&mut self, connection: u64) -> Vec<(Arc<str>, LockHolder)> {
         let closed = self.sessions.extract_if(.., |_, session| session.connection == connection);
         closed.map(|(key, session)| (key.group_id, session.opening.holder)).collect()
     }

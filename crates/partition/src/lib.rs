@@ -13,9 +13,10 @@
 //! This crate does not know connections, topic names or clients: the `kafka` crate translates
 //! requests, and the `cluster` crate decides which partitions exist and on which shards.
 //!
-//! Reading order: [`Partition`], [`append`], [`read`], [`producers`], [`transactions`], `marker`,
-//! [`ProducerBudget`], `backlog`.
+//! Reading order: [`Partition`], [`append`], `acks`, [`read`], [`producers`], [`transactions`],
+//! `marker`, [`ProducerBudget`], `backlog`.
 
+mod acks;
 pub mod append;
 mod backlog;
 mod fields;
@@ -26,11 +27,12 @@ pub mod producers;
 pub mod read;
 pub mod transactions;
 
+pub use acks::{AckPolicy, NotEnoughReplicasAfterAppend};
 pub use ailurus_replica::{LeadError, ProposeError, Waiter, WaiterRegistration};
 pub use ailurus_storage::{Background, Damage};
 pub use append::{AppendOutcome, AppendRefusal, AppendedBatch};
 pub use backlog::BacklogSlot;
-pub use partition::{COPIES_INTERVAL, EpochMismatch, Partition, PartitionInTransit, PartitionOpenError, Traffic};
+pub use partition::{EpochMismatch, Partition, PartitionInTransit, PartitionOpenError, Traffic};
 pub use producer_budget::ProducerBudget;
 pub use read::{AbortedTransaction, BatchesRead, CommittedRead, OffsetAt, PartitionReadError};
 pub use transactions::{Outcome, TransactionConfirmed, TransactionMarker, VerificationGuard};

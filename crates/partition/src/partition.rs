@@ -21,7 +21,7 @@ use crate::producers::{self, ProducerView, Producers};
 use crate::transactions::OPEN_TRANSACTIONS_MAX;
 
 /// The interval at which a leader checks whether more than a majority of the replicas has a batch.
-pub const COPIES_INTERVAL: Duration = Duration::from_millis(1);
+pub(crate) const COPIES_INTERVAL: Duration = Duration::from_millis(1);
 /// Time within which producers send a batch again that was refused, or lost with a leader.
 const RESEND_TIME: Duration = Duration::from_secs(10);
 

@@ -20,6 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_model::{Acks, PartitionId};
+use ailurus_partition::AckPolicy;
 use ailurus_rt::{self as rt, Foreign, Lane, Permit};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::{LeaderIdAndEpoch, NodeEndpoint, ProduceRequest, ProduceResponse};
@@ -29,7 +30,7 @@ use crate::request::Request;
 use crate::shard::KafkaShard;
 use crate::succession::until_succeeded;
 use crate::throttling::payer::paid_by;
-use owner::{Terms, append_all, before, late};
+use owner::{append_all, before, late};
 use response::{Failure, ItemResult, Place, errors, fill};
 use verify::{Item, accept};
 
@@ -63,15 +64,15 @@ pub(crate) async fn produce(request: &mut Request, mut body: ProduceRequest) -> 
     drop(transactional_id);
     // As in Kafka, the client's timeout applies only to `acks=all`.
     let deadline = (acks == Some(Acks::All)).then(|| rt::now() + timeout);
-    let terms = Terms { acks: acks.unwrap_or(Acks::None), deadline };
+    let policy = AckPolicy { acks: acks.unwrap_or(Acks::None), deadline };
     if request.cluster().paused_partition().is_some() {
         Box::pin(request.cluster().until_relocated(|paused| items.iter().any(|item| item.target == paused))).await;
     }
     request.origin().note_owners(items.iter().filter_map(|item| request.cluster().shard_of(item.target)));
     let permit = request.hand_over_permit();
     let calls = match items.iter().any(|item| item.has_own_codec) {
-        true => Box::pin(recompress_and_send(request.shard(), items, terms, permit, &mut response)).await,
-        false => send_to_owners(request.shard(), items, terms, permit, &mut response),
+        true => Box::pin(recompress_and_send(request.shard(), items, policy, permit, &mut response)).await,
+        false => send_to_owners(request.shard(), items, policy, permit, &mut response),
     };
     request.end_turn();
     for (places, call) in calls {
@@ -127,7 +128,7 @@ async fn name_leaders(request: &Request, response: &mut ProduceResponse) {
 async fn recompress_and_send(
     shard: &KafkaShard,
     items: Vec<Item>,
-    terms: Terms,
+    policy: AckPolicy,
     frame: Option<Arc<Foreign<Permit>>>,
     response: &mut ProduceResponse,
 ) -> Vec<(Vec<Place>, rt::Call<Vec<ItemResult>>)> {
@@ -137,7 +138,7 @@ async fn recompress_and_send(
             Ok(own) => {
                 shard.cluster().until_relocated(|paused| item.target == paused).await;
                 let permit = own.map(|own| Arc::new(Foreign::new(own))).or_else(|| frame.clone());
-                calls.extend(send_to_owners(shard, vec![item], terms, permit, response));
+                calls.extend(send_to_owners(shard, vec![item], policy, permit, response));
             }
             Err(failure) => fill(response, [(item.place, Err(failure))]),
         }
@@ -150,7 +151,7 @@ async fn recompress_and_send(
 fn send_to_owners(
     shard: &KafkaShard,
     items: Vec<Item>,
-    terms: Terms,
+    policy: AckPolicy,
     permit: Option<Arc<Foreign<Permit>>>,
     response: &mut ProduceResponse,
 ) -> Vec<(Vec<Place>, rt::Call<Vec<ItemResult>>)> {
@@ -163,6 +164,6 @@ fn send_to_owners(
         }
     });
     let append =
-        move |owner, batches| async move { paid_by(payer, pin!(append_all(owner, batches, terms, permit))).await };
+        move |owner, batches| async move { paid_by(payer, pin!(append_all(owner, batches, policy, permit))).await };
     cluster.sharded().on_owners(Lane::Kafka, owned, append)
 }

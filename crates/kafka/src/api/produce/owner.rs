@@ -7,7 +7,7 @@ use std::sync::Arc;
 use ailurus_cluster::Cluster;
 use ailurus_model::Acks;
 use ailurus_partition::append::AppendOrigin;
-use ailurus_partition::{AppendOutcome, AppendedBatch, BacklogSlot, COPIES_INTERVAL, Partition};
+use ailurus_partition::{AckPolicy, AppendOutcome, AppendedBatch, BacklogSlot, Partition};
 use ailurus_record::{Limits, RecordStream, VerifiedBatch};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::ErrorCode;
@@ -15,13 +15,6 @@ use ailurus_wire::ErrorCode;
 use super::response::{Failure, ItemResult, Outcome};
 use super::verify::{ForProducer, Item};
 use crate::errors;
-
-/// The acknowledgement that an append waits for, and its deadline.
-#[derive(Clone, Copy)]
-pub(crate) struct Terms {
-    pub(crate) acks: Acks,
-    pub(crate) deadline: Option<Instant>,
-}
 
 /// Runs `work`. Returns `None` if `deadline` passes before `work` ends.
 pub(crate) async fn before<F: Future>(deadline: Option<Instant>, work: F) -> Option<F::Output> {
@@ -41,11 +34,11 @@ pub(crate) fn late() -> Failure {
 pub(crate) async fn append_all(
     owner: Rc<Cluster>,
     batches: Vec<Item>,
-    terms: Terms,
+    policy: AckPolicy,
     permit: Option<Arc<Foreign<Permit>>>,
 ) -> Vec<ItemResult> {
-    let space = before(terms.deadline, owner.until_space()).await;
-    let acks = terms.acks;
+    let space = before(policy.deadline, owner.until_space()).await;
+    let acks = policy.acks;
     let now = rt::unix_ms();
     if space.is_none() {
         let refuse = |Item { target, batch, .. }: &Item| {
@@ -77,7 +70,7 @@ pub(crate) async fn append_all(
         }
     }
     for (place, item, slot) in delayed {
-        appended[place] = Box::pin(append_when_due(&owner, &item, slot, terms)).await;
+        appended[place] = Box::pin(append_when_due(&owner, &item, slot, policy)).await;
     }
     for (place, batch) in at_fault {
         let lacking = without_key(&batch).await;
@@ -100,7 +93,7 @@ async fn append_when_due(
     owner: &Cluster,
     item: &Item,
     slot: BacklogSlot,
-    terms: Terms,
+    policy: AckPolicy,
 ) -> Result<(Rc<Partition>, AppendedBatch), Failure> {
     let due = async {
         slot.until_due().await;
@@ -108,13 +101,13 @@ async fn append_when_due(
         // The partition may have become stalled again meanwhile.
         slot.until_due().await;
     };
-    let is_due = before(terms.deadline, due).await.is_some();
+    let is_due = before(policy.deadline, due).await.is_some();
     match owner.partition(item.target) {
         Some(partition) if !is_due => {
             partition.refused(&item.batch, rt::unix_ms());
             Err(late())
         }
-        partition => append(owner, partition, item, terms.acks, rt::unix_ms()),
+        partition => append(owner, partition, item, policy.acks, rt::unix_ms()),
     }
 }
 
@@ -127,7 +120,7 @@ fn append(
 ) -> Result<(Rc<Partition>, AppendedBatch), Failure> {
     let partition = partition.filter(|partition| partition.is_leader());
     let partition = partition.ok_or_else(|| Failure::of(ErrorCode::NotLeaderOrFollower))?;
-    if acks == Acks::All && lacks_replicas(owner, &partition) {
+    if partition.lacks_replicas(acks, || in_sync_min(owner, &partition)) {
         partition.refused(batch, now);
         return Err(Failure::of(ErrorCode::NotEnoughReplicas));
     }
@@ -146,29 +139,6 @@ fn in_sync_min(owner: &Cluster, partition: &Partition) -> usize {
     owner.state().in_sync_min(partition.id(), partition.config().min_insync_replicas)
 }
 
-/// Returns whether fewer replicas are in sync with this leader than `min.insync.replicas`.
-fn lacks_replicas(owner: &Cluster, partition: &Partition) -> bool {
-    let (setting, in_sync) = (partition.config().min_insync_replicas as usize, || partition.replica().in_sync_count());
-    setting > 1 && setting > in_sync() && in_sync_min(owner, partition) > in_sync()
-}
-
-/// Waits until `min.insync.replicas` replicas have a batch that a majority has acknowledged. With
-/// `write.caching`, nothing waits for flushes, and it is enough that so many are in sync.
-async fn until_enough_copies(owner: &Cluster, partition: &Partition, appended: AppendedBatch) -> Result<(), ErrorCode> {
-    let replica = partition.replica();
-    while replica.copies_count(appended.receipt) < in_sync_min(owner, partition) {
-        let (leads, caches) = (partition.is_leader(), replica.log().caches());
-        if leads && lacks_replicas(owner, partition) || !leads && !caches {
-            return Err(ErrorCode::NotEnoughReplicasAfterAppend);
-        }
-        if caches {
-            break;
-        }
-        rt::sleep(COPIES_INTERVAL).await;
-    }
-    Ok(())
-}
-
 async fn until_acked(owner: &Cluster, partition: &Partition, appended: AppendedBatch, acks: Acks) -> ItemResult {
     let outcome = match appended.is_transactional {
         // If `write.caching` could lose the batch, its transaction would be committed without it.
@@ -176,9 +146,9 @@ async fn until_acked(owner: &Cluster, partition: &Partition, appended: AppendedB
         false => partition.until_acked(appended.receipt, acks).await,
     };
     errors::of_ack(outcome).map_err(Failure::of)?;
-    let majority = partition.replica().voters_count() / 2 + 1;
-    if acks == Acks::All && partition.config().min_insync_replicas as usize > majority {
-        Box::pin(until_enough_copies(owner, partition, appended)).await.map_err(Failure::of)?;
+    if partition.needs_more_than_majority(acks) {
+        let copied = Box::pin(partition.until_enough_copies(appended.receipt, move || in_sync_min(owner, partition)));
+        copied.await.map_err(|_| Failure::of(ErrorCode::NotEnoughReplicasAfterAppend))?;
     }
     Ok(Outcome {
         base_offset: appended.receipt.base.0,

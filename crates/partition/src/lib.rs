@@ -34,5 +34,5 @@ pub use append::{AppendOutcome, AppendRefusal, AppendedBatch};
 pub use backlog::BacklogSlot;
 pub use partition::{EpochMismatch, Partition, PartitionInTransit, PartitionOpenError, Traffic};
 pub use producer_budget::ProducerBudget;
-pub use read::{AbortedTransaction, BatchesRead, CommittedRead, OffsetAt, PartitionReadError};
+pub use read::{AbortedTransaction, BatchesRead, CommittedRead, Divergence, OffsetAt, PartitionReadError};
 pub use transactions::{Outcome, TransactionConfirmed, TransactionMarker, VerificationGuard};

@@ -46,6 +46,17 @@ pub struct AbortedTransaction {
     pub first_offset: Offset,
 }
 
+/// The result of comparing a consumer's position with the log (KIP-595).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Divergence {
+    /// The records that the consumer has read are those of this log.
+    None,
+    /// The logs agree only up to this epoch, which ends at this offset.
+    At(Term, Offset),
+    /// This log has not reached the consumer's epoch, so the two cannot be compared.
+    UnknownEpoch,
+}
+
 /// The reason why a read failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PartitionReadError {
@@ -139,6 +150,24 @@ impl Partition {
     /// not lead.
     pub fn last_stable_offset(&self) -> Option<Offset> {
         self.high_watermark().map(|high_watermark| self.stable_below(high_watermark))
+    }
+
+    /// Compares this log with that of a consumer whose last record has `epoch` and whose next
+    /// offset is `offset`.
+    #[inline]
+    pub fn divergence(&self, epoch: Term, offset: Offset) -> Divergence {
+        match self.replica().epoch_end(epoch) {
+            None => Divergence::UnknownEpoch,
+            Some((known, end)) if known < epoch || end < offset => Divergence::At(known, end),
+            Some(_) => Divergence::None,
+        }
+    }
+
+    /// Returns the end of the records that a consumer can read: the last stable offset with
+    /// `read_committed`, otherwise the high watermark. Returns `None` if this replica does not
+    /// lead.
+    pub fn consumer_end(&self, read_committed: bool) -> Option<Offset> {
+        if read_committed { self.last_stable_offset() } else { self.high_watermark() }
     }
 
     /// Returns the last stable offset that belongs to the high watermark of a [`BatchesRead`].

@@ -137,10 +137,7 @@ fn confirm_and_locate(
 /// after the last stable offset are not found.
 async fn locate(partition: Rc<Partition>, query: Query) -> Result<Option<OffsetAt>, ErrorCode> {
     partition.check_epoch(query.epoch).map_err(errors::of_epoch)?;
-    let readable_end = || {
-        let end = if query.read_committed { partition.last_stable_offset() } else { partition.high_watermark() };
-        end.ok_or(ErrorCode::NotLeaderOrFollower)
-    };
+    let readable_end = || partition.consumer_end(query.read_committed).ok_or(ErrorCode::NotLeaderOrFollower);
     let end = |offset, epoch| Ok(Some(OffsetAt { offset, timestamp: -1, epoch: Some(epoch) }));
     let found = match query.timestamp {
         LATEST => return end(readable_end()?, partition.leader_epoch()),

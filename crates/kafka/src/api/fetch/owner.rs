@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use ailurus_cluster::Cluster;
 use ailurus_model::{NodeId, Offset, Term, TopicIdPartition};
-use ailurus_partition::{AbortedTransaction, BatchesRead, CommittedRead, Partition, Waiter, WaiterRegistration};
+use ailurus_partition::{AbortedTransaction, BatchesRead, CommittedRead, Divergence, Partition, Waiter, WaiterRegistration};
 use ailurus_rt::{self as rt, Foreign, Instant, Notice, Permit};
 use ailurus_wire::ErrorCode;
 use bytes::Bytes;
@@ -373,22 +373,17 @@ fn check_position(partition: &Partition, wish: &Wish) -> Result<(), PartitionRea
     // This check must come before the one of the upper bound. If the log was truncated below the
     // client's position, the response says where, and the client need not start from the beginning.
     if wish.last_fetched_epoch >= 0 {
-        match diverging(partition, Term(wish.last_fetched_epoch), offset) {
-            Ok(None) => {}
-            Ok(Some((epoch, end))) => return Err(PartitionRead::advising(partition, Advice::Diverging(epoch, end))),
-            Err(error) => return failed(error),
+        match partition.divergence(Term(wish.last_fetched_epoch), offset) {
+            Divergence::None => {}
+            Divergence::At(epoch, end) => {
+                return Err(PartitionRead::advising(partition, Advice::Diverging(epoch.0, end.0)));
+            }
+            // As in Kafka.
+            Divergence::UnknownEpoch => return failed(ErrorCode::OffsetOutOfRange),
         }
     }
     if offset > partition.replica().next_offset() {
         return failed(ErrorCode::OffsetOutOfRange);
     }
     Ok(())
-}
-
-/// Returns the point at which this log diverges from a client's log whose last record has `epoch`
-/// and whose end is `offset`. Returns `None` if the logs agree. An epoch that this log has not
-/// reached cannot be compared. As in Kafka, the error is then OFFSET_OUT_OF_RANGE.
-fn diverging(partition: &Partition, epoch: Term, offset: Offset) -> Result<Option<(i32, i64)>, ErrorCode> {
-    let (known, end) = partition.replica().epoch_end(epoch).ok_or(ErrorCode::OffsetOutOfRange)?;
-    Ok((known < epoch || end < offset).then_some((known.0, end.0)))
 }

@@ -230,7 +230,8 @@ fn a_duplicate_is_not_acknowledged_from_memory_when_caching_has_ended() {
             assert!(frontiers().durable < frontiers().appended, "it is acknowledged from memory");
             log.set_config(ailurus_storage::LogConfig::keeping());
             let repeated = verify(batch(1, 0, 1), &Limits::PRODUCE).unwrap();
-            let AppendOutcome::Duplicate(known) = partition.append(&repeated, Origin::Client, rt::unix_ms()) else {
+            let AppendOutcome::Duplicate(known) = partition.append(&repeated, AppendOrigin::Client, rt::unix_ms())
+            else {
                 panic!("it is known")
             };
             assert_eq!(partition.until_acked(known.receipt, Acks::All).await, AckOutcome::Acked);
@@ -278,7 +279,7 @@ async fn pipelined(cluster: Sharded<Cluster>, pipeline: Rc<RefCell<Pipeline>>, i
             let append = move |owner: Rc<Cluster>| async move {
                 let partition = owner.partition(target).unwrap();
                 let batch = verify(bytes, &Limits::PRODUCE).unwrap();
-                match partition.append(&batch, Origin::Client, rt::unix_ms()) {
+                match partition.append(&batch, AppendOrigin::Client, rt::unix_ms()) {
                     AppendOutcome::Appended(appended) | AppendOutcome::Duplicate(appended) => {
                         assert_eq!(partition.until_acked(appended.receipt, Acks::All).await, AckOutcome::Acked);
                         Ok(())
@@ -382,7 +383,7 @@ fn an_idempotent_producer_continues_after_lost_records() {
         let append = async |sequence| {
             at_owner(cluster, "cached", 0, move |partition| async move {
                 let batch = verify(batch(1, sequence, 1), &Limits::PRODUCE).unwrap();
-                match partition.append(&batch, Origin::Client, rt::unix_ms()) {
+                match partition.append(&batch, AppendOrigin::Client, rt::unix_ms()) {
                     AppendOutcome::Refused(refusal) => Some(refusal),
                     _ => None,
                 }

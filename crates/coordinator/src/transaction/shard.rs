@@ -64,11 +64,10 @@ impl TransactionShard {
 
     /// Decides a request about `id`; see [`driver::decide`]. `verb` gets unused producer
     /// ids, and is called again with more if it needs them.
-    pub(super) async fn decide<R>(
-        &self,
-        id: &str,
-        verb: impl Fn(&mut TransactionStm, Now, &mut Range<i64>, &mut TransactionEffects) -> Result<R, TransactionError>,
-    ) -> Result<R, TransactionError> {
+    pub(super) async fn decide<R, V>(&self, id: &str, verb: V) -> Result<R, TransactionError>
+    where
+        V: Fn(&mut TransactionStm, Now, &mut Range<i64>, &mut TransactionEffects) -> Result<R, TransactionError>,
+    {
         let runtime = self.runtime_of(id)?;
         until_space(&self.cluster).await.map_err(CoordinatorError::from)?;
         loop {

@@ -171,12 +171,7 @@ impl ConsumerRecord {
         use ConsumerRecord::*;
         matches!(
             self,
-            Epoch(None)
-                | MemberProfile(_, None)
-                | TargetEpoch(None)
-                | Target(_, None)
-                | CurrentAssignment(_, None)
-                | Matches(_, None)
+            Epoch(None) | Profile(_, None) | TargetEpoch(None) | Target(_, None) | Current(_, None) | Matches(_, None)
         )
     }
 

@@ -673,7 +673,8 @@ impl GroupStm {
     }
 
     fn has_pending(&self, record: &GroupRecord) -> bool {
-        matches!(record, GroupRecord::Offset { group, topic, partition, .. } if self.pending.contains(group, topic, *partition))
+        let GroupRecord::Offset { group, topic, partition, .. } = record else { return false };
+        self.pending.contains(group, topic, *partition)
     }
 
     /// Returns whether there is memory to keep the offsets of a commit pending. Each partition has

@@ -5,7 +5,9 @@ use std::rc::Rc;
 
 use ailurus_cluster::Cluster;
 use ailurus_model::{NodeId, Offset, Term, TopicIdPartition};
-use ailurus_partition::{AbortedTransaction, BatchesRead, CommittedRead, Divergence, Partition, Waiter, WaiterRegistration};
+use ailurus_partition::{
+    AbortedTransaction, BatchesRead, CommittedRead, Divergence, Partition, Waiter, WaiterRegistration,
+};
 use ailurus_rt::{self as rt, Foreign, Instant, Notice, Permit};
 use ailurus_wire::ErrorCode;
 use bytes::Bytes;

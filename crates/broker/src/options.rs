@@ -51,7 +51,7 @@ impl BrokerOptions {
     /// Returns the options for a broker on this machine, with checked `settings`. `available` is
     /// the memory in bytes that the machine has for the broker, if that is known.
     pub fn new(mut settings: BrokerSettings, mode: Mode, available: Option<u64>) -> Result<Self, StartError> {
-        let memory = divide_or_raise(&mut settings, available, rt::cgroup::cpus() as u64, cpus_present());
+        let memory = divide_or_raise(&mut settings, available, rt::process::cgroup::cpus() as u64, cpus_present());
         let memory = memory.map_err(|error| {
             StartError::settings(error).hint("increase --memory, reduce --shards, or reduce the configured parts")
         })?;

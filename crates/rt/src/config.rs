@@ -1,7 +1,7 @@
 //! The configuration of the runtime: the number of shards, the I/O backend and the memory limits.
 
-use crate::backend::report::Rung;
-use crate::failure::Fatal;
+use crate::process::failure::Fatal;
+use crate::reactor::backend::report::Rung;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -6,7 +6,7 @@
 
 use std::io;
 
-use ailurus_rt::dma::PAGE;
+use ailurus_rt::memory::dma::PAGE;
 use ailurus_rt::{DmaBuf, File, IoClass};
 use bytes::Bytes;
 

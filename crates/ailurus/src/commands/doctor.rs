@@ -461,7 +461,7 @@ async fn unreachable(brokers: &[Broker], timeout: Duration) -> Option<String> {
 /// Returns the number of CPUs that this process may use at the same time, given its affinity and
 /// the quota of its cgroup.
 fn cpus_usable() -> u64 {
-    rt::cgroup::cpus() as u64
+    rt::process::cgroup::cpus() as u64
 }
 
 #[cfg(test)]

@@ -40,7 +40,7 @@ const UNKNOWN_LIMIT: u64 = 1 << 30;
 /// is the memory of the machine, or the smallest limit of the cgroups that contain the process.
 /// Returns `None` if it cannot be determined.
 pub fn available() -> Option<u64> {
-    ailurus_rt::cgroup::memory_bytes()
+    ailurus_rt::process::cgroup::memory_bytes()
 }
 
 /// Returns the default of `memory.bytes`.

@@ -4,9 +4,9 @@
 //! 9p, and ZFS has reported success after errors. So it is used only on the file systems that are
 //! listed here, and on kernels that report its errors.
 
-use crate::blocking::run_blocking;
-use crate::file::IoClass;
-use crate::shard::Shard;
+use crate::fs::file::IoClass;
+use crate::reactor::shard::Shard;
+use crate::task::blocking::run_blocking;
 use rustix::fs::{Mode, OFlags};
 use std::fmt;
 use std::io;

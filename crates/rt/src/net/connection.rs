@@ -1,13 +1,13 @@
 //! Connections: a receiving and a sending half, and a handle to end both from another task.
 
+use crate::memory::parts::Parts;
 use crate::net::count::Counted;
 use crate::net::frame::{Frame, READ_AHEAD, READ_AHEAD_MAX};
 use crate::net::tls::session::Session;
 use crate::net::tls::stream::Stream;
 use crate::net::tls::{TlsError, TlsInfo};
 use crate::net::wire::{Connected, Wire};
-use crate::parts::Parts;
-use crate::shard::Shard;
+use crate::reactor::shard::Shard;
 use bytes::Bytes;
 use rustls::{ClientConfig, ServerConfig};
 use std::cell::RefCell;

@@ -1,7 +1,7 @@
 //! The numbers of open connections, per shard and of all shards together.
 
-use crate::hub::{Hub, Inbox};
-use crate::shard::Shard;
+use crate::calls::hub::{Hub, Inbox};
+use crate::reactor::shard::Shard;
 use ailurus_model::ShardId;
 use std::cell::Cell;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The buffers of a connection: frames that are received, and the sizes of the read-ahead buffer.
 
-use crate::dma::{DmaBuf, slab};
+use crate::memory::dma::{DmaBuf, slab};
 use bytes::Bytes;
 use compio::buf::{IoBuf, IoBufMut, SetLen};
 use std::mem::MaybeUninit;

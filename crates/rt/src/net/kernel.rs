@@ -1,9 +1,9 @@
 //! The sockets of the operating system: their creation, small direct sends, and the operations that
 //! need more than one system call.
 
-use crate::driver::Driver;
-use crate::parts::Parts;
-use crate::shard::Shard;
+use crate::memory::parts::Parts;
+use crate::reactor::driver::Driver;
+use crate::reactor::shard::Shard;
 use compio::BufResult;
 use compio::buf::IntoInner;
 use compio::driver::op;

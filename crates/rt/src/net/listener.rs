@@ -1,17 +1,17 @@
 //! Listeners: they accept connections and distribute them over the shards.
 
-use crate::driver::Driver;
-use crate::gate::Abort;
-use crate::hub::Inbox;
-use crate::log_limit::LogLimit;
+use crate::calls::hub::Inbox;
+use crate::calls::sharded::{Lane, call_inline};
+use crate::limits::log_limit::LogLimit;
 use crate::net::connection::Conn;
 use crate::net::count::{Counted, with_the_fewest};
 use crate::net::kernel;
 use crate::net::wire::Connected;
-use crate::shard::Shard;
-use crate::sharded::{Lane, call_inline};
+use crate::reactor::driver::Driver;
+use crate::reactor::shard::Shard;
 #[cfg(feature = "sim")]
 use crate::sim::SimListener;
+use crate::task::gate::Abort;
 use crate::task::spawn;
 use crate::time::{now, sleep};
 use ailurus_model::ShardId;

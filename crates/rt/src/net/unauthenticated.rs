@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::rc::Rc;
 
-use crate::gate::Abort;
+use crate::task::gate::Abort;
 
 /// The connections that are not authenticated yet.
 #[derive(Default)]

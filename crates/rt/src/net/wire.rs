@@ -1,12 +1,12 @@
 //! The socket of a connection, which belongs to the operating system or to the simulated network,
 //! and the operations on it.
 
-use crate::driver::{Driver, Held};
+use crate::memory::parts::Parts;
 use crate::net::count::Counted;
 use crate::net::kernel;
 use crate::net::tls::session::Session;
-use crate::parts::Parts;
-use crate::shard::Shard;
+use crate::reactor::driver::{Driver, Held};
+use crate::reactor::shard::Shard;
 #[cfg(feature = "sim")]
 use crate::sim::SimSocket;
 use crate::stats::counters::Counter;

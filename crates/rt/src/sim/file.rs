@@ -1,6 +1,6 @@
 //! Open files, locks and operations on the disk of a simulated machine.
 
-use crate::file::options::OpenOptions;
+use crate::fs::file::options::OpenOptions;
 use crate::sim::SimMachine;
 use crate::sim::disk::{DiskOp, FileId, Flush, OpenMode, SimDisk};
 use crate::time::{Sleep, sleep};
@@ -11,7 +11,7 @@ use std::rc::Rc;
 /// Alignment in bytes that the simulated disk requires for direct I/O.
 const ALIGNMENT: usize = 4096;
 // Every buffer that can be written to a real disk can also be written to the simulated one.
-const _: () = assert!(crate::dma::PAGE.is_multiple_of(ALIGNMENT));
+const _: () = assert!(crate::memory::dma::PAGE.is_multiple_of(ALIGNMENT));
 
 /// An open file on a simulated disk.
 pub(crate) struct SimFile {

@@ -1,7 +1,7 @@
 //! The state of one simulated machine: a disk, file locks, a wall clock, and the messages between
 //! its shards.
 
-use crate::lane::Direction;
+use crate::calls::lane::Direction;
 use crate::random::generator::{Random, mix};
 use crate::sim::disk::{DiskFaults, DiskOp, SimDisk};
 use crate::sim::machine_id::MachineId;

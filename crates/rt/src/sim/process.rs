@@ -1,14 +1,14 @@
 //! One process on a simulated machine: its shards, and how it ended.
 
+use crate::calls::crossing::connect;
+use crate::calls::hub::Hub;
 use crate::config::Config;
-use crate::crossing::connect;
-use crate::fatal::Fatal;
-use crate::hub::Hub;
+use crate::fs::space::Space;
+use crate::process::fatal::Fatal;
 use crate::random::generator::mix;
-use crate::shard::{Machine, Shard};
+use crate::reactor::shard::{Machine, Shard};
 use crate::sim::machine::{MachineConfig, SimMachine};
 use crate::sim::shared::{Place, ShardWaker};
-use crate::space::Space;
 use ailurus_model::ShardId;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;

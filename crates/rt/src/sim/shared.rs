@@ -1,7 +1,7 @@
 //! The state that all simulated machines share: the clock, the events that are due later, the
 //! trace, and a random stream for each concern.
 
-use crate::lane::Direction;
+use crate::calls::lane::Direction;
 use crate::random::generator::{Random, mix};
 use crate::sim::{MachineId, NetworkFaults, SimNetwork};
 use ailurus_model::ShardId;

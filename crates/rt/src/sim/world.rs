@@ -9,18 +9,18 @@
 //! Invariant: the cost of a step does not depend on the number of machines and shards. A shard
 //! without ready tasks is visited only for an event or after a notification.
 
-use crate::failure::FatalPayload;
-use crate::lane::Direction;
+use crate::calls::lane::Direction;
+use crate::process::failure::FatalPayload;
 use crate::random::generator::mix;
-use crate::shard::Shard;
+use crate::reactor::shard::Shard;
 use crate::sim::disk::SimDisk;
 use crate::sim::machine::{MachineConfig, SimMachine};
 use crate::sim::machine_id::MachineId;
 use crate::sim::network::{NetworkFaults, SimNetwork};
 use crate::sim::process::{Life, Process, Run, Seat};
 use crate::sim::shared::{Event, Place, Shared};
+use crate::task::class::TaskClass;
 use crate::task::spawn;
-use crate::task_class::TaskClass;
 use crate::time::Instant;
 use ailurus_model::ShardId;
 use std::any::Any;

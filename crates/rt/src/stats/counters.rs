@@ -1,7 +1,7 @@
 //! The counters and histograms that a shard updates while it runs.
 
-use crate::lane::LANES;
-use crate::task_class::TASK_CLASSES;
+use crate::calls::lane::LANES;
+use crate::task::class::TASK_CLASSES;
 use std::cell::Cell;
 
 /// Number of I/O classes.

@@ -35,7 +35,7 @@ const FLAG_ALIGNED: u8 = 1;
 
 // Both headers are read and written with one block, and buffers are aligned for direct I/O.
 const _: () = assert!(FILE_HEAD_LEN <= BLOCK && COMMIT_HEAD_LEN + ENTRY_HEAD_LEN <= BLOCK);
-const _: () = assert!(BLOCK.is_multiple_of(ailurus_rt::dma::PAGE));
+const _: () = assert!(BLOCK.is_multiple_of(ailurus_rt::memory::dma::PAGE));
 
 /// The content of the first block of a journal file. It is written when the file becomes the
 /// journal's head.

@@ -11,7 +11,7 @@ use super::journaled_log::{CommitMark, JournaledLog};
 use crate::pages::{Pages, gap_to_align};
 
 // A block of the journal is written from one page of memory.
-const _: () = assert!(BLOCK == ailurus_rt::dma::PAGE);
+const _: () = assert!(BLOCK == ailurus_rt::memory::dma::PAGE);
 
 /// The payload of an entry.
 #[derive(Clone, Copy)]

@@ -17,7 +17,7 @@ use crate::config::StorageConfig;
 /// The block size for direct I/O in bytes: all reads and writes are whole blocks. Every file system
 /// that we know accepts it.
 pub const BLOCK: u64 = 4096;
-const _: () = assert!(BLOCK.is_multiple_of(ailurus_rt::dma::PAGE as u64));
+const _: () = assert!(BLOCK.is_multiple_of(ailurus_rt::memory::dma::PAGE as u64));
 
 /// The divisor for the share of the key map memory that is reserved for the broker's internal logs.
 /// They have few keys, and if a map is full, the next pass continues.

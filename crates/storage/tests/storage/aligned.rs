@@ -1,6 +1,6 @@
 //! Tests of large batches, which are written from the tail without a copy.
 
-use ailurus_rt::dma::PAGE;
+use ailurus_rt::memory::dma::PAGE;
 
 use super::*;
 

@@ -307,7 +307,7 @@ fn has_identity(dir: &Path) -> bool {
 
 /// Returns the configuration of the reactor.
 fn reactor(options: &BrokerOptions) -> rt::Config {
-    rt::Config { trim_allocator: rt::allocator::trim_mimalloc, ..options.runtime() }
+    rt::Config { trim_allocator: rt::memory::allocator::trim_mimalloc, ..options.runtime() }
 }
 
 /// Runs `main` on shard 0 of a new reactor.

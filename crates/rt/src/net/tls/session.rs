@@ -5,8 +5,8 @@
 
 use super::error::TlsError;
 use super::inbound::{BUFFER_BYTES_MAX, Inbound, OVERHEAD_BYTES_MAX, PLAINTEXT_BYTES_MAX};
-use crate::dma::DmaBuf;
-use crate::parts::Parts;
+use crate::memory::dma::DmaBuf;
+use crate::memory::parts::Parts;
 use bytes::Bytes;
 use rustls::client::UnbufferedClientConnection;
 use rustls::pki_types::{CertificateDer, ServerName};

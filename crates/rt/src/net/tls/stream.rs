@@ -2,9 +2,9 @@
 
 use super::error::TlsError;
 use super::session::{HANDSHAKE_BYTES_MAX, Progress, Session, TlsInfo};
+use crate::memory::parts::Parts;
 use crate::net::frame::Frame;
 use crate::net::wire::Wire;
-use crate::parts::Parts;
 use crate::task::yield_if_needed;
 use bytes::Bytes;
 use rustls::{Error, InvalidMessage};

@@ -5,7 +5,7 @@
 
 use super::SimNetwork;
 use super::state::{ListenerId, SocketId};
-use crate::shard::Shard;
+use crate::reactor::shard::Shard;
 use crate::sim::SimMachine;
 use crate::time::sleep;
 use std::future::poll_fn;

@@ -8,7 +8,7 @@ use crate::pages::Pages;
 use crate::segment::shard::BLOCK;
 
 // A block of a file is written from one page of memory.
-const _: () = assert!(BLOCK as usize == ailurus_rt::dma::PAGE);
+const _: () = assert!(BLOCK as usize == ailurus_rt::memory::dma::PAGE);
 
 /// Collects bytes for consecutive positions of a file and writes them as whole blocks.
 ///

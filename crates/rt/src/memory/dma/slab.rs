@@ -1,0 +1,393 @@
+//! Blocks of aligned memory, and the pool (slab) in which a shard keeps them for reuse.
+//!
+//! If many blocks of 64 KiB or more are needed, they are cut from arenas of one huge page each, if
+//! the operating system has huge pages. A direct read or write pins each page of its buffer, and
+//! huge pages reduce their number.
+
+use std::alloc::{Layout, alloc_zeroed, dealloc, handle_alloc_error};
+use std::cell::{Cell, RefCell};
+use std::ptr::NonNull;
+use std::sync::Arc;
+
+/// Alignment of every buffer, and the granularity of its capacity, in bytes.
+pub const PAGE: usize = 4096;
+
+/// Number of size classes: 4 KiB, 8 KiB, ... 1 MiB.
+const CLASSES: usize = 9;
+/// Size of the largest blocks that a slab keeps, in bytes.
+pub(super) const KEPT_MAX: usize = PAGE << (CLASSES - 1);
+/// Blocks of at least this size are not allocated from the heap. Up to [`KEPT_MAX`] they may be cut
+/// from arenas. All others are mapped one by one.
+pub(super) const MAPPED_MIN: usize = 64 << 10;
+/// Size of an arena, which is one huge page.
+pub(super) const ARENA: usize = 2 << 20;
+// An arena is divided into blocks of one size class, without a remainder.
+const _: () = assert!(MAPPED_MIN <= KEPT_MAX && ARENA.is_multiple_of(KEPT_MAX));
+/// A slab that keeps more bytes than this frees some before it creates a block of another size.
+/// Otherwise each size class would hold its own peak, although the peaks are at different times.
+const KEPT_WHILE_GROWING_MAX: u64 = 16 << 20;
+
+/// Memory that is mapped from the operating system, and unmapped when dropped.
+struct Mapping {
+    start: NonNull<u8>,
+    len: usize,
+}
+
+// SAFETY: a mapping is the only owner of its memory, which any thread may unmap.
+#[allow(unsafe_code, reason = "see SAFETY above")]
+unsafe impl Send for Mapping {}
+// SAFETY: `&Mapping` gives access only to the address and the size.
+#[allow(unsafe_code, reason = "see SAFETY above")]
+unsafe impl Sync for Mapping {}
+
+impl Mapping {
+    /// Maps `len` bytes. The kernel allocates and zeroes each page when it is first accessed, so a
+    /// request that announces many bytes and sends few of them uses little memory. Unmapped memory
+    /// is free immediately and leaves no gap in the heap.
+    fn new(len: usize) -> Mapping {
+        // SAFETY: this creates a new private mapping at an address that the kernel chooses, so it
+        // overlaps no other memory.
+        #[allow(unsafe_code, reason = "see SAFETY")]
+        let start = unsafe {
+            rustix::mm::mmap_anonymous(
+                std::ptr::null_mut(),
+                len,
+                rustix::mm::ProtFlags::READ | rustix::mm::ProtFlags::WRITE,
+                rustix::mm::MapFlags::PRIVATE,
+            )
+        };
+        match start.ok().and_then(|start| NonNull::new(start.cast())) {
+            Some(start) => Mapping { start, len },
+            None => handle_alloc_error(Block::layout(len)),
+        }
+    }
+
+    /// Maps [`ARENA`] bytes that are aligned for one huge page. If the operating system has no huge
+    /// page, the arena consists of ordinary pages.
+    fn arena() -> Mapping {
+        let wide = Mapping::new(2 * ARENA);
+        let before = wide.start.align_offset(ARENA);
+        let after = ARENA - before;
+        let Mapping { start, .. } = *std::mem::ManuallyDrop::new(wide);
+        // SAFETY: `before + ARENA + after` bytes are mapped from `start` on, and no other code has
+        // their address. Both ends are whole pages and are unmapped. The remaining part is a
+        // mapping of its own.
+        #[allow(unsafe_code, reason = "see SAFETY")]
+        unsafe {
+            let arena = start.add(before);
+            if before > 0 {
+                _ = rustix::mm::munmap(start.as_ptr().cast(), before);
+            }
+            if after > 0 {
+                _ = rustix::mm::munmap(arena.add(ARENA).as_ptr().cast(), after);
+            }
+            _ = rustix::mm::madvise(arena.as_ptr().cast(), ARENA, rustix::mm::Advice::LinuxHugepage);
+            Mapping { start: arena, len: ARENA }
+        }
+    }
+}
+
+impl Drop for Mapping {
+    fn drop(&mut self) {
+        // SAFETY: the memory was mapped in `new`, and `arena` has unmapped everything outside this
+        // range. It is unmapped only once, and no other code has the address. Unmapping a mapping
+        // that exists does not fail.
+        #[allow(unsafe_code, reason = "see SAFETY")]
+        unsafe {
+            _ = rustix::mm::munmap(self.start.as_ptr().cast(), self.len);
+        }
+    }
+}
+
+/// A number of contiguous pages, initially zero. The memory is freed when the block is dropped, on
+/// any thread.
+pub(crate) struct Block {
+    start: NonNull<u8>,
+    capacity: usize,
+    /// The mapping that contains the pages, or `None` if they are on the heap.
+    mapping: Option<Arc<Mapping>>,
+}
+
+// SAFETY: a block is the only owner of its memory, and the global allocator accepts freed memory on
+// any thread.
+#[allow(unsafe_code, reason = "see SAFETY above")]
+unsafe impl Send for Block {}
+// SAFETY: `&Block` gives access only to the address and the size.
+#[allow(unsafe_code, reason = "see SAFETY above")]
+unsafe impl Sync for Block {}
+
+impl Block {
+    /// Creates a block that shares no mapping with other blocks.
+    pub(super) fn new(capacity: usize) -> Block {
+        if capacity >= MAPPED_MIN {
+            let mapping = Mapping::new(capacity);
+            return Block { start: mapping.start, capacity, mapping: Some(Arc::new(mapping)) };
+        }
+        let layout = Block::layout(capacity);
+        // SAFETY: the layout's size is not zero, because `DmaBuf::new` rounds up to at least one
+        // page.
+        #[allow(unsafe_code, reason = "see SAFETY")]
+        let start = unsafe { alloc_zeroed(layout) };
+        match NonNull::new(start) {
+            Some(start) => Block { start, capacity, mapping: None },
+            None => handle_alloc_error(layout),
+        }
+    }
+
+    /// Creates an arena and returns the blocks that fill it.
+    fn arena(capacity: usize) -> impl Iterator<Item = Block> {
+        let arena = Arc::new(Mapping::arena());
+        (0..ARENA / capacity).map(move |place| {
+            // SAFETY: `place * capacity` lies inside the arena.
+            #[allow(unsafe_code, reason = "see SAFETY")]
+            let start = unsafe { arena.start.add(place * capacity) };
+            Block { start, capacity, mapping: Some(arena.clone()) }
+        })
+    }
+
+    /// Returns the address of the first byte.
+    pub(super) fn start(&self) -> NonNull<u8> {
+        self.start
+    }
+
+    /// Returns the size in bytes.
+    pub(super) fn capacity(&self) -> usize {
+        self.capacity
+    }
+
+    fn layout(capacity: usize) -> Layout {
+        Layout::from_size_align(capacity, PAGE).expect("a buffer is smaller than the address space")
+    }
+}
+
+impl Drop for Block {
+    fn drop(&mut self) {
+        let Some(mapping) = &self.mapping else {
+            // SAFETY: the memory was allocated in `new` with this layout. It is freed only once,
+            // and no other code has the address.
+            #[allow(unsafe_code, reason = "see SAFETY")]
+            unsafe {
+                dealloc(self.start.as_ptr(), Block::layout(self.capacity));
+            }
+            return;
+        };
+        if mapping.len > self.capacity && Arc::strong_count(mapping) > 1 {
+            // Other blocks still use the arena. This returns only the pages of this block to the
+            // operating system. The arena must stop asking for a huge page, or the kernel would
+            // fill the gap again in the background.
+            // SAFETY: the first advice changes no content. The range of the second one consists of
+            // whole pages that belong only to this block, and they are never read again.
+            #[allow(unsafe_code, reason = "see SAFETY")]
+            unsafe {
+                _ = rustix::mm::madvise(
+                    mapping.start.as_ptr().cast(),
+                    mapping.len,
+                    rustix::mm::Advice::LinuxNoHugepage,
+                );
+                _ = rustix::mm::madvise(self.start.as_ptr().cast(), self.capacity, rustix::mm::Advice::LinuxDontNeed);
+            }
+        }
+    }
+}
+
+/// The free blocks that a shard keeps for its next buffers.
+pub(crate) struct Slab {
+    classes: RefCell<[Class; CLASSES]>,
+    kept_bytes: Cell<u64>,
+    budget: u64,
+}
+
+#[derive(Default)]
+struct Class {
+    kept: Vec<Block>,
+    /// The lowest number of kept blocks since the last trim. This many blocks were not needed.
+    spare: usize,
+    /// Number of requests since the last trim for which no block was kept.
+    missed: usize,
+    /// Whether a kept block was taken since the last trim.
+    is_used: bool,
+}
+
+impl Class {
+    /// Frees `count` kept blocks, and returns their size in bytes.
+    fn free(&mut self, count: usize) -> u64 {
+        // Blocks of one arena are freed together, because the remaining part of an arena loses its
+        // huge page. Blocks are always freed from the lowest address on, so that the arenas at
+        // higher addresses are the ones in use.
+        self.kept.sort_unstable_by_key(|block| block.start);
+        self.spare = self.spare.saturating_sub(count);
+        self.kept.drain(..count).map(|block| block.capacity as u64).sum()
+    }
+
+    fn kept_bytes(&self) -> usize {
+        self.kept.first().map_or(0, |block| block.capacity * self.kept.len())
+    }
+}
+
+impl Slab {
+    pub(crate) fn new(budget: u64) -> Self {
+        Slab { classes: RefCell::default(), kept_bytes: Cell::new(0), budget }
+    }
+
+    pub(super) fn take(&self, capacity: usize) -> Option<Block> {
+        let mut classes = self.classes.borrow_mut();
+        let class = &mut classes[class(capacity)?];
+        let block = class.kept.pop()?;
+        (class.spare, class.is_used) = (class.spare.min(class.kept.len()), true);
+        self.kept_bytes.set(self.kept_bytes.get() - block.capacity as u64);
+        Some(block)
+    }
+
+    /// Returns a kept block if there is one. Otherwise creates a block, or an arena whose other
+    /// blocks are then kept.
+    pub(super) fn take_or_make(&self, capacity: usize) -> Block {
+        if let Some(kept) = self.take(capacity) {
+            return kept;
+        }
+        if self.kept_bytes.get() > KEPT_WHILE_GROWING_MAX && capacity <= KEPT_MAX {
+            self.free_from_fullest();
+        }
+        if !self.wants_arena(capacity) {
+            return Block::new(capacity);
+        }
+        let mut blocks = Block::arena(capacity);
+        let first = blocks.next().expect("an arena has space for two of the largest kept blocks");
+        blocks.for_each(|block| self.put(block));
+        first
+    }
+
+    /// Like [`Slab::take`], but makes a block if the class is growing by arenas. Single blocks
+    /// would join the class as well, and cost a page fault for each of their pages.
+    pub(super) fn take_or_join_growth(&self, capacity: usize) -> Option<Block> {
+        let grows = |class: usize| capacity >= MAPPED_MIN && self.classes.borrow()[class].missed * capacity > ARENA;
+        if class(capacity).is_some_and(grows) { Some(self.take_or_make(capacity)) } else { self.take(capacity) }
+    }
+
+    /// Frees the size of an arena from the class that keeps the most bytes.
+    fn free_from_fullest(&self) {
+        let mut classes = self.classes.borrow_mut();
+        let class = classes.iter_mut().max_by_key(|class| class.kept_bytes()).expect("there are classes");
+        let count = class.kept.first().map_or(0, |block| class.kept.len().min(ARENA / block.capacity));
+        self.kept_bytes.set(self.kept_bytes.get() - class.free(count));
+    }
+
+    /// Returns true if an arena should be created. The budget must allow keeping all of the arena.
+    /// Also, the blocks that were requested since the last trim and could not be reused must be
+    /// larger together than an arena: a huge page uses all of its memory as soon as it is accessed,
+    /// which would be too much for a broker with little load.
+    fn wants_arena(&self, capacity: usize) -> bool {
+        let Some(class) = class(capacity).filter(|_| capacity >= MAPPED_MIN) else { return false };
+        let mut classes = self.classes.borrow_mut();
+        classes[class].missed += 1;
+        classes[class].missed * capacity > ARENA && self.kept_bytes.get() + (ARENA - capacity) as u64 <= self.budget
+    }
+
+    /// Takes back a block. The block is kept if the budget allows, and freed otherwise.
+    pub(crate) fn put(&self, block: Block) {
+        let Some(class) = class(block.capacity) else { return };
+        let bytes = self.kept_bytes.get() + block.capacity as u64;
+        if bytes <= self.budget {
+            self.kept_bytes.set(bytes);
+            self.classes.borrow_mut()[class].kept.push(block);
+        }
+    }
+
+    /// Frees half of the blocks that were not needed since the last trim. Load arrives in bursts,
+    /// and freed memory would cause page faults in the next burst. Frees all of them if their class
+    /// was not used at all.
+    pub(crate) fn trim(&self) {
+        for class in self.classes.borrow_mut().iter_mut() {
+            let count = if class.is_used { class.spare.div_ceil(2) } else { class.spare };
+            self.kept_bytes.set(self.kept_bytes.get() - class.free(count));
+            (class.spare, class.missed, class.is_used) = (class.kept.len(), 0, false);
+        }
+    }
+
+    /// Returns the number of bytes in kept blocks.
+    pub(crate) fn kept_bytes(&self) -> u64 {
+        self.kept_bytes.get()
+    }
+}
+
+/// Returns the capacity of a buffer for at least `bytes`.
+pub(crate) fn rounded(bytes: usize) -> usize {
+    let pages = bytes.max(1).next_multiple_of(PAGE);
+    if pages <= KEPT_MAX { pages.next_power_of_two() } else { pages }
+}
+
+/// Returns the size class of `capacity`, or `None` if blocks of this capacity are not kept.
+pub(super) fn class(capacity: usize) -> Option<usize> {
+    (capacity <= KEPT_MAX && capacity.is_power_of_two()).then(|| (capacity / PAGE).trailing_zeros() as usize)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::memory::dma::DmaBuf;
+
+    #[test]
+    fn large_blocks_share_an_arena_and_return_their_pages() {
+        let slab = Slab::new(4 << 20);
+        let plain: Vec<Block> = (0..ARENA / MAPPED_MIN).map(|_| slab.take_or_make(MAPPED_MIN)).collect();
+        assert!(plain.iter().all(|block| block.mapping.as_ref().is_some_and(|mapping| mapping.len == MAPPED_MIN)));
+        assert_eq!(slab.kept_bytes(), 0, "a few are no reason for an arena");
+        let first = slab.take_or_make(MAPPED_MIN);
+        assert_eq!(slab.kept_bytes() as usize, ARENA - MAPPED_MIN);
+        let arena = first.mapping.clone().expect("not of the heap");
+        assert_eq!(arena.start.as_ptr() as usize % ARENA, 0);
+        let blocks: Vec<Block> = (1..ARENA / MAPPED_MIN).map(|_| slab.take(MAPPED_MIN).expect("kept")).collect();
+        assert!(blocks.iter().all(|block| Arc::ptr_eq(block.mapping.as_ref().expect("mapped"), &arena)));
+        assert!(slab.take(MAPPED_MIN).is_none());
+        let mut places: Vec<usize> = blocks.iter().map(|block| block.start.as_ptr() as usize).collect();
+        places.push(first.start.as_ptr() as usize);
+        places.sort_unstable();
+        assert!(places.windows(2).all(|pair| pair[1] - pair[0] == MAPPED_MIN));
+        let mut buf = DmaBuf { block: Some(first), len: 0, home: None };
+        buf.whole_mut().fill(7);
+        drop(buf);
+        drop(blocks);
+        assert_eq!(Arc::strong_count(&arena), 1, "nothing else keeps it");
+    }
+
+    #[test]
+    fn announced_blocks_come_from_an_arena_only_while_their_class_grows() {
+        let slab = Slab::new(16 << 20);
+        assert!((0..100).all(|_| slab.take_or_join_growth(KEPT_MAX).is_none()));
+        let _in_use: Vec<Block> = (0..4).map(|_| slab.take_or_make(KEPT_MAX)).collect();
+        assert_eq!(slab.kept_bytes(), 0);
+        let joined = slab.take_or_join_growth(KEPT_MAX).expect("the class grows");
+        assert!(joined.mapping.as_ref().is_some_and(|mapping| mapping.len == ARENA));
+        assert!(slab.take_or_join_growth(KEPT_MAX / 2).is_none());
+        let _last = slab.take(KEPT_MAX);
+        slab.trim();
+        assert!(slab.take_or_join_growth(KEPT_MAX).is_none(), "the growth has ended");
+    }
+
+    #[test]
+    fn a_slab_keeps_up_to_its_budget() {
+        let slab = Slab::new(5 * PAGE as u64);
+        for _ in 0..7 {
+            slab.put(Block::new(PAGE));
+        }
+        assert_eq!(slab.kept_bytes(), 5 * PAGE as u64);
+        assert!(slab.take(PAGE).is_some());
+        assert!(slab.take(2 * PAGE).is_none());
+        slab.put(Block::new(PAGE));
+        slab.trim();
+        assert_eq!(slab.kept_bytes(), 5 * PAGE as u64, "there was a moment when none was spare");
+        let used = slab.take(PAGE).expect("kept");
+        slab.put(used);
+        for left in [3, 0] {
+            slab.trim();
+            assert_eq!(slab.kept_bytes(), left * PAGE as u64, "half of the unneeded ones, and without use all");
+        }
+    }
+
+    #[test]
+    fn blocks_of_one_size_give_way_to_those_of_another() {
+        let slab = Slab::new(1 << 30);
+        (0..24).for_each(|_| slab.put(Block::new(KEPT_MAX)));
+        let small: Vec<Block> = (0..10).map(|_| slab.take_or_make(PAGE)).collect();
+        assert_eq!((small.len(), slab.kept_bytes()), (10, KEPT_WHILE_GROWING_MAX));
+    }
+}

@@ -1,0 +1,31 @@
+//! Memory limits: each request holds a permit for the bytes that it may occupy.
+//!
+//! The buffers are in [`dma`] (aligned, for direct I/O), `chunk` (shared while it is filled) and
+//! `parts` (several for one write). [`allocator`] returns free memory to the operating system.
+
+pub mod allocator;
+pub(crate) mod budget;
+pub(crate) mod chunk;
+pub mod dma;
+pub(crate) mod parts;
+
+use crate::reactor::shard::Shard;
+use std::rc::Rc;
+
+pub use budget::{DecompressionMemory, Memory, Permit};
+
+/// Returns this shard's share of the memory for requests.
+///
+/// # Panics
+/// Panics outside a shard.
+pub fn memory() -> Rc<Memory> {
+    Shard::with(|shard| shard.memory.clone())
+}
+
+/// Returns this shard's budget for decompression.
+///
+/// # Panics
+/// Panics outside a shard.
+pub fn decompression_memory() -> Rc<DecompressionMemory> {
+    Shard::with(|shard| shard.decompression.clone())
+}

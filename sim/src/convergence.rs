@@ -1,7 +1,7 @@
 //! Without faults a cluster converges: each broker sees that all replicas vote and are in sync, and
 //! that the preferred replicas lead. Then nothing moves any more.
 
-use ailurus_cluster::change::CONTROLLER;
+use ailurus_cluster::metadata::change::CONTROLLER;
 use ailurus_model::ShardId;
 use ailurus_rt::sim::World;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use ailurus_broker::BrokerOptions;
 use ailurus_cluster::Cluster;
-use ailurus_cluster::command::{Command, Reply};
-use ailurus_cluster::plan::NewTopic;
+use ailurus_cluster::controller::command::{Command, Reply};
+use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_kafka::{KafkaShard, in_process};
 use ailurus_model::PartitionId;
 use ailurus_record::BatchBuilder;

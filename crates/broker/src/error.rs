@@ -5,8 +5,8 @@ use std::io;
 use std::net::SocketAddr;
 
 use ailurus_client::error::plain;
-use ailurus_cluster::identity::IdentityError;
 use ailurus_cluster::node::NodeStartError;
+use ailurus_cluster::node::identity::IdentityError;
 use ailurus_rt as rt;
 use ailurus_storage::StorageError;
 

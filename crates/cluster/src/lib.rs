@@ -17,63 +17,31 @@
 //!
 //! Reading order:
 //!
-//! 1. The state and its changes: [`state`], [`brokers`], [`moves`], [`named`], [`change`].
-//! 2. Pure decisions: [`plan`] with `spread`, `admission`, [`command`], `replica_ids`, `voters`,
-//!    [`placement`], [`health`], [`orders`], [`planner`] with [`load`].
-//! 3. The log: [`controller`], `events` (log lines about changes), `emptied` (lost partitions).
-//! 4. One shard: `view` (its read copy of the metadata, with [`status`] and `configs`),
-//!    `reconciler` (brings the shard to the desired state), [`cluster`] (its part of the service),
-//!    `leading` (the duties of its leaders).
-//! 5. One broker: `options`, [`identity`], `peers` and `transport` (the other brokers), [`node`]
-//!    (start and stop), `housekeeping`, [`balancing`], [`damage`], [`survey`] (for operators).
+//! 1. [`metadata`]: the state and its changes.
+//! 2. [`controller`]: commands, the pure decisions about them, and the log.
+//! 3. [`shard`]: one shard's view of the state, and its reconciler.
+//! 4. `peers`: the other brokers; [`node`]: the start and the stop of one broker.
+//! 5. [`planner`]: which replicas should move; [`balancing`]: the drivers that move them.
+//! 6. [`health`]: the judgement of the cluster for operators.
 
-mod admission;
-mod audit_topic;
 pub mod balancing;
-pub mod brokers;
-pub mod change;
-pub mod cluster;
-pub mod command;
-mod configs;
 pub mod controller;
-pub mod damage;
-mod emptied;
-mod events;
 pub mod health;
-mod housekeeping;
-pub mod identity;
-mod leading;
-mod limits;
-pub mod load;
-mod log_config;
-pub mod moves;
-pub mod named;
+pub mod metadata;
 pub mod node;
-mod options;
-pub mod orders;
 mod peers;
-pub mod placement;
-pub mod plan;
 pub mod planner;
-mod reconciler;
-mod replica_ids;
-mod spread;
-pub mod state;
-pub mod status;
-pub mod survey;
-mod transport;
-mod view;
-mod voters;
+pub mod shard;
 
 pub use ailurus_replica::ReplicationConfig;
 pub use ailurus_rpc::Protection;
-pub use cluster::Cluster;
-pub use identity::Identity;
-pub use limits::{ClientLimits, acl_bytes, name_limit, security_capacity};
-pub use options::{ClusterOptions, Peering, RETRY_PAUSE, Rescue};
+pub use node::identity::Identity;
+pub use node::options::{ClusterOptions, Peering, RETRY_PAUSE, Rescue};
 pub use peers::invitations::INVITATION_TIME_MAX;
 pub use peers::messages::ReplicaPosition;
-pub use transport::replication_bytes;
+pub use peers::transport::replication_bytes;
+pub use shard::Cluster;
+pub use shard::limits::{ClientLimits, acl_bytes, name_limit, security_capacity};
 
 /// Kafka's topic of group state and committed offsets.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";

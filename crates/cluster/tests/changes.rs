@@ -9,8 +9,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_cluster::command::{Command, ConfigChange, ConfigResource, HowToAlter, Reply, TopicRef};
-use ailurus_cluster::plan::{NewTopic, TopicRefusal};
+use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigResource, HowToAlter, Reply, TopicRef};
+use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal};
 use ailurus_cluster::{Cluster, ClusterOptions, node};
 use ailurus_model::{ShardId, Term};
 use ailurus_partition::AppendOutcome;

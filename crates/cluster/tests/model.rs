@@ -17,12 +17,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_cluster::brokers::BrokerRegistration;
-use ailurus_cluster::change::{CONTROLLER, CONTROLLER_REPLICA, Snapshot, StoredReplica, TopicSnapshot};
-use ailurus_cluster::command::{Command, ConfigChange, ConfigResource, HowToAlter, MorePartitions, Reply, TopicRef};
-use ailurus_cluster::orders::Order;
-use ailurus_cluster::plan::NewTopic;
-use ailurus_cluster::state::ClusterState;
+use ailurus_cluster::controller::command::{
+    Command, ConfigChange, ConfigResource, HowToAlter, MorePartitions, Reply, TopicRef,
+};
+use ailurus_cluster::controller::orders::Order;
+use ailurus_cluster::controller::topics::NewTopic;
+use ailurus_cluster::metadata::brokers::BrokerRegistration;
+use ailurus_cluster::metadata::change::{CONTROLLER, CONTROLLER_REPLICA, Snapshot, StoredReplica, TopicSnapshot};
+use ailurus_cluster::metadata::state::ClusterState;
 use ailurus_cluster::{Cluster, ClusterOptions, node};
 use ailurus_model::{DirectoryId, NodeId, PartitionId, Revision, ShardId, TopicId, TopicIdPartition};
 use ailurus_rt::sim::{Dice, Outcome, Sim, SimConfig, seeds};

@@ -7,8 +7,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_cluster::command::{Command, ConfigChange, ConfigResource, HowToAlter};
-use ailurus_cluster::plan::NewTopic;
+use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigResource, HowToAlter};
+use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::{Cluster, ClusterOptions, node};
 use ailurus_model::{Acks, Offset, PartitionId, ShardId};
 use ailurus_partition::AppendOutcome;

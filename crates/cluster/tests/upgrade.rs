@@ -11,8 +11,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_cluster::command::{Command, ConfigChange, ConfigResource, HowToAlter, MorePartitions, Reply, TopicRef};
-use ailurus_cluster::plan::NewTopic;
+use ailurus_cluster::controller::command::{
+    Command, ConfigChange, ConfigResource, HowToAlter, MorePartitions, Reply, TopicRef,
+};
+use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::{Cluster, ClusterOptions, node};
 use ailurus_model::{Acks, Offset, PartitionId};
 use ailurus_partition::append::AppendOrigin;

@@ -11,8 +11,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_cluster::command::{Command, Reply, TopicRef};
-use ailurus_cluster::plan::NewTopic;
+use ailurus_cluster::controller::command::{Command, Reply, TopicRef};
+use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::{Cluster, ClusterOptions, OFFSETS_TOPIC, node};
 use ailurus_coordinator::format::{CommittedOffset, GroupRecord};
 use ailurus_coordinator::{

@@ -8,9 +8,9 @@
 use std::collections::BTreeSet;
 
 use ailurus_cluster::Cluster;
-use ailurus_cluster::brokers::{BrokerRegistration, Listener};
-use ailurus_cluster::state::PartitionState;
-use ailurus_cluster::status::{PartitionStatus, Presence};
+use ailurus_cluster::metadata::brokers::{BrokerRegistration, Listener};
+use ailurus_cluster::metadata::state::PartitionState;
+use ailurus_cluster::shard::status::{PartitionStatus, Presence};
 use ailurus_model::{NodeId, ShardId, TopicIdPartition};
 use ailurus_wire::Str;
 

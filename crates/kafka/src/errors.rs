@@ -2,8 +2,8 @@
 //!
 //! Handlers choose a code themselves only for a fault that they find in the request.
 
-use ailurus_cluster::command::ConfigRefusal;
-use ailurus_cluster::plan::TopicRefusal;
+use ailurus_cluster::controller::command::ConfigRefusal;
+use ailurus_cluster::controller::topics::TopicRefusal;
 use ailurus_coordinator::CoordinatorError;
 use ailurus_coordinator::share::ShareError;
 use ailurus_coordinator::transaction::{MarkerError, TransactionError};

@@ -1,7 +1,7 @@
 //! The listeners through which clients connect. Each has a name, a security protocol, its own view
 //! of the settings, and the addresses that its clients are told.
 
-use ailurus_cluster::brokers;
+use ailurus_cluster::metadata::brokers;
 use ailurus_rt as rt;
 use ailurus_security::Protocol;
 use ailurus_security::tls::Tls;

@@ -13,11 +13,11 @@ use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
 use ailurus_cluster::Cluster;
-use ailurus_cluster::cluster::order_through;
-use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::controller::Unavailable;
-use ailurus_cluster::orders;
-use ailurus_cluster::plan::TopicRefusal;
+use ailurus_cluster::controller::command::{Command, Reply};
+use ailurus_cluster::controller::orders;
+use ailurus_cluster::controller::topics::TopicRefusal;
+use ailurus_cluster::shard::order_through;
 use ailurus_coordinator::Groups;
 use ailurus_coordinator::transaction::Transactions;
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};

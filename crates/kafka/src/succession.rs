@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use ailurus_cluster::Cluster;
-use ailurus_cluster::status::{BrokerStatus, Presence};
+use ailurus_cluster::shard::status::{BrokerStatus, Presence};
 use ailurus_model::TopicIdPartition;
 use ailurus_rt as rt;
 

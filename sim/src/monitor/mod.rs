@@ -15,7 +15,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_cluster::state::Replica;
+use ailurus_cluster::metadata::state::Replica;
 use ailurus_model::TopicIdPartition;
 use ailurus_replica::Inspection;
 use ailurus_rt::sim::{self, MachineId};

@@ -3,9 +3,10 @@
 use std::rc::Rc;
 
 use ailurus_admin::{Gather, Health, Probe, Unanswered, Verdict};
+use ailurus_cluster::Cluster;
 use ailurus_cluster::health::Finding;
-use ailurus_cluster::status::Presence;
-use ailurus_cluster::{Cluster, survey};
+use ailurus_cluster::health::survey;
+use ailurus_cluster::shard::status::Presence;
 use ailurus_kafka::KafkaShard;
 use ailurus_kafka::sasl::verify::listener_without_keys;
 use ailurus_rt::{Outside, Sharded};

@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 
 use ailurus_base::sync::race;
 use ailurus_cluster::Cluster;
-use ailurus_cluster::status::Presence;
+use ailurus_cluster::shard::status::Presence;
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use ailurus_cluster::brokers::Address;
+use ailurus_cluster::metadata::brokers::Address;
 use ailurus_cluster::{INVITATION_TIME_MAX, Peering, Protection, ReplicationConfig, Rescue};
 use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;

@@ -3,9 +3,10 @@
 use std::rc::Rc;
 
 use ailurus_admin::{Family, Gather};
+use ailurus_cluster::Cluster;
+use ailurus_cluster::health::survey;
 use ailurus_cluster::health::{Health, PartitionHealth};
-use ailurus_cluster::status::Presence;
-use ailurus_cluster::{Cluster, survey};
+use ailurus_cluster::shard::status::Presence;
 use ailurus_rt::{Outside, Sharded};
 
 use crate::admin::gather::{ask_first, gather};

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use ailurus_admin::Family;
 use ailurus_cluster::Cluster;
-use ailurus_cluster::damage::LocatedDamage;
+use ailurus_cluster::shard::damage::LocatedDamage;
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, ShardStats};
 use ailurus_storage::StorageStats;

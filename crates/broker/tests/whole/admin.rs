@@ -1,6 +1,6 @@
 //! Requests of Kafka's admin clients and tools. Apache Kafka 4.4 gives the expected responses.
 
-use ailurus_cluster::command::Command;
+use ailurus_cluster::controller::command::Command;
 use ailurus_record::BatchBuilder;
 use ailurus_rt as rt;
 use ailurus_wire::alter_partition_reassignments::{

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use ailurus_cluster::brokers::{BrokerRegistration, Endpoint, Listener};
-use ailurus_cluster::command::{Command, Reply};
-use ailurus_cluster::plan::NewTopic;
+use ailurus_cluster::controller::command::{Command, Reply};
+use ailurus_cluster::controller::topics::NewTopic;
+use ailurus_cluster::metadata::brokers::{BrokerRegistration, Endpoint, Listener};
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_wire::alter_partition_reassignments::{

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ailurus_client::{Client, ClientConfig, Target};
-use ailurus_cluster::change::CONTROLLER;
+use ailurus_cluster::metadata::change::CONTROLLER;
 use ailurus_model::TopicId;
 use ailurus_rt as rt;
 use ailurus_rt::sim::{DiskFaults, World};

@@ -45,8 +45,8 @@ use std::time::Duration;
 
 use ailurus_broker::BrokerOptions;
 use ailurus_client::ClientError;
-use ailurus_cluster::command::{Command, Reply};
-use ailurus_cluster::plan::NewTopic;
+use ailurus_cluster::controller::command::{Command, Reply};
+use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::{Cluster, Peering};
 use ailurus_kafka::{KafkaServices, KafkaShard};
 use ailurus_model::{PartitionId, TopicIdPartition};

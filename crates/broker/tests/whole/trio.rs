@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
 use ailurus_client::{Client, ClientConfig, ClientError, Target};
-use ailurus_cluster::brokers::Address;
+use ailurus_cluster::metadata::brokers::Address;
 use ailurus_cluster::{INVITATION_TIME_MAX, Peering, Rescue, node};
 use ailurus_model::{PartitionId, ShardId, TopicIdPartition};
 use ailurus_partition::Partition;

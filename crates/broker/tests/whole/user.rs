@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ailurus_cluster::command::{Command, Reply};
+use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_kafka::testing::InProcessClient;
 use ailurus_rt as rt;
 use ailurus_security::acl::{self, Acl, Operation, ResourceType};

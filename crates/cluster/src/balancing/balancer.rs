@@ -10,10 +10,10 @@ use ailurus_rt::{self as rt, Lane};
 
 use super::measuring::{ANSWER_TIME_MAX, INTERVAL};
 use super::outlook::{self, Outlook};
-use crate::cluster::Cluster;
 use crate::controller::Unavailable;
-use crate::orders::{self, Order};
+use crate::controller::orders::{self, Order};
 use crate::peers::messages::{ReplicaPosition, Request, call};
+use crate::shard::Cluster;
 
 /// The shortest time between two rounds.
 const INTERVAL_MIN: Duration = Duration::from_millis(300);

@@ -10,10 +10,10 @@ use ailurus_settings::BrokerSettings;
 
 use super::measuring::{self, INTERVAL};
 use super::relocation::relocate;
-use crate::cluster::Cluster;
-use crate::load::LoadReport;
+use crate::planner::load::LoadReport;
 use crate::planner::shards::{self, ReplicaFacts};
-use crate::status::Presence;
+use crate::shard::Cluster;
+use crate::shard::status::Presence;
 
 /// The delay between a change and the next round. It gives the shards time to open and remove
 /// replicas.

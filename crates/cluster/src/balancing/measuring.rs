@@ -9,9 +9,9 @@ use ailurus_model::NodeId;
 use ailurus_rpc::Peer;
 use ailurus_rt::{self as rt, Lane, TaskClass};
 
-use crate::cluster::Cluster;
-use crate::load::{BrokerLoad, LoadReport, ReplicaLoad, ShardLoad};
 use crate::peers::messages::{ITEMS_MAX, Request, call};
+use crate::planner::load::{BrokerLoad, LoadReport, ReplicaLoad, ShardLoad};
+use crate::shard::Cluster;
 
 /// The interval at which the load is measured and judged while nothing else changes.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(5);

@@ -15,17 +15,17 @@ use ailurus_partition::Partition;
 use ailurus_replica::ReplicaSet;
 use ailurus_rt::{self as rt, TaskClass};
 
-use crate::cluster::Cluster;
-use crate::command::Command;
-use crate::leading;
-use crate::orders::Order;
+use crate::controller::command::Command;
+use crate::controller::orders::Order;
+use crate::shard::Cluster;
+use crate::shard::leading;
 
 /// The interval at which leaders check whether the next step is possible.
 const INTERVAL: Duration = Duration::from_millis(50);
 /// Time within which a voter must answer a probe.
 const PROBE_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// Changes the members and ends the moves of the partitions that [`crate::leading`] has marked as
+/// Changes the members and ends the moves of the partitions that [`crate::shard::leading`] has marked as
 /// pending. Runs until the future is dropped.
 pub(crate) async fn run(cluster: Rc<Cluster>) {
     let pending = &cluster.balancing().pending;

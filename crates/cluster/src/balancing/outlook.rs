@@ -10,16 +10,16 @@ use ailurus_rt::{self as rt, Lane};
 
 use super::measuring;
 use super::shard_state::THROTTLE_MIN;
-use crate::cluster::Cluster;
-use crate::load::LoadReport;
-use crate::moves::{BrokerMode, Move};
-use crate::orders;
+use crate::controller::orders;
+use crate::metadata::moves::{BrokerMode, Move};
+use crate::metadata::state::Topic;
+use crate::planner::load::LoadReport;
 use crate::planner::pace::{self, Pace};
 use crate::planner::{
     self, Absence, BrokerFacts, Facts, Fitness, PartitionFacts, Policy, Proposal, TopicFacts, UnderWay,
 };
-use crate::state::Topic;
-use crate::status::Presence;
+use crate::shard::Cluster;
+use crate::shard::status::Presence;
 
 /// Time for which a broker must have served before it gets replicas.
 const PROBATION: Duration = Duration::from_secs(1);

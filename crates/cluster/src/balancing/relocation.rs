@@ -12,9 +12,9 @@ use ailurus_partition::Partition;
 use ailurus_rt::{self as rt, Foreign, Lane};
 use ailurus_storage::{Arrival, Departed, Departure, StorageError};
 
-use crate::cluster::Cluster;
-use crate::load::Meter;
+use crate::planner::load::Meter;
 use crate::planner::shards::Cause;
+use crate::shard::Cluster;
 
 /// A relocation is given up if the earlier appends are not acknowledged within this time.
 const PAUSE_MAX: Duration = Duration::from_millis(500);

@@ -11,9 +11,9 @@ use ailurus_replica::ReplicaHost;
 use ailurus_rt as rt;
 use ailurus_storage::Arrival;
 
-use crate::load::{LoadReport, Meters};
+use crate::planner::load::{LoadReport, Meters};
 use crate::planner::pace::SLOW_PART;
-use crate::view::View;
+use crate::shard::view::View;
 
 /// The lowest rate to which moves can be throttled. A copy notices a new rate only after its
 /// present piece.

@@ -7,7 +7,7 @@ use ailurus_model::{NodeId, Offset, PartitionId};
 use ailurus_storage::StorageError;
 
 use crate::controller::ReplayError;
-use crate::identity::IdentityError;
+use crate::node::identity::IdentityError;
 use crate::peers::joining::Refused;
 
 /// The reason why a broker did not start.

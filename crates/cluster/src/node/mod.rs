@@ -14,8 +14,11 @@
 //!   applied here. The state that a broker finds on its own disk may be old: it may lack a replica
 //!   that exists, or have one that was removed.
 
-mod entry;
+mod bootstrap;
 mod error;
+pub(crate) mod housekeeping;
+pub mod identity;
+pub(crate) mod options;
 mod stores;
 #[cfg(test)]
 mod tests;
@@ -31,19 +34,20 @@ use ailurus_rt::{self as rt, Lane, Sharded};
 pub use error::{NodeStartError, RescuePlan};
 
 use crate::balancing::{balancer, cores, measuring};
-use crate::change::{Change, Delta};
-use crate::cluster::{Cluster, Parts};
-use crate::events::{Event, events};
-use crate::options::ClusterOptions;
+use crate::controller::events::{Event, events};
+use crate::controller::{emptied, membership};
+use crate::metadata::change::{Change, Delta};
+use crate::metadata::state::ClusterState;
+use crate::node::options::ClusterOptions;
 use crate::peers::gateway::{ReplicaService, Services, Stage};
 pub use crate::peers::joining::Refused;
 use crate::peers::messages::{Request, encode};
-use crate::state::ClusterState;
-use crate::status::Presence;
-use crate::transport::Transport;
-use crate::view::View;
-use crate::{admission, emptied, housekeeping, leading};
-use entry::{Entered, Entry};
+use crate::peers::transport::Transport;
+use crate::shard::leading;
+use crate::shard::status::Presence;
+use crate::shard::view::View;
+use crate::shard::{Cluster, Parts};
+use bootstrap::{Entered, Entry};
 
 /// Limit for the time that a start waits for partitions. A partition that cannot be opened is
 /// retried forever.
@@ -173,7 +177,7 @@ async fn publish(cluster: Rc<Cluster>, delta: Arc<Delta>) {
 }
 
 fn exit_as_decommissioned(own: NodeId) -> ! {
-    tracing::info!("{}", admission::decommissioned(own));
+    tracing::info!("{}", membership::decommissioned(own));
     rt::fatal(rt::Fatal::Decommissioned)
 }
 

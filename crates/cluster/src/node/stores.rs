@@ -9,10 +9,10 @@ use ailurus_model::{NodeId, Offset, OwnerEpoch, ReplicaId, ShardId, TopicIdParti
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_storage::{DataDir, LogConfig, LogId, ScannedJournal, Storage, StorageConfig, StorageError};
 
-use crate::change::CONTROLLER;
-use crate::identity::Identity;
-use crate::placement::Placement;
-use crate::state::{ClusterState, PartitionState};
+use crate::metadata::change::CONTROLLER;
+use crate::metadata::state::{ClusterState, PartitionState};
+use crate::node::identity::Identity;
+use crate::shard::shard_assignment::Placement;
 
 /// A log that storage found in a journal.
 pub(super) struct FoundLog {

@@ -8,7 +8,7 @@ use ailurus_rt::sim::{Sim, SimConfig, seeds};
 use ailurus_rt::{self as rt, TaskClass};
 use ailurus_storage::StorageConfig;
 
-use crate::options::ClusterOptions;
+use crate::node::options::ClusterOptions;
 
 async fn count_turns(turns: Rc<Cell<u64>>) {
     loop {

@@ -12,7 +12,7 @@ use ailurus_model::{DirectoryId, NodeId, ReplicaId, Revision, ShardId};
 use ailurus_rpc::{self as rpc, Peer, Rpc};
 use ailurus_rt::{self as rt, Lane, Sharded};
 
-use crate::brokers::{Address, KnownBroker};
+use crate::metadata::brokers::{Address, KnownBroker};
 
 /// The known brokers. Only shard 0 has this table; it passes each change on to all shards.
 pub(crate) struct Addresses {

@@ -8,7 +8,7 @@
 use ailurus_model::NodeId;
 
 use super::messages::{Profile, Standing};
-use crate::brokers::{Address, Candidate, Founder};
+use crate::metadata::brokers::{Address, Candidate, Founder};
 
 /// The result of a look at the seeds.
 #[derive(PartialEq, Eq, Debug)]

@@ -16,12 +16,12 @@ use ailurus_settings::BrokerSettings;
 use super::addresses::{Addresses, anonymous, to_rpc};
 use super::gossip;
 use super::messages::{Member, Outcome, Profile, Request, Standing, call, encode};
-use crate::admission;
-use crate::brokers::{Address, Candidate};
-use crate::command::{Command, Reply};
+use crate::controller::command::{Command, Reply};
+use crate::controller::membership;
 use crate::controller::{Controller, Unavailable};
-use crate::identity::Identity;
-use crate::view::View;
+use crate::metadata::brokers::{Address, Candidate};
+use crate::node::identity::Identity;
+use crate::shard::view::View;
 
 /// Time limit for a command, which includes the election of a new controller.
 pub(crate) const COMMAND_TIME_MAX: Duration = Duration::from_secs(8);
@@ -235,7 +235,7 @@ impl Gateway {
     /// running broker has.
     async fn rival(&self, controller: &Controller, command: &Command) -> Option<String> {
         let (id, address) = match command {
-            Command::Admit(candidate) => (admission::id_for(&controller.state(), candidate), &candidate.address),
+            Command::Admit(candidate) => (membership::id_for(&controller.state(), candidate), &candidate.address),
             Command::RegisterBroker(broker) => (broker.broker, broker.address.as_ref()?),
             _ => return None,
         };

@@ -15,8 +15,8 @@ use ailurus_rt::{self as rt, Lane, Sharded, TaskClass};
 
 use super::addresses::Addresses;
 use super::messages::{ITEMS_MAX, Request, StatusMark, StatusUpdate, call};
-use crate::status::{Presence, Report};
-use crate::view::View;
+use crate::shard::status::{Presence, Report};
+use crate::shard::view::View;
 
 /// Time after which a request is answered although there is no news.
 const POLL_TIME: Duration = Duration::from_secs(1);

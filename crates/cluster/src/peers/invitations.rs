@@ -13,9 +13,9 @@ use ailurus_rt::{self as rt, TaskClass};
 
 use super::gateway::{CONNECT_PAUSE_MAX, Gateway, PROBE_TIME_MAX};
 use super::messages::{Profile, Request, Standing, call};
-use crate::brokers::Address;
-use crate::identity::Identity;
-use crate::view::View;
+use crate::metadata::brokers::Address;
+use crate::node::identity::Identity;
+use crate::shard::view::View;
 
 /// Maximum time until a new process at the address of an unreachable broker is invited. It allows
 /// for one retransmission of a SYN.

@@ -15,9 +15,9 @@ use ailurus_rt::{self as rt, TaskClass};
 use super::founding::{self, Verdict};
 use super::gateway::{Gateway, PROBE_TIME_MAX, Services, Stage, send_command};
 use super::messages::{Member, Outcome, Profile, Request, Standing, call};
-use crate::brokers::{Address, Candidate, Founder};
-use crate::command::{Command, Reply};
-use crate::identity::{Identity, new_cluster_id};
+use crate::controller::command::{Command, Reply};
+use crate::metadata::brokers::{Address, Candidate, Founder};
+use crate::node::identity::{Identity, new_cluster_id};
 
 /// The time after which a start first logs what it waits for, and the interval afterwards.
 const LOG_AFTER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(15));

@@ -8,11 +8,11 @@ use ailurus_rpc::{CallError, Channel, Content, Peer};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::admission;
-use crate::brokers::{Address, Candidate, Founder, KnownBroker};
-use crate::command::{Command, Reply};
-use crate::identity::Identity;
-use crate::status::{Presence, Report};
+use crate::controller::command::{Command, Reply};
+use crate::controller::membership;
+use crate::metadata::brokers::{Address, Candidate, Founder, KnownBroker};
+use crate::node::identity::Identity;
+use crate::shard::status::{Presence, Report};
 
 /// Maximum size of a response in bytes. Several requests fit into the limit of one connection.
 const RESPONSE_BYTES_MAX: u32 = 512 << 10;
@@ -97,8 +97,8 @@ impl Member {
     pub(crate) fn objection(&self, own: &Identity) -> Option<String> {
         let is_newer = |known: &KnownBroker| known.broker == own.node && known.replica > own.controller_replica;
         let is_replaced = self.cluster_id == own.cluster_id && self.known.iter().any(is_newer);
-        let removed = self.removed.contains(&own.directory).then(|| admission::decommissioned(own.node));
-        removed.or_else(|| is_replaced.then(|| admission::replaced_directory(own.node)))
+        let removed = self.removed.contains(&own.directory).then(|| membership::decommissioned(own.node));
+        removed.or_else(|| is_replaced.then(|| membership::replaced_directory(own.node)))
     }
 }
 

@@ -13,3 +13,4 @@ pub(crate) mod gossip;
 pub(crate) mod invitations;
 pub(crate) mod joining;
 pub(crate) mod messages;
+pub(crate) mod transport;

@@ -7,7 +7,7 @@ use ailurus_model::NodeId;
 
 use super::facts::{Facts, Fitness, PartitionFacts, Proposal, Restraint, Step};
 use super::leveling::Freedom;
-use crate::moves::Reason;
+use crate::metadata::moves::Reason;
 
 /// Maximum number of moves of replicas at a time. Each one takes the memory of one more replica.
 const MOVES_MAX: usize = 2000;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::draft::Draft;
 use super::facts::Fitness;
 use super::leveling::{Bin, Freedom, Goal, Item, Leveling, Rules};
-use crate::moves::Reason;
+use crate::metadata::moves::Reason;
 
 /// Time after which the smoothed load of a partition that has moved is accurate again.
 const MEASURING_TIME: Duration = Duration::from_secs(45);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_model::{NodeId, Revision, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 
-use crate::moves::Reason;
+use crate::metadata::moves::Reason;
 
 /// The load of one shard that is fully used.
 pub const FULL_LOAD: u64 = 1_000_000;

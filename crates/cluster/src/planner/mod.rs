@@ -12,7 +12,9 @@ mod draft;
 mod evenness;
 mod facts;
 mod leveling;
+pub mod load;
 pub mod pace;
+pub(crate) mod replica_assignment;
 mod safety;
 pub mod shards;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_model::NodeId;
 
 use super::facts::{FULL_LOAD, Facts};
-use crate::moves::Reason;
+use crate::metadata::moves::Reason;
 
 /// While clients are active, moves copy at least at the maximum rate divided by this number.
 pub(crate) const SLOW_PART: u64 = 10;

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 
 use super::draft::Draft;
 use super::facts::{Fitness, Restraint};
-use crate::moves::Reason;
+use crate::metadata::moves::Reason;
 
 /// Adds the necessary moves, the most urgent ones first.
 pub(super) fn repair(draft: &mut Draft<'_>) {

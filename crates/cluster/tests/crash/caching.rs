@@ -7,7 +7,7 @@
 use std::cell::Cell;
 
 use ailurus_cluster::OFFSETS_TOPIC;
-use ailurus_cluster::command::{ConfigChange, ConfigResource, HowToAlter, Reply};
+use ailurus_cluster::controller::command::{ConfigChange, ConfigResource, HowToAlter, Reply};
 use ailurus_partition::AppendRefusal;
 use ailurus_settings::{Alteration, Operation};
 

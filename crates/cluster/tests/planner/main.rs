@@ -20,7 +20,7 @@ mod random;
 
 use std::time::Duration;
 
-use ailurus_cluster::moves::Reason;
+use ailurus_cluster::metadata::moves::Reason;
 use ailurus_cluster::planner::{
     self, Absence, BrokerFacts, FULL_LOAD, Facts, Fitness, PartitionFacts, Policy, Step, UnderWay, pace, shards,
 };

@@ -10,7 +10,7 @@ use std::ops::Bound;
 use std::rc::Rc;
 
 use ailurus_cluster::Cluster;
-use ailurus_cluster::state::Topic;
+use ailurus_cluster::metadata::state::Topic;
 use ailurus_model::{PartitionId, Revision, TopicId, TopicIdPartition};
 use ailurus_security::acl::{Caller, Operation, ResourceType};
 use ailurus_settings::GroupConfig;

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::rc::Rc;
 
-use ailurus_cluster::command::{Command, Reply};
+use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::{Cluster, TRANSACTIONS_TOPIC};
 use ailurus_model::{Offset, PartitionId};
 use ailurus_stm::{Now, Runtimes, Tick, until_space};

@@ -1,7 +1,7 @@
 //! Handles requests about ACLs and roles: Kafka's DescribeAcls, CreateAcls and DeleteAcls, and
 //! DescribeRoles, AlterRoles and ExplainAccess, which only Ailurus has.
 
-use ailurus_cluster::command::Command as ClusterCommand;
+use ailurus_cluster::controller::command::Command as ClusterCommand;
 use ailurus_rt as rt;
 use ailurus_rt::Limit;
 use ailurus_security::NameLimit;

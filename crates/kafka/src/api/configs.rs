@@ -1,9 +1,9 @@
 //! Handles DescribeConfigs, ListConfigResources, AlterConfigs and IncrementalAlterConfigs. The
 //! `settings` crate defines the settings and checks changes. The controller stores the changes.
 
-use ailurus_cluster::command::{Command, ConfigChange, ConfigRefusal, ConfigResource, HowToAlter, Reply};
-use ailurus_cluster::named::NamedKind;
-use ailurus_cluster::plan::check_name;
+use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigRefusal, ConfigResource, HowToAlter, Reply};
+use ailurus_cluster::controller::topics::check_name;
+use ailurus_cluster::metadata::resource_configs::NamedKind;
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_security::acl;

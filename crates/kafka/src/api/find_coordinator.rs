@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use ailurus_cluster::command::{Command, Reply};
-use ailurus_cluster::plan::{NewTopic, TopicRefusal};
+use ailurus_cluster::controller::command::{Command, Reply};
+use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal};
 use ailurus_model::TopicIdPartition;
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation;

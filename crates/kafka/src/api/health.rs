@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use ailurus_base::HashMap;
-use ailurus_cluster::command::{Command, Reply};
+use ailurus_cluster::Cluster;
+use ailurus_cluster::controller::command::{Command, Reply};
+use ailurus_cluster::health::survey;
 use ailurus_cluster::health::{Finding, Health};
-use ailurus_cluster::moves::BrokerMode;
-use ailurus_cluster::status::Presence;
-use ailurus_cluster::{Cluster, survey};
+use ailurus_cluster::metadata::moves::BrokerMode;
+use ailurus_cluster::shard::status::Presence;
 use ailurus_model::NodeId;
 use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use ailurus_base::HashMap;
-use ailurus_cluster::command::{Command, Reply};
-use ailurus_cluster::plan::{NewTopic, TopicRefusal, bound_partitions, check_name};
-use ailurus_cluster::state::{PartitionState, Topic};
+use ailurus_cluster::controller::command::{Command, Reply};
+use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal, bound_partitions, check_name};
+use ailurus_cluster::metadata::state::{PartitionState, Topic};
 use ailurus_cluster::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_security::acl::{CLUSTER_NAME, Operation, ResourceType};

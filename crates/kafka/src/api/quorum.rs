@@ -2,9 +2,9 @@
 //! answers by itself, so there is an answer even without a controller.
 
 use ailurus_cluster::ReplicaPosition;
-use ailurus_cluster::change::CONTROLLER;
 use ailurus_cluster::controller::QuorumView;
-use ailurus_cluster::plan::METADATA_TOPIC;
+use ailurus_cluster::controller::topics::METADATA_TOPIC;
+use ailurus_cluster::metadata::change::CONTROLLER;
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation;

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use ailurus_cluster::Cluster;
 use ailurus_cluster::balancing::outlook::{self, Loads};
-use ailurus_cluster::moves::{Move, Reason};
-use ailurus_cluster::orders::Order;
-use ailurus_cluster::plan::check_replicas;
-use ailurus_cluster::status::Presence;
+use ailurus_cluster::controller::orders::Order;
+use ailurus_cluster::controller::topics::check_replicas;
+use ailurus_cluster::metadata::moves::{Move, Reason};
+use ailurus_cluster::shard::status::Presence;
 use ailurus_model::{NodeId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation;
@@ -95,7 +95,7 @@ fn elected(cluster: &Cluster, body: ElectLeadersRequest) -> Vec<(Str, i32)> {
         }
         None => {
             let state = cluster.state();
-            let each = |topic: &ailurus_cluster::state::Topic| {
+            let each = |topic: &ailurus_cluster::metadata::state::Topic| {
                 let name = Str::from(&*topic.name);
                 (0..topic.partitions.len() as i32).map(move |partition| (name.clone(), partition)).collect::<Vec<_>>()
             };

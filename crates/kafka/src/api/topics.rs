@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use ailurus_base::HashSet;
 use ailurus_cluster::Cluster;
-use ailurus_cluster::command::{Command, MorePartitions, Reply, TopicRef};
-use ailurus_cluster::plan::{NewTopic, TopicRefusal, bound_partitions, check_name, check_new_name};
-use ailurus_cluster::state::is_internal;
+use ailurus_cluster::controller::command::{Command, MorePartitions, Reply, TopicRef};
+use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal, bound_partitions, check_name, check_new_name};
+use ailurus_cluster::metadata::state::is_internal;
 use ailurus_rt as rt;
 use ailurus_security::acl::{Operation, ResourceType};
 use ailurus_wire::create_partitions::{

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use ailurus_cluster::OFFSETS_TOPIC;
-use ailurus_cluster::state::is_internal;
+use ailurus_cluster::metadata::state::is_internal;
 use ailurus_coordinator::RegexPattern;
 use ailurus_coordinator::transaction::{
     AddMode, AddPartitionsToTxn, ProducerIdAndEpoch, TransactionError, TransactionFilter, TransactionMetadata,

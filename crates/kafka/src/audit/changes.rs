@@ -1,11 +1,11 @@
 //! Describes the items of a command to the controller, and their outcomes, without secrets.
 
-use ailurus_cluster::command::{Command, ConfigChange, ConfigResource, HowToAlter, Reply, TopicRef};
-use ailurus_cluster::moves::BrokerMode;
-use ailurus_cluster::named::NamedKind;
-use ailurus_cluster::orders::Order;
-use ailurus_cluster::plan::NewTopic;
-use ailurus_cluster::state::ClusterState;
+use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigResource, HowToAlter, Reply, TopicRef};
+use ailurus_cluster::controller::orders::Order;
+use ailurus_cluster::controller::topics::NewTopic;
+use ailurus_cluster::metadata::moves::BrokerMode;
+use ailurus_cluster::metadata::resource_configs::NamedKind;
+use ailurus_cluster::metadata::state::ClusterState;
 use ailurus_model::{NodeId, TopicId, TopicIdPartition};
 use ailurus_security::acl::{self, Acl};
 use ailurus_security::audit::Alteration;

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use ailurus_cluster::Cluster;
-use ailurus_cluster::command::{Command, Reply};
-use ailurus_cluster::plan::{NewTopic, TopicRefusal};
+use ailurus_cluster::controller::command::{Command, Reply};
+use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal};
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_partition::AppendOutcome;
 use ailurus_partition::append::AppendOrigin;

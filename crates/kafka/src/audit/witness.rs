@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use ailurus_cluster::command::{Command, Reply};
 use ailurus_cluster::controller::Unavailable;
+use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_rt as rt;
 use ailurus_security::Principal;
 use ailurus_security::audit::{Action, Actor, Alteration, Event, Progress};

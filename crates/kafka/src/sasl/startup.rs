@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
 use ailurus_cluster::Cluster;
-use ailurus_cluster::command::{Command, Reply};
+use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_rt::{self as rt, Lane};
 use ailurus_security as security;
 use ailurus_security::sasl::KeySet;

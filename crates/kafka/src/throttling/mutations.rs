@@ -1,9 +1,9 @@
 //! Sends changes of topics to the controller, as far as `controller_mutation_rate` allows.
 
 use ailurus_cluster::Cluster;
-use ailurus_cluster::command::{Command, MorePartitions, Reply, TopicRef};
 use ailurus_cluster::controller::Unavailable;
-use ailurus_cluster::plan::{NewTopic, TopicRefusal};
+use ailurus_cluster::controller::command::{Command, MorePartitions, Reply, TopicRef};
+use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal};
 
 use crate::request::Request;
 

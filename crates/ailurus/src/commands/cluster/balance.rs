@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_cluster::state::is_internal;
+use ailurus_cluster::metadata::state::is_internal;
 use ailurus_wire::alter_balance::AlterBalanceRequest;
 use ailurus_wire::describe_balance::{BrokerBalance, DescribeBalanceResponse, PartitionBalance, ReplicaBalance};
 use clap::{Args, Subcommand};

@@ -301,7 +301,7 @@ fn read(file: &Path) -> Result<Vec<u8>, StartError> {
 /// because it stops the start later, with a more exact error.
 fn has_identity(dir: &Path) -> bool {
     #[allow(clippy::disallowed_methods, reason = "checked before there is a reactor to check it with")]
-    let exists = dir.join(ailurus_cluster::identity::FILE).try_exists();
+    let exists = dir.join(ailurus_cluster::node::identity::FILE).try_exists();
     exists.unwrap_or(true)
 }
 

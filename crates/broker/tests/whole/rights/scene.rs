@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ailurus_cluster::command::{Command, Reply};
+use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_coordinator::transaction::ProducerIdAndEpoch;
 use ailurus_rt as rt;
 use ailurus_security as security;

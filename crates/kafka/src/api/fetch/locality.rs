@@ -1,7 +1,7 @@
 //! Chooses the replica from which a consumer reads, by the consumer's rack (KIP-392).
 
 use ailurus_cluster::Cluster;
-use ailurus_cluster::status::Presence;
+use ailurus_cluster::shard::status::Presence;
 use ailurus_model::{NodeId, Offset};
 use ailurus_partition::Partition;
 

@@ -31,7 +31,7 @@ use std::time::Duration;
 
 use ailurus_base::HashMap;
 use ailurus_cluster::Cluster;
-use ailurus_cluster::state::Topic;
+use ailurus_cluster::metadata::state::Topic;
 use ailurus_model::{PartitionId, ShardId, TopicIdPartition};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_security::acl::Operation;

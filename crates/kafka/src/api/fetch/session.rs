@@ -18,7 +18,7 @@
 use std::time::Duration;
 
 use ailurus_base::HashMap;
-use ailurus_cluster::plan::TOPIC_NAME_MAX;
+use ailurus_cluster::controller::topics::TOPIC_NAME_MAX;
 use ailurus_rt::Instant;
 use ailurus_security::Principal;
 use ailurus_wire::{ErrorCode, Str, TopicId};

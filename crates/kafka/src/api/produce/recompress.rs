@@ -5,7 +5,7 @@
 //! batch to its owner before the next one is compressed, together with the permit that covers it.
 
 use ailurus_cluster::Cluster;
-use ailurus_cluster::state::Topic;
+use ailurus_cluster::metadata::state::Topic;
 use ailurus_record::{Codec, Compression, RecordError, Workspace};
 use ailurus_rt::{self as rt, Permit};
 use ailurus_settings::{CompressionType, TopicConfig};

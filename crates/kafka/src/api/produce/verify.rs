@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use ailurus_cluster::Cluster;
-use ailurus_cluster::state::Topic;
+use ailurus_cluster::metadata::state::Topic;
 use ailurus_model::{Acks, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::TransactionConfirmed;
 use ailurus_record::{BatchHeader, Codec, Limits, VerifiedBatch, Workspace, verify_in};

@@ -8,8 +8,8 @@ mod stand_in;
 use std::path::{Path, PathBuf};
 
 use ailurus_cluster::Rescue;
+use ailurus_cluster::metadata::state::is_internal;
 use ailurus_cluster::node::{self, NodeStartError, RescuePlan};
-use ailurus_cluster::state::is_internal;
 use ailurus_model::{Offset, PartitionId};
 use ailurus_rt as rt;
 use serde_json::{Value, json};

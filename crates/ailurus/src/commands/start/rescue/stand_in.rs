@@ -11,7 +11,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use ailurus_client::error::plain;
-use ailurus_cluster::change::CONTROLLER;
+use ailurus_cluster::metadata::change::CONTROLLER;
 use ailurus_rt as rt;
 use ailurus_storage::StorageError;
 

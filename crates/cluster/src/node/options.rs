@@ -7,8 +7,8 @@ use std::time::Duration;
 use ailurus_settings::BrokerSettings;
 use ailurus_storage::StorageConfig;
 
-use crate::brokers::{Address, Endpoint};
-use crate::limits::ClientLimits;
+use crate::metadata::brokers::{Address, Endpoint};
+use crate::shard::limits::ClientLimits;
 
 /// The usual value of [`Peering::retry_pause`].
 pub const RETRY_PAUSE: Duration = Duration::from_millis(50);

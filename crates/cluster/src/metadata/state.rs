@@ -18,10 +18,12 @@ use ailurus_model::{DirectoryId, NodeId, PartitionId, ReplicaId, Revision, Topic
 use ailurus_security::SecurityState;
 use ailurus_settings::TopicOverrides;
 
-use crate::brokers::{BrokerRegistration, KnownBroker};
-use crate::change::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
-use crate::moves::Plan;
-use crate::named::{NamedConfig, NamedConfigs, NamedKind};
+use crate::metadata::brokers::{BrokerRegistration, KnownBroker};
+use crate::metadata::change::{
+    Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot,
+};
+use crate::metadata::moves::Plan;
+use crate::metadata::resource_configs::{NamedConfig, NamedConfigs, NamedKind};
 
 /// The name of the setting that changes the replication factor of a topic.
 pub(crate) const FACTOR_SETTING: &str = "replication.factor";

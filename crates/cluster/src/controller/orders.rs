@@ -4,13 +4,13 @@
 use ailurus_model::{NodeId, Revision, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 
-use crate::admission;
-use crate::change::Change;
-use crate::moves::{BrokerMode, Move, PastMove, PlanChange, Reason};
-use crate::plan::{self, Defaults, TopicRefusal};
+use crate::controller::membership;
+use crate::controller::topics::{self, Defaults, TopicRefusal};
+use crate::metadata::change::Change;
+use crate::metadata::moves::{BrokerMode, Move, PastMove, PlanChange, Reason};
+use crate::metadata::replica_ids::ReplicaIds;
+use crate::metadata::state::{ClusterState, PartitionState};
 use crate::planner::Step;
-use crate::replica_ids::ReplicaIds;
-use crate::state::{ClusterState, PartitionState};
 
 /// A request to change the plan. New variants are only added at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -64,11 +64,11 @@ pub(crate) fn decide(
         Order::End(partition, revision) => {
             let (placed, ended) = (check_revision(state, partition, revision)?, under_way(partition)?);
             let past = PlanChange::MoveEnded(partition, PastMove { reason: ended.reason, ended_ms: now_ms });
-            Ok(vec![plan::place_replicas(partition, placed, &ended.target, ids), Change::Plan(past)])
+            Ok(vec![topics::place_replicas(partition, placed, &ended.target, ids), Change::Plan(past)])
         }
         Order::Recover(partition, revision, survivor) => {
             check_revision(state, partition, revision)?;
-            admission::recover(state, partition, survivor, ids)
+            membership::recover(state, partition, survivor, ids)
         }
         Order::SetMode(broker, mode) => set_mode(state, broker, mode).map_err(TopicRefusal::InvalidRequest),
         Order::CountShards(broker, shards) => {
@@ -123,17 +123,17 @@ fn begin(
     let placed = state.partition(partition).ok_or(TopicRefusal::UnknownTopicId)?;
     let (present, earlier): (Vec<NodeId>, _) = (placed.brokers().collect(), state.plan().moves.get(&partition));
     let numbers: Vec<i32> = target.iter().map(|broker| broker.0).collect();
-    plan::check_replicas(state, &numbers, &present).map_err(TopicRefusal::InvalidAssignment)?;
+    topics::check_replicas(state, &numbers, &present).map_err(TopicRefusal::InvalidAssignment)?;
     let added = target.iter().filter(|broker| !present.contains(broker));
     let all: Vec<NodeId> = present.iter().chain(added).copied().collect();
     if earlier.is_none() && all.len() == present.len() && target.len() == present.len() {
         let past = PlanChange::MoveEnded(partition, PastMove { reason, ended_ms: now_ms });
-        return Ok(vec![plan::place_replicas(partition, placed, &target, ids), Change::Plan(past)]);
+        return Ok(vec![topics::place_replicas(partition, placed, &target, ids), Change::Plan(past)]);
     }
     let origin = earlier.map_or(present, |earlier| earlier.origin.clone());
     let was_pinned = earlier.map_or(state.plan().pinned.contains(&partition), |earlier| earlier.was_pinned);
     let begun = PlanChange::MoveBegun(partition, Move { origin, target, reason, begun_ms: now_ms, was_pinned });
-    Ok(vec![plan::place_replicas(partition, placed, &all, ids), Change::Plan(begun)])
+    Ok(vec![topics::place_replicas(partition, placed, &all, ids), Change::Plan(begun)])
 }
 
 /// Returns the changes that take a broker out of normal service, or back into it.

@@ -9,11 +9,11 @@ use ailurus_rt as rt;
 use ailurus_storage::{OfflineLog, Storage};
 
 use crate::balancing::{balancer, cores, members};
-use crate::change::CONTROLLER;
-use crate::cluster::Cluster;
+use crate::metadata::change::CONTROLLER;
+use crate::metadata::state::ClusterState;
 use crate::peers::{gossip, invitations};
-use crate::state::ClusterState;
-use crate::{damage, leading};
+use crate::shard::Cluster;
+use crate::shard::{damage, leading};
 
 /// Starts the tasks of this shard. Shard 0 also has those of the broker as a whole.
 pub(crate) fn start(cluster: &Rc<Cluster>) -> Vec<rt::Task<()>> {

@@ -9,12 +9,12 @@ use ailurus_base::HashMap;
 use ailurus_model::{NodeId, TopicId};
 use ailurus_settings::{BrokerSettings, ConfigEntry, NoEffect, TopicOverrides, describe_broker, describe_topic};
 
-use crate::brokers::KnownBroker;
-use crate::change::{Change, Delta};
-use crate::emptied;
-use crate::moves::{BrokerMode, PlanChange};
-use crate::named::NamedKind;
-use crate::state::{ClusterState, is_internal};
+use crate::controller::emptied;
+use crate::metadata::brokers::KnownBroker;
+use crate::metadata::change::{Change, Delta};
+use crate::metadata::moves::{BrokerMode, PlanChange};
+use crate::metadata::resource_configs::NamedKind;
+use crate::metadata::state::{ClusterState, is_internal};
 
 /// A log line about one change.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -239,7 +239,7 @@ fn shown(entry: Option<ConfigEntry>, text: Option<&String>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::change::StoredReplica;
+    use crate::metadata::change::StoredReplica;
 
     const NODE: NodeId = NodeId(1);
 

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 
-use crate::change::{Change, Delta};
-use crate::state::ClusterState;
+use crate::metadata::change::{Change, Delta};
+use crate::metadata::state::ClusterState;
 
 /// Time for which a loss is reported. It outlasts a long weekend.
 const REPORTED_FOR: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -63,7 +63,7 @@ pub(crate) fn log(names: &[String]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::change::StoredReplica;
+    use crate::metadata::change::StoredReplica;
 
     #[test]
     fn only_a_partition_without_a_survivor_is_reported_and_only_for_a_week() {

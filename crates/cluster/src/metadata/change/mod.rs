@@ -15,7 +15,7 @@ mod v1;
 
 use ailurus_model::{PartitionId, ReplicaId, TopicId, TopicIdPartition};
 
-use crate::brokers::Listener;
+use crate::metadata::brokers::Listener;
 
 pub use types::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
 
@@ -97,8 +97,8 @@ pub const CONTROLLER: TopicIdPartition = TopicIdPartition { topic: TopicId(1), p
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::brokers::Endpoint;
-    use crate::named::{NamedConfig, NamedKind};
+    use crate::metadata::brokers::Endpoint;
+    use crate::metadata::resource_configs::{NamedConfig, NamedKind};
 
     fn broker() -> RegisteredBroker {
         let endpoints = vec![Endpoint { listener: Listener::Shard(2), host: "h".into(), port: 9092 }];

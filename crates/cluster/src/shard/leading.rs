@@ -12,13 +12,13 @@ use ailurus_partition::Partition;
 use ailurus_replica::{Replica, ReplicaSet};
 use ailurus_rt::{self as rt, TaskClass};
 
-use crate::cluster::Cluster;
-use crate::command::Command;
 use crate::controller::Controller;
-use crate::state::ClusterState;
-use crate::status::Presence;
-use crate::view::View;
-use crate::{orders, voters};
+use crate::controller::command::Command;
+use crate::controller::{orders, voters};
+use crate::metadata::state::ClusterState;
+use crate::shard::Cluster;
+use crate::shard::status::Presence;
+use crate::shard::view::View;
 
 /// The interval at which the leaders of a shard are checked.
 const INTERVAL: Duration = Duration::from_millis(500);

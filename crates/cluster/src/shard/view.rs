@@ -14,11 +14,11 @@ use ailurus_model::{NodeId, PartitionId, ReplicaId, ShardId, Term, TopicId, Topi
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Subscription, TopicConfig};
 
-use crate::change::{Change, Delta, StoredReplica};
-use crate::configs::Configs;
-use crate::placement::Placement;
-use crate::state::{ClusterState, Topic};
-use crate::status::{Presence, Report, Statuses};
+use crate::metadata::change::{Change, Delta, StoredReplica};
+use crate::metadata::state::{ClusterState, Topic};
+use crate::shard::configs::Configs;
+use crate::shard::shard_assignment::Placement;
+use crate::shard::status::{Presence, Report, Statuses};
 
 /// One shard's read copy of the cluster's metadata.
 pub(crate) struct View {

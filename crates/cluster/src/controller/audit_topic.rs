@@ -4,8 +4,8 @@
 use ailurus_security::audit::TOPIC;
 use ailurus_settings::{AlterError, BrokerConfig, BrokerSettings};
 
-use crate::plan::{NewTopic, TopicRefusal};
-use crate::state::Topic;
+use crate::controller::topics::{NewTopic, TopicRefusal};
+use crate::metadata::state::Topic;
 
 const RETENTION: &str = "retention.ms";
 

@@ -4,6 +4,22 @@
 //! Reads use the shard's own view and need no other shard. Changes go through [`Cluster::submit`],
 //! which sends a command through shard 0 to the controller, on whichever broker it is, and returns
 //! when this shard's view contains the result.
+//!
+//! Reading order:
+//! - `view`: the read copy of the metadata, with [`status`] and `configs`.
+//! - [`shard_assignment`]: the shard of each replica; `reconciler`: opens and removes replicas,
+//!   with `log_config` and `limits`.
+//! - `leading`: the duties of leaders; [`damage`]: damaged records.
+
+pub(crate) mod configs;
+pub mod damage;
+pub(crate) mod leading;
+pub(crate) mod limits;
+pub(crate) mod log_config;
+pub(crate) mod reconciler;
+pub mod shard_assignment;
+pub mod status;
+pub(crate) mod view;
 
 use std::cell::{Cell, OnceCell, Ref, RefCell};
 use std::collections::BTreeMap;
@@ -21,24 +37,24 @@ use ailurus_security::acl::{Authorizer, Caller, Operation, ResourceType};
 use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Subscription, TopicConfig};
 use ailurus_storage::{DataDir, Storage};
 
-use crate::audit_topic;
 use crate::balancing::shard_state::Balancing;
-use crate::change::{CONTROLLER, Delta};
-use crate::command::{Command, ConfigChange, ConfigRefusal, MorePartitions, Reply, alter_configs};
+use crate::controller::audit_topic;
+use crate::controller::command::{Command, ConfigChange, ConfigRefusal, MorePartitions, Reply, alter_configs};
+use crate::controller::orders::Order;
+use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
 use crate::controller::{Controller, QuorumView, Unavailable};
-use crate::identity::Identity;
-use crate::limits::ClientLimits;
-use crate::options::ClusterOptions;
-use crate::orders::Order;
+use crate::metadata::change::{CONTROLLER, Delta};
+use crate::metadata::replica_ids::ReplicaIds;
+use crate::metadata::state::{ClusterState, PartitionState, Topic};
+use crate::node::identity::Identity;
+use crate::node::options::ClusterOptions;
 use crate::peers::gateway::Gateway;
 use crate::peers::messages::{ITEMS_MAX, ReplicaPosition, Request, call};
-use crate::plan::{self, Defaults, NewTopic, TopicRefusal};
-use crate::reconciler::Reconciler;
-use crate::replica_ids::ReplicaIds;
-use crate::state::{ClusterState, PartitionState, Topic};
-use crate::status::{BrokerStatus, PartitionStatus, Presence};
-use crate::transport::Transport;
-use crate::view::View;
+use crate::peers::transport::Transport;
+use crate::shard::limits::ClientLimits;
+use crate::shard::reconciler::Reconciler;
+use crate::shard::status::{BrokerStatus, PartitionStatus, Presence};
+use crate::shard::view::View;
 
 /// Time within which other brokers must tell the positions of their replicas.
 const POSITIONS_TIME_MAX: Duration = Duration::from_secs(2);
@@ -412,7 +428,7 @@ impl Cluster {
         let check = |(place, topic): (usize, &NewTopic)| {
             let topic = audit_topic::as_defined(topic.clone(), defaults.broker());
             let state = staged.as_ref().unwrap_or(&*applied);
-            let changes = plan::create_topic(state, &topic, TopicId(rt::random_u128()), &mut ids, &defaults)?;
+            let changes = topics::create_topic(state, &topic, TopicId(rt::random_u128()), &mut ids, &defaults)?;
             if place + 1 < topics.len() {
                 staged.get_or_insert_with(|| applied.copy_for_topics()).stage(&changes);
             }
@@ -437,7 +453,8 @@ impl Cluster {
         let (layers, sets) = (self.layers(), more.assignments.as_deref());
         let defaults = Defaults::new(&layers);
         let mut ids = ReplicaIds::unused();
-        plan::create_partitions(&self.state(), &more.name, more.count, sets, &mut ids, &defaults).map(|_| TopicId::NONE)
+        topics::create_partitions(&self.state(), &more.name, more.count, sets, &mut ids, &defaults)
+            .map(|_| TopicId::NONE)
     }
 
     /// Waits until every partition of the topic has a leader. Returns false if the topic does not

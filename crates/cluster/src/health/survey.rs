@@ -6,12 +6,12 @@ use std::time::Duration;
 use ailurus_model::{NodeId, ShardId, TopicIdPartition};
 use ailurus_rt::{self as rt, Lane};
 
-use crate::cluster::Cluster;
 use crate::controller::Unavailable;
 use crate::health::{Condition, Health, PartitionHealth};
-use crate::moves::Move;
-use crate::state::Topic;
-use crate::status::{PartitionStatus, Presence};
+use crate::metadata::moves::Move;
+use crate::metadata::state::Topic;
+use crate::shard::Cluster;
+use crate::shard::status::{PartitionStatus, Presence};
 
 /// Returns the cluster as this broker sees it. The partitions of users' topics come first.
 ///

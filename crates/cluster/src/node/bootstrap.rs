@@ -13,17 +13,17 @@ use ailurus_storage::{DataDir, Log, LogConfig, LogId, StorageError};
 
 use super::error::{NodeStartError, RescuePlan};
 use super::stores::Stores;
-use crate::brokers::{Address, BrokerRegistration, Candidate};
-use crate::change::{CONTROLLER, CONTROLLER_REPLICA};
-use crate::command::{Command, Reply};
+use crate::controller::command::{Command, Reply};
 use crate::controller::{self, Controller};
-use crate::housekeeping;
-use crate::identity::{self, Identity, IdentityError, PartialIdentity};
-use crate::options::{ClusterOptions, Rescue};
+use crate::metadata::brokers::{Address, BrokerRegistration, Candidate};
+use crate::metadata::change::{CONTROLLER, CONTROLLER_REPLICA};
+use crate::metadata::state::ClusterState;
+use crate::node::housekeeping;
+use crate::node::identity::{self, Identity, IdentityError, PartialIdentity};
+use crate::node::options::{ClusterOptions, Rescue};
 use crate::peers::gateway::{Services, Stage};
 use crate::peers::joining::{self, Contacts, Refused};
-use crate::state::ClusterState;
-use crate::transport::Transport;
+use crate::peers::transport::Transport;
 
 /// Value of `segment.bytes` for the controller's log.
 const CONTROLLER_SEGMENT_BYTES: u64 = 4 << 20;

@@ -21,10 +21,10 @@ use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerConfig, TopicConfig};
 use ailurus_storage::{Log, LogConfig, LogId, Storage, StorageError};
 
-use crate::change::{Change, Delta};
-use crate::log_config::log_config;
-use crate::status::{Leadership, Report};
-use crate::view::View;
+use crate::metadata::change::{Change, Delta};
+use crate::shard::log_config::log_config;
+use crate::shard::status::{Leadership, Report};
+use crate::shard::view::View;
 
 /// Delay before the first retry after a partition could not be opened. Doubles with each retry.
 const RETRY_AFTER: Duration = Duration::from_millis(250);

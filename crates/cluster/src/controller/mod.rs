@@ -23,6 +23,19 @@
 //! - Deltas are published in the order of the log.
 //! - Only committed deltas are published, and none that a crash of this broker could undo here.
 //! - No reply depends on a delta that is not committed.
+//!
+//! [`command`] has the commands and their replies. The pure decisions about them are in [`topics`],
+//! `membership`, [`orders`], `voters` and `audit_topic`. `events` and `emptied` tell operators what
+//! the committed changes have done.
+
+pub(crate) mod audit_topic;
+pub mod command;
+pub(crate) mod emptied;
+pub(crate) mod events;
+pub(crate) mod membership;
+pub mod orders;
+pub mod topics;
+pub(crate) mod voters;
 
 use std::cell::{Cell, Ref, RefCell};
 use std::rc::Rc;
@@ -39,10 +52,10 @@ use ailurus_rt as rt;
 use ailurus_settings::BrokerSettings;
 use ailurus_storage::Log;
 
-use crate::change::{DecodeError, Delta};
-use crate::command::{Command, Reply, decide};
-use crate::emptied::Emptied;
-use crate::state::ClusterState;
+use crate::controller::command::{Command, Reply, decide};
+use crate::controller::emptied::Emptied;
+use crate::metadata::change::{DecodeError, Delta};
+use crate::metadata::state::ClusterState;
 
 /// Bytes of the log that one read requests.
 const READ_BYTES: usize = 1 << 20;
@@ -469,10 +482,10 @@ mod tests {
     use ailurus_storage::{DataDir, LogConfig, LogId, Storage, StorageConfig};
 
     use super::*;
-    use crate::brokers::BrokerRegistration;
-    use crate::change::{CONTROLLER, CONTROLLER_REPLICA, Change};
-    use crate::command::{ConfigChange, ConfigResource, HowToAlter, TopicRef};
-    use crate::plan::NewTopic;
+    use crate::controller::command::{ConfigChange, ConfigResource, HowToAlter, TopicRef};
+    use crate::controller::topics::NewTopic;
+    use crate::metadata::brokers::BrokerRegistration;
+    use crate::metadata::change::{CONTROLLER, CONTROLLER_REPLICA, Change};
 
     struct Bench {
         _dir: DataDir,

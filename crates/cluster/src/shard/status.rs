@@ -16,7 +16,7 @@ use ailurus_model::{NodeId, Offset, ReplicaId, ShardId, Term, TopicIdPartition};
 use ailurus_rt::Instant;
 use serde::{Deserialize, Serialize};
 
-use crate::state::ClusterState;
+use crate::metadata::state::ClusterState;
 
 /// The operating state of a broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -234,7 +234,7 @@ mod tests {
     use ailurus_model::{PartitionId, TopicId};
 
     use super::*;
-    use crate::change::{Change, Delta, StoredReplica};
+    use crate::metadata::change::{Change, Delta, StoredReplica};
 
     const AT: TopicIdPartition = TopicIdPartition { topic: TopicId(9), partition: PartitionId(0) };
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ailurus_settings::{BrokerConfig, TopicConfig};
 use ailurus_storage::{LogConfig, WriteCaching};
 
-use crate::state::Topic;
+use crate::metadata::state::Topic;
 
 /// Returns the storage configuration for the logs of `topic`, whose settings are `config`.
 pub(crate) fn log_config(topic: &Topic, config: &TopicConfig, broker: &BrokerConfig) -> LogConfig {

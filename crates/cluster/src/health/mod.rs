@@ -1,5 +1,9 @@
 //! Judges the cluster as one broker sees it: what is wrong, whether this broker can be restarted,
-//! and whether a partition needs a recovery. Pure; [`crate::survey`] collects the facts.
+//! and whether a partition needs a recovery. Pure; [`crate::health::survey`] collects the facts.
+//!
+//! [`survey`] collects the facts.
+
+pub mod survey;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,9 +12,9 @@ use std::time::Duration;
 
 use ailurus_model::{NodeId, TopicIdPartition};
 
-use crate::moves::BrokerMode;
+use crate::metadata::moves::BrokerMode;
 use crate::peers::messages::ReplicaPosition;
-use crate::status::Presence;
+use crate::shard::status::Presence;
 
 /// Maximum number of partitions that one finding names. Further partitions are only counted.
 const NAMED_MAX: usize = 1000;

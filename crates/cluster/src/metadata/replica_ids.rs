@@ -7,7 +7,7 @@
 
 use ailurus_model::{Index, ReplicaId};
 
-use crate::change::CONTROLLER_REPLICA;
+use crate::metadata::change::CONTROLLER_REPLICA;
 
 /// Number of replica ids that belong to one index. A record with so many placements would be far
 /// larger than the log accepts.

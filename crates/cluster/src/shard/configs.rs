@@ -10,10 +10,10 @@ use ailurus_base::HashMap;
 use ailurus_model::{NodeId, TopicId};
 use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Layer, Subscription, Texts, TopicConfig};
 
-use crate::change::{Change, Delta};
-use crate::moves::PlanChange;
-use crate::named::NamedKind;
-use crate::state::{ClusterState, Topic};
+use crate::metadata::change::{Change, Delta};
+use crate::metadata::moves::PlanChange;
+use crate::metadata::resource_configs::NamedKind;
+use crate::metadata::state::{ClusterState, Topic};
 
 /// The settings of one broker and of all topics, as far as one shard knows them.
 pub(crate) struct Configs {

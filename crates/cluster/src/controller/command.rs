@@ -6,15 +6,15 @@ use ailurus_security as security;
 use ailurus_settings::{AlterError, AlterLimit, Alteration, BrokerSettings, Brokers, Texts, TopicConfig};
 use serde::{Deserialize, Serialize};
 
-use crate::brokers::{BrokerRegistration, Candidate, Founder};
-use crate::change::Change;
-use crate::limits::security_capacity;
-use crate::named::{NamedConfig, NamedKind};
-use crate::orders::{self, Order};
-use crate::plan::{self, Defaults, NewTopic, TopicRefusal};
-use crate::replica_ids::ReplicaIds;
-use crate::state::{ClusterState, FACTOR_SETTING, Topic};
-use crate::{admission, audit_topic};
+use crate::controller::orders::{self, Order};
+use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
+use crate::controller::{audit_topic, membership};
+use crate::metadata::brokers::{BrokerRegistration, Candidate, Founder};
+use crate::metadata::change::Change;
+use crate::metadata::replica_ids::ReplicaIds;
+use crate::metadata::resource_configs::{NamedConfig, NamedKind};
+use crate::metadata::state::{ClusterState, FACTOR_SETTING, Topic};
+use crate::shard::limits::security_capacity;
 
 /// Maximum number of producer ids that another broker may reserve at a time, so they never run out.
 const PRODUCER_IDS_MAX: i64 = 1 << 16;
@@ -200,22 +200,24 @@ impl Decision<'_> {
         new_id: &mut dyn FnMut() -> TopicId,
     ) -> Reply {
         match command {
-            Command::RegisterBroker(broker) => match self.attempt(|head, ids| admission::register(head, broker, ids)) {
-                Ok(()) => self.take(admission::grow_internal_topics),
-                Err(reason) => Reply::Refused(reason),
-            },
+            Command::RegisterBroker(broker) => {
+                match self.attempt(|head, ids| membership::register(head, broker, ids)) {
+                    Ok(()) => self.take(membership::grow_internal_topics),
+                    Err(reason) => Reply::Refused(reason),
+                }
+            }
             Command::CreateTopics(topics) => each_topic(topics, |topic| {
                 let (id, topic) = (new_id(), audit_topic::as_defined(topic, defaults.broker()));
-                self.attempt(|head, ids| plan::create_topic(head, &topic, id, ids, defaults)).map(|()| id)
+                self.attempt(|head, ids| topics::create_topic(head, &topic, id, ids, defaults)).map(|()| id)
             }),
             Command::DeleteTopics(topics) => each_topic(topics, |topic| {
                 let found = find(self.head, &topic)?;
                 let id = audit_topic::check_deletion(found, defaults.broker()).map(|()| found.id)?;
-                self.attempt(|head, _| find(head, &topic).map(plan::delete_topic)).map(|()| id)
+                self.attempt(|head, _| find(head, &topic).map(topics::delete_topic)).map(|()| id)
             }),
             Command::CreatePartitions(topics) => each_topic(topics, |more| {
                 let sets = more.assignments.as_deref();
-                self.attempt(|head, ids| plan::create_partitions(head, &more.name, more.count, sets, ids, defaults))?;
+                self.attempt(|head, ids| topics::create_partitions(head, &more.name, more.count, sets, ids, defaults))?;
                 Ok(self.head.topic(&more.name).expect("it was just extended").id)
             }),
             Command::Orders(all, now_ms) => {
@@ -227,27 +229,27 @@ impl Decision<'_> {
                 Reply::Configs(resources.into_iter().map(alter).collect())
             }
             Command::ReserveProducerIds(count) => {
-                let (first, reserved) = plan::reserve_producer_ids(self.head, count);
+                let (first, reserved) = topics::reserve_producer_ids(self.head, count);
                 self.stage(reserved);
                 Reply::ProducerIds(first)
             }
             Command::CatchUp => Reply::Done,
-            Command::Found(founders) => self.take(|head, _| admission::found(head, founders)),
+            Command::Found(founders) => self.take(|head, _| membership::found(head, founders)),
             Command::Admit(candidate) => {
-                let broker = admission::id_for(self.head, &candidate);
-                self.take(|head, ids| admission::admit(head, broker, candidate, ids));
+                let broker = membership::id_for(self.head, &candidate);
+                self.take(|head, ids| membership::admit(head, broker, candidate, ids));
                 Reply::Admitted { broker, replica: self.head.controller_replica(broker).expect("it was just admitted") }
             }
             Command::RenewReplicas(lost) => {
                 for (partition, replica) in lost {
-                    self.take(|head, ids| admission::renew(head, partition, replica, ids));
+                    self.take(|head, ids| membership::renew(head, partition, replica, ids));
                 }
                 Reply::Done
             }
             Command::RecoverPartitions(partitions) => each_topic(partitions, |(partition, survivor)| {
-                self.attempt(|head, ids| admission::recover(head, partition, survivor, ids)).map(|()| partition.topic)
+                self.attempt(|head, ids| membership::recover(head, partition, survivor, ids)).map(|()| partition.topic)
             }),
-            Command::KeepOnly(survivor) => self.take(|head, ids| admission::keep_only(head, survivor, ids)),
+            Command::KeepOnly(survivor) => self.take(|head, ids| membership::keep_only(head, survivor, ids)),
             Command::Security(all) => {
                 let capacity = security_capacity(defaults.broker());
                 Reply::Security(all.into_iter().map(|command| self.secure(command, &capacity)).collect())

@@ -4,9 +4,9 @@ use ailurus_model::{DirectoryId, NodeId, ReplicaId};
 use ailurus_security as security;
 use serde::{Deserialize, Serialize};
 
-use crate::brokers::{Address, BrokerRegistration, Endpoint, KnownBroker};
-use crate::moves::{Plan, PlanChange};
-use crate::named::NamedConfig;
+use crate::metadata::brokers::{Address, BrokerRegistration, Endpoint, KnownBroker};
+use crate::metadata::moves::{Plan, PlanChange};
+use crate::metadata::resource_configs::NamedConfig;
 
 /// All changes of one command. Readers see the state before or after a delta, never in between.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -150,7 +150,7 @@ pub struct StoredReplica {
     pub id: u64,
 }
 
-/// The whole state of the cluster, as returned by [`crate::state::ClusterState::snapshot`].
+/// The whole state of the cluster, as returned by [`crate::metadata::state::ClusterState::snapshot`].
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct Snapshot {
     /// Number of deltas that led to this state.

@@ -9,9 +9,9 @@ use ailurus_replica::{ReplicaHost, RpcNetwork};
 use ailurus_rpc::{self as rpc, Rpc, Server};
 use ailurus_rt::{self as rt, Lane, Sharded};
 
-use crate::brokers::{Address, KnownBroker};
-use crate::identity::Identity;
-use crate::options::{Peering, RETRY_PAUSE};
+use crate::metadata::brokers::{Address, KnownBroker};
+use crate::node::identity::Identity;
+use crate::node::options::{Peering, RETRY_PAUSE};
 use crate::peers::addresses::{anonymous, registration};
 use crate::peers::gateway::{CONNECT_PAUSE_MAX, Gateway};
 

@@ -4,12 +4,12 @@
 use ailurus_model::{DirectoryId, NodeId, ReplicaId, TopicIdPartition};
 use ailurus_replica::REFOUNDINGS_MAX;
 
-use crate::brokers::{BrokerRegistration, Candidate, Founder};
-use crate::change::{CONTROLLER_REPLICA, Change, RegisteredBroker, StoredReplica};
-use crate::plan::{self, TopicRefusal};
-use crate::replica_ids::ReplicaIds;
-use crate::spread::Spread;
-use crate::state::{ClusterState, PartitionState, Replica, Topic};
+use crate::controller::topics::{self, TopicRefusal};
+use crate::metadata::brokers::{BrokerRegistration, Candidate, Founder};
+use crate::metadata::change::{CONTROLLER_REPLICA, Change, RegisteredBroker, StoredReplica};
+use crate::metadata::replica_ids::ReplicaIds;
+use crate::metadata::state::{ClusterState, PartitionState, Replica, Topic};
+use crate::planner::replica_assignment::Spread;
 
 /// Takes the place of a data directory that must not be used any more. No directory has this id.
 const REVOKED: DirectoryId = DirectoryId(0);
@@ -109,7 +109,7 @@ pub(crate) fn grow_internal_topics(state: &ClusterState, ids: &mut ReplicaIds) -
             topic.iter().enumerate().filter(|(_, (id, at))| at.replicas.len() < factor && is_free(*id))
         {
             let brokers = spread.choose(turn, factor, &placed.brokers().collect::<Vec<_>>());
-            changes.push(plan::place_replicas(id, placed, &brokers, ids));
+            changes.push(topics::place_replicas(id, placed, &brokers, ids));
         }
     }
     changes
@@ -151,7 +151,7 @@ pub(crate) fn keep_only(state: &ClusterState, survivor: NodeId, ids: &mut Replic
         registered(BrokerRegistration { directory: Some(REVOKED), ..broker.clone() }, ids.take())
     };
     let mut changes: Vec<Change> = state.brokers().filter(|broker| broker.broker != survivor).map(revoke).collect();
-    changes.extend(plan::reserve_producer_ids(state, PRODUCER_IDS_SKIPPED).1);
+    changes.extend(topics::reserve_producer_ids(state, PRODUCER_IDS_SKIPPED).1);
     for (partition, placed) in state.topics().flat_map(Topic::iter) {
         changes.extend(replace(partition, placed, |broker| broker != survivor, ids));
     }
@@ -186,9 +186,9 @@ mod tests {
     use ailurus_settings::BrokerSettings;
 
     use super::*;
-    use crate::brokers::Address;
-    use crate::command::{Command, Reply, decide};
-    use crate::plan::NewTopic;
+    use crate::controller::command::{Command, Reply, decide};
+    use crate::controller::topics::NewTopic;
+    use crate::metadata::brokers::Address;
 
     fn run(state: &mut ClusterState, command: Command) -> Reply {
         let index = Index(state.revision().0 as i64 + 1);

@@ -6,9 +6,9 @@
 
 use ailurus_model::{NodeId, PartitionId, TopicId, TopicIdPartition};
 
-use crate::moves::BrokerMode;
+use crate::metadata::moves::BrokerMode;
+use crate::metadata::state::{ClusterState, Topic};
 use crate::planner::{self, Absence, BrokerFacts, Facts, Fitness, PartitionFacts, Policy, TopicFacts};
-use crate::state::{ClusterState, Topic};
 
 /// The brokers among which replicas are spread.
 pub(crate) struct Spread<'a> {

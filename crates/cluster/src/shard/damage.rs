@@ -6,7 +6,7 @@ use std::rc::Rc;
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_storage::Damage;
 
-use crate::cluster::Cluster;
+use crate::shard::Cluster;
 
 /// A range of damaged records and the partition that contains it.
 #[derive(Clone, Debug)]

@@ -7,11 +7,11 @@ use ailurus_model::{NodeId, PartitionId, TopicId, TopicIdPartition};
 use ailurus_settings::{BrokerConfig, BrokerSettings, Invalid, TopicOverrides};
 use serde::{Deserialize, Serialize};
 
-use crate::change::{Change, StoredReplica};
-use crate::moves::PlanChange;
-use crate::replica_ids::ReplicaIds;
-use crate::spread::{self, Spread};
-use crate::state::{ClusterState, FACTOR_SETTING, PartitionState, Topic, is_internal};
+use crate::metadata::change::{Change, StoredReplica};
+use crate::metadata::moves::PlanChange;
+use crate::metadata::replica_ids::ReplicaIds;
+use crate::metadata::state::{ClusterState, FACTOR_SETTING, PartitionState, Topic, is_internal};
+use crate::planner::replica_assignment::{self, Spread};
 
 /// Kafka's limit of partitions that one request may create. Kafka refuses more with
 /// POLICY_VIOLATION.
@@ -361,7 +361,7 @@ fn choose_replicas(
     let turns = (state.partitions_count()..).take(partitions as usize);
     let mut sets: Vec<_> = turns.map(|turn| spread.choose(turn, factor, &[])).collect();
     if brokers > 1 && defaults.unreachable.is_empty() {
-        spread::even_out(state, topic, &mut sets);
+        replica_assignment::even_out(state, topic, &mut sets);
     }
     Ok(sets.iter().map(|set| set.iter().map(|broker| broker.0).collect()).collect())
 }
@@ -436,7 +436,7 @@ pub fn check_replicas(state: &ClusterState, replicas: &[i32], present: &[NodeId]
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::change::{Delta, RegisteredBroker};
+    use crate::metadata::change::{Delta, RegisteredBroker};
     use ailurus_model::{Index, PartitionId, ReplicaId};
     use ailurus_settings::Layer;
 

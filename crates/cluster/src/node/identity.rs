@@ -10,8 +10,8 @@ use std::path::Path;
 use ailurus_model::{DirectoryId, NodeId, ReplicaId, Voter};
 use ailurus_rt as rt;
 
-use crate::brokers::{Founder, KnownBroker};
-use crate::change::CONTROLLER_REPLICA;
+use crate::metadata::brokers::{Founder, KnownBroker};
+use crate::metadata::change::CONTROLLER_REPLICA;
 
 /// Name of the identity file in the data directory. It is text with one `name = value` per line
 /// (`docs/formats/identity.md`).

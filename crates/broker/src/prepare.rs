@@ -9,7 +9,7 @@ use std::time::Duration;
 use ailurus_client::error::plain;
 use ailurus_cluster::{ClientLimits, ClusterOptions, Rescue};
 use ailurus_kafka::listener::registration;
-use ailurus_kafka::nodes::why_not_direct;
+use ailurus_kafka::routing::nodes::why_not_direct;
 use ailurus_kafka::{BoundListener, sasl};
 use ailurus_model::NodeId;
 use ailurus_rt as rt;

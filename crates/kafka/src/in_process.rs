@@ -11,9 +11,9 @@ use ailurus_rt as rt;
 use ailurus_wire::LENGTH_BYTES;
 use bytes::Bytes;
 
+use crate::connection::client_context::Origin;
 use crate::dispatch;
 use crate::listener::ClientListener;
-use crate::origin::Origin;
 use crate::request::{Answer, Request};
 use crate::shard::KafkaShard;
 

@@ -13,65 +13,40 @@
 //! - No input makes this crate panic.
 //!
 //! Reading order:
-//! - [`server`]: starts and stops the listeners; [`shard`]: the state that a shard's connections
-//!   and handlers share; [`nodes`]: the broker nodes that clients see.
-//! - [`listener`]: the listeners; `handshake`: TLS and SASL at the beginning of a connection.
-//! - `connection`: reads requests and sends the responses in order; `intake`: reads frames;
-//!   `admission`: how the memory for requests is divided; `connections` and `addresses`: count
-//!   connections; `liveness` and `sweeper`: close connections that are idle or too slow; `affinity`
-//!   and `connection_moves`: when a connection moves to another shard.
-//! - `throttling`: applies quotas to connections and requests.
-//! - [`sasl`]: authenticates the client of a connection.
+//! - [`server`]: starts and stops the API; [`listener`]: its listeners; [`shard`]: the state that a
+//!   shard's connections and handlers share.
+//! - `connection`: reads requests and sends the responses in order.
 //! - `request`: a request that is being handled; `dispatch`: the handler of each API; `api`: the
 //!   handlers, one module for each family of APIs.
-//! - `checks`: the forms in which handlers check rights.
-//! - `brokers`: the nodes and leaders that responses name; `partitions`: finds partitions and asks
-//!   their leaders; `entries`: requests that name an item more than once; `errors`: Kafka's code
-//!   for each refusal; `succession`: responses wait for the next leader of a partition.
-//! - [`telemetry`]: the metrics that clients send; `origin`: the client of a connection.
-//! - [`audit`]: the records of who did what.
-//! - [`stats`]: metrics; `refusals`: log lines about refused clients; [`in_process`]: requests
-//!   without sockets, for benchmarks; `testing`: the view that tests of whole brokers have.
+//! - [`routing`]: the nodes and leaders that responses name; `errors`: Kafka's code for each
+//!   refusal.
+//! - Security: [`sasl`], `authorization`, `throttling` and [`audit`].
+//! - [`telemetry`]: the metrics that clients send; [`stats`]: those of this crate.
+//! - [`in_process`]: requests without sockets, for benchmarks; `testing`: the parts that tests of
+//!   whole brokers need.
 
-mod access;
-mod addresses;
-mod admission;
-mod affinity;
 mod api;
 pub mod audit;
-mod brokers;
-mod checks;
+mod authorization;
 mod connection;
-mod connection_moves;
-mod connections;
-mod denials;
 mod dispatch;
-mod entries;
 mod errors;
-mod handshake;
 pub mod in_process;
-mod intake;
 pub mod listener;
-mod liveness;
-pub mod nodes;
-mod origin;
-mod partitions;
-mod refusals;
 mod request;
+pub mod routing;
 pub mod sasl;
 pub mod server;
 pub mod shard;
 pub mod stats;
-mod succession;
-mod sweeper;
 pub mod telemetry;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod throttling;
 
 pub use audit::log::AuditLog;
-pub use denials::DenialCounts;
+pub use authorization::denials::DenialCounts;
 pub use listener::{BoundListener, ClientListener};
-pub use nodes::{Endpoint, Nodes};
+pub use routing::nodes::{Endpoint, Nodes};
 pub use server::{KafkaServer, KafkaServices};
 pub use shard::KafkaShard;

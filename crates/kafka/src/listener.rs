@@ -7,7 +7,7 @@ use ailurus_security::Protocol;
 use ailurus_security::tls::Tls;
 use ailurus_settings::{BrokerConfig, BrokerSettings, ListenerSetting};
 
-use crate::nodes::Endpoint;
+use crate::routing::nodes::Endpoint;
 
 /// A listener for Kafka clients. It does not change while the broker runs.
 pub struct ClientListener {

@@ -13,11 +13,11 @@ use ailurus_rt::{self as rt, Lane, Listener, Sharded};
 
 use crate::audit::log::AuditLog;
 use crate::connection;
+use crate::connection::sweeper;
 use crate::listener::{BoundListener, ClientListener};
-use crate::nodes::Nodes;
+use crate::routing::nodes::Nodes;
 use crate::sasl::{self, Download};
 use crate::shard::KafkaShard;
-use crate::sweeper;
 use crate::throttling::accounts::Accounts;
 
 /// The services that handlers call beside the cluster. They start before the server, and stop after

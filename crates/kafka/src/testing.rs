@@ -9,15 +9,15 @@ use ailurus_security::Principal;
 use ailurus_settings::SubscriptionConfig;
 use bytes::Bytes;
 
+use crate::connection::client_context::Origin;
 use crate::in_process::answer_for;
 use crate::listener::ClientListener;
-use crate::origin::Origin;
 use crate::shard::KafkaShard;
-use crate::telemetry::terms::Terms;
+use crate::telemetry::effective::Terms;
 use crate::telemetry::{Report, Unreadable, otlp};
 
 /// The number of requests after which the shard of a connection is reviewed.
-pub const REVIEW_REQUESTS: u32 = crate::affinity::REVIEW_REQUESTS;
+pub const REVIEW_REQUESTS: u32 = crate::connection::affinity::REVIEW_REQUESTS;
 /// The longest time that the call of a fetch to another shard lasts between two fetches.
 pub const UNUSED_MAX: Duration = crate::api::fetch::lasting::UNUSED_MAX;
 /// The number of batches that do not fit, after which a small fetch response ends.

@@ -6,7 +6,7 @@ use ailurus_wire::api_versions::{
 };
 use ailurus_wire::{ApiKey, ErrorCode, Str};
 
-use crate::origin::Origin;
+use crate::connection::client_context::Origin;
 use crate::request::Request;
 use crate::shard::KafkaShard;
 

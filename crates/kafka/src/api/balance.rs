@@ -21,8 +21,9 @@ use ailurus_wire::describe_balance::{
     BrokerBalance, DescribeBalanceRequest, DescribeBalanceResponse, PartitionBalance, ReplicaBalance, ShardBalance,
 };
 
+use crate::errors;
 use crate::request::Request;
-use crate::{errors, partitions};
+use crate::routing::partitions;
 
 pub(crate) async fn describe_balance(request: &mut Request, body: DescribeBalanceRequest) -> DescribeBalanceResponse {
     let cluster = request.cluster();

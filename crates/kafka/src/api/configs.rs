@@ -19,9 +19,9 @@ use ailurus_wire::list_config_resources::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::entries::{once, repeated};
 use crate::errors::{self, Explained};
 use crate::request::Request;
+use crate::request::duplicates::{once, repeated};
 use crate::shard::KafkaShard;
 
 /// Kafka's resource types.

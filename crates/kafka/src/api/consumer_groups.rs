@@ -16,8 +16,8 @@ use ailurus_wire::consumer_group_heartbeat::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::entries::once;
 use crate::errors::{self, Explained};
+use crate::request::duplicates::once;
 use crate::request::{Request, enqueued};
 
 /// Number of topics and partitions that a heartbeat may name beyond those of the cluster, which has

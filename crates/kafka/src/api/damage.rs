@@ -11,8 +11,8 @@ use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::skip_damage::{Damage as DamageAnswer, SkipDamageRequest, SkipDamageResponse};
 
-use crate::partitions::{self, ask_leaders};
 use crate::request::{Request, enqueued};
+use crate::routing::partitions::{self, ask_leaders};
 
 /// The damage that was found or removed, or the reason of a failure as text.
 type Outcome = Result<Vec<Damage>, String>;

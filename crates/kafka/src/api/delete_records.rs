@@ -15,8 +15,8 @@ use ailurus_wire::delete_records::{
 };
 
 use crate::errors;
-use crate::partitions::ask_leaders;
 use crate::request::{Request, enqueued};
+use crate::routing::partitions::ask_leaders;
 
 /// Minimum time that DeleteRecords waits for the disk, even if the client's timeout is shorter. In
 /// Kafka, this timeout limits only the wait for other replicas.

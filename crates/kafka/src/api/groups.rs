@@ -15,8 +15,8 @@ use ailurus_wire::{ErrorCode, Str};
 use ailurus_wire::{delete_groups, describe_groups, heartbeat, join_group, leave_group, list_groups, sync_group};
 use bytes::Bytes;
 
-use crate::entries::once;
 use crate::errors;
+use crate::request::duplicates::once;
 use crate::request::{Request, enqueued};
 
 /// Copies bytes, so that they do not keep the request's frame in memory.

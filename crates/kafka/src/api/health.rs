@@ -18,8 +18,9 @@ use ailurus_wire::describe_health::{
 use ailurus_wire::recover_partition::{RecoverPartitionRequest, RecoverPartitionResponse};
 
 use crate::api::balance::blocked_decommissions;
+use crate::errors;
 use crate::request::Request;
-use crate::{errors, partitions};
+use crate::routing::partitions;
 
 pub(crate) async fn describe_health(request: &mut Request, body: DescribeHealthRequest) -> DescribeHealthResponse {
     if let Err(error_code) = request.check_cluster(Operation::Describe) {

@@ -17,10 +17,10 @@ use ailurus_wire::offset_for_leader_epoch::{
 };
 
 use super::fetch::READ_COMMITTED;
-use crate::entries::repeated_numbers;
 use crate::errors;
-use crate::partitions::{self, ask_leaders};
+use crate::request::duplicates::repeated_numbers;
 use crate::request::{Request, enqueued};
+use crate::routing::partitions::{self, ask_leaders};
 
 /// The end of the log for consumers: the high watermark, or the last stable offset with
 /// `read_committed`.

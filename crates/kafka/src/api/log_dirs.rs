@@ -20,8 +20,8 @@ use ailurus_wire::describe_log_dirs::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::partitions;
 use crate::request::Request;
+use crate::routing::partitions;
 
 pub(crate) async fn describe_log_dirs(request: &mut Request, body: DescribeLogDirsRequest) -> DescribeLogDirsResponse {
     if let Err(error_code) = request.check_cluster(Operation::Describe) {

@@ -22,12 +22,12 @@ use ailurus_wire::metadata::{
 use ailurus_wire::{ErrorCode, Str, TopicId};
 
 use crate::api::topics::{copies_by_default, total_partitions};
-use crate::brokers::{Brokers, Node};
-use crate::entries::once;
 use crate::errors;
 use crate::request::Request;
+use crate::request::duplicates::once;
+use crate::routing::brokers::{Brokers, Node};
+use crate::routing::leader_wait::until_succeeded;
 use crate::shard::KafkaShard;
-use crate::succession::until_succeeded;
 
 /// Longest time that a Metadata request waits for a topic that it created by naming it.
 const AUTO_CREATE_TIME: Duration = Duration::from_secs(5);

@@ -13,10 +13,10 @@ use ailurus_wire::{ErrorCode, Str};
 use ailurus_wire::{offset_commit, offset_delete, offset_fetch, txn_offset_commit};
 
 use crate::api::transactions;
-use crate::entries::{distinct, once};
 use crate::errors;
-use crate::partitions;
+use crate::request::duplicates::{distinct, once};
 use crate::request::{Request, enqueued};
+use crate::routing::partitions;
 
 /// The first version of TxnOffsetCommit whose clients know TRANSACTION_ABORTABLE.
 const ABORTABLE_VERSION_MIN: i16 = 4;

@@ -14,9 +14,9 @@ use ailurus_wire::describe_producers::{
 use ailurus_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
 use crate::api::transactions;
-use crate::entries::once;
-use crate::partitions::{self, ask_replicas};
+use crate::request::duplicates::once;
 use crate::request::{Request, enqueued};
+use crate::routing::partitions::{self, ask_replicas};
 
 /// The first version of InitProducerId whose clients know PRODUCER_FENCED.
 const FENCED_VERSION_MIN: i16 = 4;

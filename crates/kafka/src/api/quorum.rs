@@ -14,9 +14,9 @@ use ailurus_wire::describe_quorum::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::brokers::Brokers;
-use crate::entries::once;
 use crate::request::Request;
+use crate::request::duplicates::once;
+use crate::routing::brokers::Brokers;
 
 pub(crate) async fn describe_quorum(request: &mut Request, body: DescribeQuorumRequest) -> DescribeQuorumResponse {
     if let Err(error_code) = request.check_cluster(Operation::Describe) {

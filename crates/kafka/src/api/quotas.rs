@@ -16,9 +16,9 @@ use ailurus_wire::describe_client_quotas::{
 use ailurus_wire::describe_throttling::{DescribeThrottlingRequest, DescribeThrottlingResponse, ThrottledClient};
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::entries::repeated;
 use crate::errors::{self, Explained};
 use crate::request::Request;
+use crate::request::duplicates::repeated;
 use crate::throttling::accounts::ledger_time;
 
 /// The match types of DescribeClientQuotas.

@@ -27,10 +27,10 @@ use ailurus_wire::list_partition_reassignments::{
 use ailurus_wire::{ErrorCode, Str};
 
 use crate::errors;
-use crate::partitions;
 use crate::request::Request;
+use crate::routing::leader_wait::is_changing;
+use crate::routing::partitions;
 use crate::shard::KafkaShard;
-use crate::succession::is_changing;
 
 /// Elects the first replica in the list.
 const PREFERRED: i8 = 0;

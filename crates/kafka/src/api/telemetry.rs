@@ -11,12 +11,12 @@ use ailurus_wire::get_telemetry_subscriptions::{GetTelemetrySubscriptionsRequest
 use ailurus_wire::push_telemetry::{PushTelemetryRequest, PushTelemetryResponse};
 
 use crate::api::produce::verify::ForProducer;
-use crate::origin::shortened;
+use crate::connection::client_context::shortened;
 use crate::request::Request;
 use crate::shard::KafkaShard;
+use crate::telemetry::effective::Terms;
 use crate::telemetry::protobuf::Unreadable;
 use crate::telemetry::report::instance_text;
-use crate::telemetry::terms::Terms;
 use crate::telemetry::{Instances, OWNER, Report, otlp};
 
 /// The codecs that clients may use, in Kafka's order of preference.

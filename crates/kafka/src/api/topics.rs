@@ -18,9 +18,9 @@ use ailurus_wire::create_topics::{
 use ailurus_wire::delete_topics::{DeletableTopicResult, DeleteTopicState, DeleteTopicsRequest, DeleteTopicsResponse};
 use ailurus_wire::{ErrorCode, Str, TopicId};
 
-use crate::entries::repeated;
 use crate::errors;
 use crate::request::Request;
+use crate::request::duplicates::repeated;
 use crate::shard::KafkaShard;
 
 /// Sends a command about `count` topics or partitions, and returns the result for each.

@@ -30,9 +30,10 @@ use ailurus_wire::write_txn_markers::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::entries::{distinct, once};
+use crate::errors;
 use crate::request::Request;
-use crate::{errors, partitions};
+use crate::request::duplicates::{distinct, once};
+use crate::routing::partitions;
 
 /// The first version of AddPartitionsToTxn, AddOffsetsToTxn and EndTxn whose clients know
 /// PRODUCER_FENCED.

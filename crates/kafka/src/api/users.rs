@@ -16,8 +16,8 @@ use ailurus_wire::describe_user_scram_credentials::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::entries::{once, repeated};
 use crate::request::Request;
+use crate::request::duplicates::{once, repeated};
 
 /// Number of users in one command to the controller. It keeps an entry of its log below 300 KiB.
 const USERS_PER_COMMAND: usize = 250;

@@ -17,12 +17,12 @@
 
 mod changes;
 pub mod files;
+pub(crate) mod handle;
 pub(crate) mod log;
 pub(crate) mod output;
+pub(crate) mod pending;
 pub(crate) mod recorder;
 mod topic;
-pub(crate) mod trail;
-pub(crate) mod witness;
 
 pub use output::OutputStats;
 pub use recorder::Recorder;

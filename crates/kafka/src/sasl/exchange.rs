@@ -11,7 +11,7 @@ use ailurus_wire::{ApiKey, ErrorCode, Str};
 
 use super::outcome::report;
 use super::verify;
-use crate::origin::Origin;
+use crate::connection::client_context::Origin;
 use crate::shard::KafkaShard;
 
 /// Returns whether a request of a connection with SASL may be handled. If not, the connection must

@@ -16,7 +16,7 @@ use bytes::Bytes;
 
 use super::exchange;
 use crate::api::api_versions;
-use crate::origin::Origin;
+use crate::connection::client_context::Origin;
 use crate::shard::KafkaShard;
 
 /// Maximum size of a frame in bytes, unless it contains a bearer token. Most tokens fit too. Each

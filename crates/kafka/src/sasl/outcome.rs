@@ -5,8 +5,8 @@ use ailurus_security::audit::Action;
 use ailurus_security::sasl::{Failure, Mechanism};
 
 use super::state::Counted;
-use crate::audit::witness::Witness;
-use crate::origin::Origin;
+use crate::audit::handle::Witness;
+use crate::connection::client_context::Origin;
 use crate::shard::KafkaShard;
 
 /// Reports a success or a failure, once for each authentication. After a success, `origin` has the

@@ -9,7 +9,7 @@ use ailurus_rt::{self as rt, Lane};
 use ailurus_security::sasl::{Failure, Grant, PasswordCheck, Proof};
 
 use super::keys::LOADER;
-use crate::origin::Origin;
+use crate::connection::client_context::Origin;
 use crate::shard::KafkaShard;
 
 /// A token with an unknown key waits this long for newer keys.

@@ -11,11 +11,11 @@
 //!   in Prometheus.
 //! - `instances`: the known clients, their throttling, expiry and memory.
 
+pub(crate) mod effective;
 mod instances;
 pub(crate) mod otlp;
 pub(crate) mod protobuf;
 pub(crate) mod report;
-pub(crate) mod terms;
 
 use ailurus_model::ShardId;
 

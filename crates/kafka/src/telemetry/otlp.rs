@@ -10,9 +10,9 @@
 
 use std::borrow::Cow;
 
+use super::effective::Terms;
 use super::protobuf::{Reader, Unreadable, Value, text};
 use super::report::{Attribute, Report};
-use super::terms::Terms;
 
 /// Maximum number of fields that are read for one request, which takes a few milliseconds. A series
 /// takes about 50, and a report has room for about 2,000 series.

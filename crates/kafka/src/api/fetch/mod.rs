@@ -41,10 +41,10 @@ use ailurus_wire::fetch::{
 };
 use ailurus_wire::{ErrorCode, Records, Str, TopicId};
 
-use crate::brokers::{Node, Redirects};
 use crate::request::Request;
+use crate::routing::brokers::{Node, Redirects};
+use crate::routing::leader_wait::until_succeeded;
 use crate::shard::KafkaShard;
-use crate::succession::until_succeeded;
 use calls::{OwnerCall, first_ends_the_others};
 use lasting::Part;
 use locality::Locality;

@@ -24,8 +24,8 @@ use super::response::{Failure, Place, fill};
 use super::verify::Item;
 use crate::api::transactions;
 use crate::errors;
-use crate::partitions::ask_leaders;
 use crate::request::Request;
+use crate::routing::partitions::ask_leaders;
 
 /// The first version whose clients know TRANSACTION_ABORTABLE.
 const ABORTABLE_VERSION_MIN: i16 = 11;

@@ -25,10 +25,10 @@ use ailurus_rt::{self as rt, Foreign, Lane, Permit};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::{LeaderIdAndEpoch, NodeEndpoint, ProduceRequest, ProduceResponse};
 
-use crate::brokers::{Leader, Node, Redirects};
 use crate::request::Request;
+use crate::routing::brokers::{Leader, Node, Redirects};
+use crate::routing::leader_wait::until_succeeded;
 use crate::shard::KafkaShard;
-use crate::succession::until_succeeded;
 use crate::throttling::payer::paid_by;
 use owner::{append_all, before, late};
 use response::{Failure, ItemResult, Place, errors, fill};

@@ -19,9 +19,9 @@ use super::leaders::{Hints, Owners, check_count, partition_id};
 use super::session::{Session, key_of};
 use super::table::{CLOSE, OPEN};
 use crate::api::fetch::calls::OwnerCall;
-use crate::brokers::Node;
 use crate::errors::{self, Explained};
 use crate::request::Request;
+use crate::routing::brokers::Node;
 use crate::shard::KafkaShard;
 
 /// The acknowledge types in the order of their numbers in the protocol.

@@ -26,9 +26,9 @@ use crate::api::fetch::calls::{OwnerCall, first_ends_the_others};
 use crate::api::fetch::owner::KEPT_PER_PARTITION;
 use crate::api::fetch::waits::Waiting;
 use crate::api::fetch::{WAIT_WITHOUT_MEMORY, has_relocated};
-use crate::brokers::Node;
 use crate::errors::{self, Explained};
 use crate::request::Request;
+use crate::routing::brokers::Node;
 use crate::shard::KafkaShard;
 
 /// Longest wait of a fetch. The connection is not read meanwhile, so this is also the longest time

@@ -9,9 +9,9 @@ use ailurus_wire::share_group_heartbeat::{self as heartbeat, ShareGroupHeartbeat
 use ailurus_wire::{ErrorCode, Str};
 
 use crate::api::consumer_groups::{check_subscription, check_visible};
-use crate::entries::once;
 use crate::errors::{self, Explained};
 use crate::request::Request;
+use crate::request::duplicates::once;
 
 pub(crate) async fn share_group_heartbeat(
     request: &mut Request,

@@ -7,10 +7,10 @@ use ailurus_model::{PartitionId, ShardId, TopicId, TopicIdPartition};
 use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
 
-use crate::brokers::{Node, Redirects};
 use crate::errors::{self, Explained};
 use crate::request::Request;
-use crate::succession::until_succeeded;
+use crate::routing::brokers::{Node, Redirects};
+use crate::routing::leader_wait::until_succeeded;
 
 /// Number of partitions that a request or a session may have beyond those of the cluster. Their
 /// topics may have just been deleted, or not be known here yet.

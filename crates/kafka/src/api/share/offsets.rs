@@ -23,10 +23,10 @@ use ailurus_wire::describe_share_group_offsets::{
 use ailurus_wire::{ErrorCode, Str};
 
 use super::leaders::partition_id;
-use crate::entries::{distinct, once};
 use crate::errors::{self, Explained};
-use crate::partitions::find;
 use crate::request::Request;
+use crate::request::duplicates::{distinct, once};
+use crate::routing::partitions::find;
 
 /// The first version of DescribeShareGroupOffsets whose response has the lag (KIP-1226).
 const LAG_VERSION_MIN: i16 = 1;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Instant, Lane};
 
-use crate::affinity::Suggestion;
-use crate::origin::Origin;
+use crate::connection::affinity::Suggestion;
+use crate::connection::client_context::Origin;
 use crate::shard::KafkaShard;
 
 /// The delay before another attempt, if the responses were not sent in time for a move. Each

@@ -15,7 +15,7 @@ use ailurus_wire::{ApiKey, RequestHeader};
 
 use super::changes::{self, Items};
 use super::recorder::Recorder;
-use crate::origin::Origin;
+use crate::connection::client_context::Origin;
 
 /// Delay before a connection is closed for lack of records. Clients would reconnect at once.
 const REFUSAL_DELAY: Duration = Duration::from_millis(500);

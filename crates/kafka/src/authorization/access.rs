@@ -6,7 +6,7 @@
 use ailurus_security::acl::{CLUSTER_NAME, Caller, Operation, ResourceType, WILDCARD};
 use ailurus_security::audit::{Action, Verdict};
 
-use crate::denials::Denial;
+use crate::authorization::denials::Denial;
 use crate::request::Request;
 
 impl Request {

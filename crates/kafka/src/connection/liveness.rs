@@ -15,7 +15,7 @@ use std::time::Duration;
 use ailurus_base::sync::Semaphore;
 use ailurus_rt::{self as rt, Abort, Closer, Instant, Memory};
 
-use crate::origin::Origin;
+use crate::connection::client_context::Origin;
 
 /// The rate in bytes per second at which a frame that is received in parts must arrive while other
 /// frames wait for memory. Even a slow telephone line is faster.

@@ -1,5 +1,11 @@
 //! A request while it is being handled: its decoded body, the memory that it holds, and its place
 //! in the order of the connection's requests.
+//!
+//! `request_memory` divides a shard's memory among the kinds of requests, and `duplicates` finds the
+//! items that a request names more than once.
+
+pub(crate) mod duplicates;
+pub(crate) mod request_memory;
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -26,12 +32,12 @@ use ailurus_wire::{Message, Reader, RequestHeader, Response, WireError, encode_r
 use bytes::Bytes;
 
 use crate::api::fetch::lasting::LastingWaits;
+use crate::audit::handle::Witness;
 use crate::audit::recorder::Recorder;
-use crate::audit::witness::Witness;
-use crate::brokers::Brokers;
+use crate::connection::client_context::Origin;
 use crate::listener::ClientListener;
-use crate::nodes::Nodes;
-use crate::origin::Origin;
+use crate::routing::brokers::Brokers;
+use crate::routing::nodes::Nodes;
 use crate::shard::KafkaShard;
 use crate::throttling::throttle::Throttled;
 

@@ -7,7 +7,7 @@ use std::rc::{Rc, Weak};
 use ailurus_rt::net::Unauthenticated;
 use ailurus_rt::{self as rt, Abort};
 
-use crate::liveness::Liveness;
+use crate::connection::liveness::Liveness;
 
 /// The connections that a shard serves.
 #[derive(Default)]

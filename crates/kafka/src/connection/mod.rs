@@ -18,6 +18,23 @@
 //! - The share sessions that a connection has opened end with it.
 //! - A receive operation is never abandoned while the connection is open. To end a receive
 //!   operation, the connection is shut down.
+//!
+//! Reading order:
+//! - `handshake`: TLS and SASL; `client_context`: the client; `frame_reader`: its frames.
+//! - `connections`, `addresses`: count the connections; `refusals`: logs refused clients.
+//! - `liveness`, `sweeper`: close connections that are idle or too slow.
+//! - `affinity`, `moves`: when a connection moves to another shard.
+
+pub(crate) mod addresses;
+pub(crate) mod affinity;
+pub(crate) mod client_context;
+pub(crate) mod connections;
+pub(crate) mod frame_reader;
+pub(crate) mod handshake;
+pub(crate) mod liveness;
+pub(crate) mod moves;
+pub(crate) mod refusals;
+pub(crate) mod sweeper;
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -35,17 +52,17 @@ use ailurus_rt::{self as rt, Closer, Conn, ConnRx, ConnTx, Foreign, Lane, LocalB
 use ailurus_security::Protocol;
 use ailurus_wire::ApiKey;
 
-use crate::addresses::{self, AddressPlace};
 use crate::api::fetch::lasting::LastingWaits;
 use crate::api::share::session::close_all_of;
-use crate::connection_moves::MovePlanner;
-use crate::connections::ListenerPlace;
+use crate::connection::addresses::AddressPlace;
+use crate::connection::client_context::Origin;
+use crate::connection::connections::ListenerPlace;
+use crate::connection::frame_reader::End;
+use crate::connection::handshake::Authenticated;
+use crate::connection::liveness::Liveness;
+use crate::connection::moves::MovePlanner;
 use crate::dispatch;
-use crate::handshake::{self, Authenticated};
-use crate::intake::{self, End};
 use crate::listener::ClientListener;
-use crate::liveness::Liveness;
-use crate::origin::Origin;
 use crate::request::{Answer, Order, Request};
 use crate::shard::KafkaShard;
 use crate::throttling::arrivals;
@@ -307,7 +324,7 @@ async fn read(
     origin: &Rc<Origin>,
 ) -> Result<Option<(ConnRx, ShardId)>, End> {
     let (mut moves, lasting_waits) = (MovePlanner::new(), Rc::<LastingWaits>::default());
-    while let Some((frame, permit)) = intake::next_frame(shard, &mut rx, liveness, origin).await? {
+    while let Some((frame, permit)) = frame_reader::next_frame(shard, &mut rx, liveness, origin).await? {
         let turn_end = {
             let request = Request::new(shard.clone(), frame, permit, origin.clone(), lasting_waits.clone());
             let (request, order) = request.map_err(|_| End::Refused("the request header is malformed"))?;

@@ -9,8 +9,8 @@ use ailurus_rt::{self as rt, Instant};
 use ailurus_security::Principal;
 use ailurus_security::sasl::Session;
 
-use crate::affinity::Affinity;
-use crate::audit::trail::Trail;
+use crate::audit::pending::Trail;
+use crate::connection::affinity::Affinity;
 use crate::listener::ClientListener;
 use crate::throttling::throttle::Throttle;
 

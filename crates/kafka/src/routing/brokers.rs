@@ -15,7 +15,7 @@ use ailurus_model::{NodeId, ShardId, TopicIdPartition};
 use ailurus_wire::Str;
 
 use crate::listener::ClientListener;
-use crate::nodes::{Endpoint, Nodes, id_of_shard};
+use crate::routing::nodes::{Endpoint, Nodes, id_of_shard};
 
 /// A broker node with the address at which clients reach it.
 #[derive(Clone, Debug, PartialEq, Eq)]

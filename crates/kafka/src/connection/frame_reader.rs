@@ -24,10 +24,10 @@ use ailurus_rt::{self as rt, ConnRx, Permit};
 use ailurus_wire::LENGTH_BYTES;
 use bytes::Bytes;
 
-use crate::admission::{FrameMemory, Incomplete, SMALL};
-use crate::liveness::Liveness;
-use crate::origin::Origin;
-use crate::refusals::{other_protocol, why_too_large};
+use crate::connection::client_context::Origin;
+use crate::connection::liveness::Liveness;
+use crate::connection::refusals::{other_protocol, why_too_large};
+use crate::request::request_memory::{FrameMemory, Incomplete, SMALL};
 use crate::shard::KafkaShard;
 
 /// Size of the parts in which a frame is received, in bytes. The kernel's receive buffer holds this
@@ -194,7 +194,7 @@ mod tests {
     use ailurus_rt::sim::{NetworkFaults, Sim, SimConfig};
 
     use super::*;
-    use crate::admission::Admission;
+    use crate::request::request_memory::Admission;
 
     /// Sends a little less than one part, and nothing more.
     async fn stop_within_a_part(conn: rt::Conn) {

@@ -17,9 +17,9 @@ use ailurus_security::Principal;
 use ailurus_security::audit::Action;
 use ailurus_security::tls::Tls;
 
-use crate::audit::witness::Witness;
-use crate::liveness::Liveness;
-use crate::origin::Origin;
+use crate::audit::handle::Witness;
+use crate::connection::client_context::Origin;
+use crate::connection::liveness::Liveness;
 use crate::sasl::opening::authenticate;
 use crate::shard::KafkaShard;
 use crate::stats::Handshake;

@@ -1,0 +1,8 @@
+//! Checks the rights of requests. The rules are in [`ailurus_security::acl`].
+//!
+//! `access` makes one check, `checks` has the forms in which handlers ask for it, and `denials`
+//! counts and logs the refusals.
+
+pub(crate) mod access;
+pub(crate) mod checks;
+pub(crate) mod denials;

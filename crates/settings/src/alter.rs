@@ -6,13 +6,14 @@ use std::collections::BTreeSet;
 
 use thiserror::Error;
 
-use crate::broker::chain;
-use crate::overrides::{Override, row_of};
 use crate::registry::{self, nearest};
-use crate::setting::{Kind, Scope, Setting, excerpt};
-use crate::subscription::SubscriptionError;
-use crate::value::list;
-use crate::{BrokerSettings, Invalid, Subscription, Texts, TopicOverrides, group, topic};
+use crate::resources::broker::chain;
+use crate::resources::overrides::{Override, row_of};
+use crate::resources::subscription::SubscriptionError;
+use crate::resources::{group, topic};
+use crate::schema::setting::{Kind, Scope, Setting, excerpt};
+use crate::schema::value::list;
+use crate::{BrokerSettings, Invalid, Subscription, Texts, TopicOverrides};
 
 /// The change of one setting. The numbers are those of the Kafka protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

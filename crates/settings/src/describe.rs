@@ -4,10 +4,11 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::broker::chain;
 use crate::registry;
-use crate::setting::{Kind, Scope, Setting};
-use crate::{BrokerSettings, ConfigSource, ConfigSynonym, Texts, TopicOverrides, group};
+use crate::resources::broker::chain;
+use crate::resources::group;
+use crate::schema::setting::{Kind, Scope, Setting};
+use crate::{BrokerSettings, ConfigSource, ConfigSynonym, Texts, TopicOverrides};
 
 /// One setting as DescribeConfigs returns it.
 #[derive(Clone, PartialEq, Eq, Debug)]

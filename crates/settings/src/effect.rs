@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use crate::overrides::row_of;
 use crate::registry;
-use crate::setting::Setting;
+use crate::resources::overrides::row_of;
+use crate::schema::setting::Setting;
 
 /// The warning about a setting without effect.
 #[derive(Clone, PartialEq, Eq, Debug)]

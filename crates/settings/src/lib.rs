@@ -17,76 +17,51 @@
 //!
 //! # Reading order
 //!
-//! - `value`: the types of values that are more than a number or a text.
-//! - `setting`: the type of a row, and how the text of a value is checked.
-//! - [`table`]: the rows.
-//! - [`registry`]: finding rows by name, and the broker settings that are the defaults of topic
-//!   settings.
-//! - `typed`: conversion of text to typed values; `secret`: values that are never shown.
-//! - `source`: the sources from which a setting can have its value.
-//! - `overrides`: the names of settings that apply to one listener.
-//! - `broker`: the layers of a broker's settings, from built-in defaults to AlterConfigs.
-//! - `listeners`: the listeners that the settings describe.
-//! - `effect`: the warning about a setting without effect.
-//! - `foreign`: names that are not settings: Kafka's other settings, and mistakes.
-//! - [`text`]: the encodings and line ends of files.
-//! - `error`: the errors of settings that are read at startup.
-//! - `properties`: the syntax of Kafka's configuration files.
-//! - `startup`: reading the configuration file, the environment and flags into layers.
-//! - `topic`: a topic's overrides and its resulting configuration.
-//! - `group`: a group's overrides, and the broker's defaults and bounds for them.
+//! - `schema`: the type of a row, and the types of values.
+//! - [`table`]: the rows; [`registry`]: finds them by name.
+//! - `resources`: the settings of one broker, listener, topic, group or subscription; `source`:
+//!   where a value comes from.
+//! - `startup`: reads the configuration file, the environment and flags; [`files`]: the encodings
+//!   and the syntax of such files; `effect`: the warning about a setting without effect.
+//! - `describe`, `alter`: DescribeConfigs, IncrementalAlterConfigs and AlterConfigs.
 //! - [`re2`]: the syntax of the regular expressions that clients send.
-//! - `subscription`: the clients and metrics that a telemetry subscription selects.
-//! - `describe`: the answers to DescribeConfigs.
-//! - `alter`: the effect of IncrementalAlterConfigs and AlterConfigs.
 //! - [`reference`](mod@reference): the reference page for users.
 
 mod alter;
-mod broker;
 mod describe;
 mod effect;
-mod error;
-mod foreign;
-mod group;
-mod listeners;
-mod overrides;
-mod properties;
+pub mod files;
 pub mod re2;
 pub mod reference;
 pub mod registry;
-mod secret;
-mod setting;
+mod resources;
+mod schema;
 mod source;
 mod startup;
-mod subscription;
 pub mod table;
-pub mod text;
-mod topic;
-mod typed;
-mod value;
 
 pub use alter::{
     AlterError, AlterLimit, Alteration, Brokers, Operation, alter_broker, alter_group, alter_subscription, alter_topic,
     replace_broker, replace_group, replace_subscription, replace_topic,
 };
-pub use broker::{BrokerSettings, Layer, Profile};
 pub use describe::{
     ConfigEntry, describe_broker, describe_cluster, describe_group, describe_subscription, describe_topic,
 };
 pub use effect::NoEffect;
-pub use error::StartupError;
-pub use listeners::ListenerSetting;
-pub use properties::{Property, parse_properties};
-pub use secret::Secret;
-pub use setting::{Invalid, Kind, Scope, Setting, Unit, Valid};
-pub use source::{ConfigSource, ConfigSynonym};
-pub use startup::kafka_variables_warning;
-pub use subscription::{ClientProperty, Subscription};
-pub use table::{BrokerConfig, GroupConfig, SubscriptionConfig, TopicConfig};
-pub use topic::TopicOverrides;
-pub use value::{
+pub use files::properties::{Property, parse_properties};
+pub use resources::broker::{BrokerSettings, Layer, Profile};
+pub use resources::listeners::ListenerSetting;
+pub use resources::subscription::{ClientProperty, Subscription};
+pub use resources::topic::TopicOverrides;
+pub use schema::secret::Secret;
+pub use schema::setting::{Invalid, Kind, Scope, Setting, Unit, Valid};
+pub use schema::value::{
     AddressLimit, CleanupPolicy, CompressionType, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset,
 };
+pub use source::{ConfigSource, ConfigSynonym};
+pub use startup::error::StartupError;
+pub use startup::kafka_variables_warning;
+pub use table::{BrokerConfig, GroupConfig, SubscriptionConfig, TopicConfig};
 
 /// Settings as text, by name. The owner of a map defines which names it holds and whether the
 /// values have been checked.

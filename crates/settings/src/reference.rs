@@ -2,10 +2,11 @@
 
 use std::fmt::Write;
 
+use crate::Profile;
 use crate::registry::{broker_settings, group_settings, subscription_settings, topic_settings};
-use crate::setting::{Scope, Setting};
+use crate::schema::setting;
+use crate::schema::setting::{Scope, Setting};
 use crate::table::topic::TOPIC;
-use crate::{Profile, setting};
 
 const HEAD: &str = "\
 <!-- Written by `cargo xtask docs` from crates/settings. Change the rows there. -->

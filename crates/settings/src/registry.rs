@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use crate::setting::{Kind, Scope, Setting, Unit};
+use crate::schema::setting::{Kind, Scope, Setting, Unit};
 use crate::table::accepted::{BROKER_ACCEPTED, GROUP_ACCEPTED, TOPIC_ACCEPTED};
 use crate::table::broker::BROKER;
 use crate::table::group::GROUP;

@@ -12,7 +12,8 @@ use ailurus_rt as rt;
 use ailurus_security::Protocol;
 use ailurus_security::sasl::{JaasEntry, Login, Mechanism};
 use ailurus_security::tls::{self, Identity, Pem};
-use ailurus_settings::{Property, parse_properties, text};
+use ailurus_settings::files::text;
+use ailurus_settings::{Property, parse_properties};
 use clap::{Args, ValueHint::FilePath};
 
 use crate::output::error::CommandError;

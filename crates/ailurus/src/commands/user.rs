@@ -8,7 +8,7 @@ use ailurus_client::users::{Parameters, User as Stored};
 use ailurus_rt as rt;
 use ailurus_security::sasl::Mechanism;
 use ailurus_security::users::{ITERATIONS, ScramHash};
-use ailurus_settings::text;
+use ailurus_settings::files::text;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 

@@ -4,8 +4,9 @@
 //! it concerns security.
 
 use super::pair::Form;
-use crate::overrides::{Override, row_of};
-use crate::{BrokerSettings, Layer, StartupError, foreign};
+use crate::resources::overrides::{Override, row_of};
+use crate::startup::unknown_names;
+use crate::{BrokerSettings, Layer, StartupError};
 
 /// The prefix of environment variables that hold settings.
 const PREFIX: &str = "AILURUS_";
@@ -52,7 +53,7 @@ impl BrokerSettings {
             };
             let Err(error) = applied else { continue };
             let is_unread = !is_ours || matches!(error, StartupError::Unknown { .. });
-            let is_harmless = is_unread && (value.is_empty() || !foreign::is_unsafe_to_ignore(&name));
+            let is_harmless = is_unread && (value.is_empty() || !unknown_names::is_unsafe_to_ignore(&name));
             let list = if is_harmless { &mut ignored } else { &mut errors };
             list.push(error.at(variable.escape_default().to_string()));
         }
@@ -79,9 +80,9 @@ pub fn kafka_variables_warning(variables: &[(String, String)]) -> Option<String>
     let describe = |(variable, value): &(String, String)| {
         let rest = KAFKA_PREFIXES.iter().find_map(|prefix| variable.strip_prefix(prefix))?;
         let (name, ours) = (setting_name(rest, value)?, format!("{PREFIX}{rest}"));
-        let is_of_kafka = foreign::is_without_effect(&name)
-            || foreign::needs_java(&name)
-            || foreign::is_of_security(&name) && !OF_CLIENTS.contains(&&name[..]);
+        let is_of_kafka = unknown_names::is_without_effect(&name)
+            || unknown_names::needs_java(&name)
+            || unknown_names::is_of_security(&name) && !OF_CLIENTS.contains(&&name[..]);
         let advice = match row_of(&name) {
             _ if variables.iter().any(|(other, _)| *other == ours) => return None,
             Some(_) => format!("write {ours}"),

@@ -7,9 +7,9 @@
 use std::net::IpAddr;
 
 use super::pair::{CONTROLLERS, VOTERS, ZOOKEEPER};
-use crate::setting::excerpt;
+use crate::schema::setting::excerpt;
+use crate::schema::value::list;
 use crate::table::BrokerConfig;
-use crate::value::list;
 use crate::{BrokerSettings, Endpoint, Layer};
 
 impl BrokerSettings {

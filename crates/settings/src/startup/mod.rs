@@ -10,15 +10,18 @@
 //! - `warnings`: the settings that do not do what they seem to say.
 
 mod environment;
+pub(crate) mod error;
 mod membership;
 mod pair;
 mod toml_file;
+pub(crate) mod unknown_names;
 mod warnings;
 
 pub use environment::kafka_variables_warning;
 
 use self::pair::Form;
-use crate::{BrokerSettings, Invalid, StartupError, TopicOverrides, group, listeners, parse_properties};
+use crate::resources::{group, listeners};
+use crate::{BrokerSettings, Invalid, StartupError, TopicOverrides, parse_properties};
 
 impl BrokerSettings {
     /// Applies a `NAME=VALUE` argument of `--set`.

@@ -1,8 +1,9 @@
 //! Judges one pair of a name and a value, in whichever form it was written.
 
-use crate::overrides::row_of;
-use crate::value::list;
-use crate::{BrokerSettings, Layer, StartupError, foreign};
+use crate::resources::overrides::row_of;
+use crate::schema::value::list;
+use crate::startup::unknown_names;
+use crate::{BrokerSettings, Layer, StartupError};
 
 pub(super) const ZOOKEEPER: &str = "zookeeper.connect";
 pub(super) const VOTERS: &str = "controller.quorum.voters";
@@ -47,20 +48,22 @@ impl BrokerSettings {
     }
 
     fn apply_foreign(&mut self, form: Form, name: &str, value: &str) -> Result<(), StartupError> {
-        if foreign::is_without_effect(name) {
-            match foreign::typo_of(name) {
+        if unknown_names::is_without_effect(name) {
+            match unknown_names::typo_of(name) {
                 None => {}
                 // Kafka's files may have the settings of any version and of any plugin.
-                Some(near) if form == Form::Properties && !foreign::protects(near) => {
+                Some(near) if form == Form::Properties && !unknown_names::protects(near) => {
                     self.remarks.push(format!("{} (ignored)", StartupError::unknown(name)));
                     return Ok(());
                 }
                 Some(_) => return Err(StartupError::unknown(name)),
             }
-        } else if foreign::advice(name).is_some() || !(foreign::is_of_security(name) || foreign::needs_java(name)) {
+        } else if unknown_names::advice(name).is_some()
+            || !(unknown_names::is_of_security(name) || unknown_names::needs_java(name))
+        {
             return Err(StartupError::unknown(name));
         } else if !value.is_empty() {
-            return Err(match foreign::needs_java(name) {
+            return Err(match unknown_names::needs_java(name) {
                 true => StartupError::unsupported(name, "Ailurus cannot load Java classes; remove the setting"),
                 false => StartupError::unknown_security(name),
             });

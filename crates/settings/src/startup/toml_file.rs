@@ -4,8 +4,10 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::pair::Form;
-use crate::overrides::row_of;
-use crate::{BrokerSettings, Kind, StartupError, Valid, foreign, registry, text};
+use crate::files::text;
+use crate::resources::overrides::row_of;
+use crate::startup::unknown_names;
+use crate::{BrokerSettings, Kind, StartupError, Valid, registry};
 
 impl BrokerSettings {
     /// Applies a configuration file in TOML. `num.partitions = 4`, `"num.partitions" = 4` and
@@ -75,7 +77,7 @@ fn flatten<'t, 'i>(prefix: &str, table: &'t DeTable<'i>, found: &mut Vec<(String
 /// Returns whether names of settings begin with `name`, so that it can be an empty section.
 fn is_section(name: &str) -> bool {
     let begins = |setting: &str| setting.strip_prefix(name).is_some_and(|rest| rest.starts_with('.'));
-    foreign::typo_of(name).is_none() && registry::broker_settings().any(|row| begins(row.name))
+    unknown_names::typo_of(name).is_none() && registry::broker_settings().any(|row| begins(row.name))
 }
 
 /// Converts a value of the file `source` to the text that the setting has in the other forms.

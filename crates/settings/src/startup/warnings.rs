@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::effect::sentence;
-use crate::overrides::{Override, row_of};
+use crate::resources::overrides::{Override, row_of};
 use crate::table::BrokerConfig;
 use crate::table::broker::BROKER;
 use crate::{BrokerSettings, Layer, ListenerSetting, NoEffect, Valid, registry};

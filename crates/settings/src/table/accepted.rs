@@ -2,7 +2,10 @@
 //! and shown.
 
 use crate::Setting;
-use crate::setting::{Kind::*, Scope, Unit::*, Valid::*};
+use crate::schema::setting::Kind::*;
+use crate::schema::setting::Scope;
+use crate::schema::setting::Unit::*;
+use crate::schema::setting::Valid::*;
 
 const TOPIC_ROW: Setting = Setting { active: false, ..Setting::blank(Scope::Topic) };
 const LEGACY_ROW: Setting = Setting { active: false, unlisted: true, ..Setting::blank(Scope::Topic) };

@@ -1,9 +1,11 @@
 //! Settings of a broker that are not defaults of topic settings.
 
 use super::settings;
-use crate::secret::Secret;
-use crate::setting::{Scope, Unit::*, Valid::*};
-use crate::value::{AddressLimit, Endpoint, IoBackend, MigrationPolicy};
+use crate::schema::secret::Secret;
+use crate::schema::setting::Scope;
+use crate::schema::setting::Unit::*;
+use crate::schema::setting::Valid::*;
+use crate::schema::value::{AddressLimit, Endpoint, IoBackend, MigrationPolicy};
 
 /// The names of Kafka's own class that checks tokens against a key set.
 const JWKS_VALIDATORS: &[&str] = &[

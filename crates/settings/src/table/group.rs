@@ -1,9 +1,10 @@
 //! Settings of a group.
 
 use super::settings;
-use crate::setting::Valid::{AtLeast, OneOf};
-use crate::setting::{Scope, Unit::*, Valid};
-use crate::value::{IsolationLevel, OffsetReset};
+use crate::schema::setting::Unit::*;
+use crate::schema::setting::Valid::{AtLeast, OneOf};
+use crate::schema::setting::{Scope, Valid};
+use crate::schema::value::{IsolationLevel, OffsetReset};
 
 settings! {
     /// The configuration of one group: its overrides combined with the broker's defaults. Values

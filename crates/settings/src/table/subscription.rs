@@ -1,7 +1,9 @@
 //! Settings of a telemetry subscription (KIP-714).
 
 use super::settings;
-use crate::setting::{Scope, Unit::*, Valid::*};
+use crate::schema::setting::Scope;
+use crate::schema::setting::Unit::*;
+use crate::schema::setting::Valid::*;
 
 settings! {
     /// The configuration of one telemetry subscription. Values are within the bounds of their rows.

@@ -3,8 +3,10 @@
 use ailurus_model::TimestampType;
 
 use super::settings;
-use crate::setting::{Scope, Unit::*, Valid::*};
-use crate::value::{CleanupPolicy, CompressionType};
+use crate::schema::setting::Scope;
+use crate::schema::setting::Unit::*;
+use crate::schema::setting::Valid::*;
+use crate::schema::value::{CleanupPolicy, CompressionType};
 
 const HOUR: i64 = 3_600_000;
 const MINUTE: i64 = 60_000;

@@ -1,7 +1,7 @@
 //! Tests of files as editors save them.
 
 use ailurus_settings::BrokerSettings;
-use ailurus_settings::text::{NotText, decode};
+use ailurus_settings::files::text::{NotText, decode};
 
 /// Returns the text with each line end, in each encoding, with and without a byte order mark.
 fn as_saved(text: &str) -> Vec<Vec<u8>> {

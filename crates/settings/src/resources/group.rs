@@ -6,9 +6,9 @@
 
 use std::ops::RangeInclusive;
 
-use crate::broker::chain;
 use crate::registry;
-use crate::setting::Setting;
+use crate::resources::broker::chain;
+use crate::schema::setting::Setting;
 use crate::table::GroupConfig;
 use crate::{BrokerSettings, ConfigSource, ConfigSynonym, Invalid, Texts};
 

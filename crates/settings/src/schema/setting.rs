@@ -4,7 +4,7 @@ use std::fmt;
 
 use thiserror::Error;
 
-use crate::value::{AddressLimit, Endpoint, OffsetReset, list};
+use crate::schema::value::{AddressLimit, Endpoint, OffsetReset, list};
 
 /// The declaration of one setting.
 #[derive(Clone, Copy, Debug)]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use regex_lite::Regex;
 
 use crate::re2::RegexError;
-use crate::setting::excerpt;
+use crate::schema::setting::excerpt;
 use crate::table::SubscriptionConfig;
 use crate::{Invalid, Texts, re2, registry};
 

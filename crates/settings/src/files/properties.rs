@@ -4,7 +4,8 @@
 use std::iter::Peekable;
 use std::str::Chars;
 
-use crate::{StartupError, text};
+use crate::StartupError;
+use crate::files::text;
 
 /// A property of the file, with its continuation lines joined.
 pub struct Property {

@@ -2,8 +2,8 @@
 
 use strsim::damerau_levenshtein as typos;
 
-use crate::overrides::{self, fold, is_overridable};
 use crate::registry::{self, TYPO_BYTES_MAX, nearest};
+use crate::resources::overrides::{self, fold, is_overridable};
 
 /// Prefixes of Kafka's settings that have no equivalent here, and that are safe to ignore.
 const WITHOUT_EFFECT: &[&str] = &[

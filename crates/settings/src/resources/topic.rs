@@ -1,8 +1,8 @@
 //! A topic's overrides and its resulting configuration.
 
-use crate::broker::chain;
 use crate::registry::{self, nearest};
-use crate::setting::{Setting, excerpt};
+use crate::resources::broker::chain;
+use crate::schema::setting::{Setting, excerpt};
 use crate::table::TopicConfig;
 use crate::{BrokerSettings, ConfigSource, ConfigSynonym, Invalid, Texts};
 

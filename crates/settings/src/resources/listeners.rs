@@ -1,6 +1,6 @@
 //! The listeners that a broker's settings describe, and the rules that they must keep.
 
-use crate::overrides::{Override, fold};
+use crate::resources::overrides::{Override, fold};
 use crate::table::BrokerConfig;
 use crate::{BrokerSettings, Endpoint, Invalid};
 

@@ -5,7 +5,7 @@
 //! are compared without regard to these characters, and to upper and lower case.
 
 use crate::registry;
-use crate::setting::Setting;
+use crate::schema::setting::Setting;
 
 pub(crate) const PREFIX: &str = "listener.name.";
 

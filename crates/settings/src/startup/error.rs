@@ -2,9 +2,11 @@
 
 use thiserror::Error;
 
-use crate::setting::excerpt;
-use crate::text::NotText;
-use crate::{Invalid, foreign, overrides, registry};
+use crate::files::text::NotText;
+use crate::resources::overrides;
+use crate::schema::setting::excerpt;
+use crate::startup::unknown_names;
+use crate::{Invalid, registry};
 
 /// The reason why the broker cannot start with these settings.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
@@ -63,7 +65,7 @@ pub enum StartupError {
 impl StartupError {
     /// Returns the error for a name that is not a broker setting.
     pub(crate) fn unknown(name: &str) -> Self {
-        let hint = match (registry::topic(name).map(|row| row.broker), foreign::advice(name)) {
+        let hint = match (registry::topic(name).map(|row| row.broker), unknown_names::advice(name)) {
             (Some([]), _) => ": it belongs to topics, not to brokers".to_owned(),
             (Some([(default, _), ..]), _) => {
                 format!(": it belongs to topics; the broker's default for them is {default}")
@@ -109,7 +111,7 @@ impl StartupError {
 /// Returns the end of a sentence that says how to correct an unknown name.
 fn correction(name: &str) -> Option<String> {
     let of_listener = "; after listener.name.NAME., write a setting of TLS or SASL, or a limit of connections";
-    let near = foreign::suggestion(name).map(|near| format!("; did you mean {}?", shown(&near)));
+    let near = unknown_names::suggestion(name).map(|near| format!("; did you mean {}?", shown(&near)));
     near.or_else(|| name.starts_with(overrides::PREFIX).then(|| of_listener.to_owned()))
 }
 

@@ -2,8 +2,8 @@
 
 use ailurus_model::TimestampType;
 
-use crate::setting::Kind;
-use crate::value::{
+use crate::schema::setting::Kind;
+use crate::schema::value::{
     AddressLimit, CleanupPolicy, CompressionType, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset,
     list,
 };

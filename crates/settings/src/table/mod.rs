@@ -29,7 +29,7 @@ macro_rules! settings {
         /// The rows of the typed view.
         pub const $rows: &[$crate::Setting] = &[$($crate::Setting {
             name: $name,
-            kind: <$type as $crate::typed::Typed>::KIND,
+            kind: <$type as $crate::schema::typed::Typed>::KIND,
             doc: $doc,
             $($key: $value,)*
             ..$crate::Setting::blank($scope)
@@ -44,7 +44,7 @@ macro_rules! settings {
         impl $view {
             /// Creates the view from `value`, which returns the checked text for a name.
             pub(crate) fn from_texts(mut value: impl FnMut(&'static str) -> Option<String>) -> Self {
-                $view { $($field: $crate::typed::Typed::read($name, value($name)),)* }
+                $view { $($field: $crate::schema::typed::Typed::read($name, value($name)),)* }
             }
         }
     };

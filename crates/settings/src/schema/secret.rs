@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use crate::setting::Kind;
-use crate::typed::Typed;
+use crate::schema::setting::Kind;
+use crate::schema::typed::Typed;
 
 /// A password or a private key. A field of the type `Option<Secret>` marks its setting as
 /// sensitive: DescribeConfigs, error messages and `Debug` leave the value out.

@@ -3,9 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::overrides::{Override, row_of};
 use crate::registry;
-use crate::setting::Setting;
+use crate::resources::overrides::{Override, row_of};
+use crate::schema::setting::Setting;
 use crate::table::BrokerConfig;
 use crate::{ConfigSource as Source, ConfigSynonym, Invalid, StartupError, Texts};
 

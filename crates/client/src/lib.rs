@@ -18,50 +18,27 @@
 //! # Reading order
 //!
 //! Start with [`error`], [`address`], `security`, `connection` (one socket with many concurrent
-//! requests), `client` (routing and retries) and `metadata`. The operations follow: `offsets`,
-//! `producer` with `partitioner`, `fetcher`, [`admin`], [`quotas`], [`damage`], [`groups`]
-//! (managing groups without being a member), [`member`] with [`assignor`] and `consumer_member`
-//! (membership with the two group protocols), `transactional` (the transactional producer) and
-//! [`transactions`] (their administration). With [`interceptor`], the simulator delays chosen
-//! requests. `availability` and `client::watch` keep commands from waiting for missing brokers, and
-//! `foresight` serves their dry runs.
+//! requests), [`client`] (routing and retries) and `metadata`. The operations are in `producer`,
+//! [`consumer`] and [`admin`].
 
-mod acls;
 pub mod address;
 pub mod admin;
-pub mod assignor;
-mod availability;
-mod client;
+pub mod client;
 mod connection;
-mod consumer_member;
-pub mod damage;
+pub mod consumer;
 pub mod error;
-mod fetcher;
-mod foresight;
-pub mod groups;
-pub mod interceptor;
-pub mod member;
 mod metadata;
-mod obstacle;
-mod offsets;
-mod partitioner;
 mod producer;
-pub mod quotas;
-mod replicas;
 mod security;
-pub mod share_groups;
-mod transactional;
-pub mod transactions;
-pub mod users;
 
+pub use admin::dry_run::Rights;
 pub use client::{Client, ClientConfig, ConnectionChange, Target};
-pub use consumer_member::ConsumerMember;
+pub use consumer::consumer_member::ConsumerMember;
+pub use consumer::fetcher::{Fetched, Fetcher, FetcherConfig};
+pub use consumer::member::{Member, MemberConfig, Sign};
+pub use consumer::offsets::{FoundOffset, Isolation, When};
 pub use error::ClientError;
-pub use fetcher::{Fetched, Fetcher, FetcherConfig};
-pub use foresight::Rights;
-pub use member::{Member, MemberConfig, Sign};
 pub use metadata::{Broker, Metadata, PartitionMetadata, TopicMetadata};
-pub use offsets::{FoundOffset, Isolation, When};
+pub use producer::transactional::{TransactionVersion, TransactionalConfig, TransactionalProducer};
 pub use producer::{Delivered, Producer, ProducerConfig, ProducerRecord, no_partition};
 pub use security::Security;
-pub use transactional::{TransactionVersion, TransactionalConfig, TransactionalProducer};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use ailurus_client::member::{Member, MemberConfig};
+use ailurus_client::consumer::member::{Member, MemberConfig};
 use ailurus_client::{
     Client, ClientConfig, ClientError, ConnectionChange, Delivered, Producer, ProducerConfig, ProducerRecord, Target,
 };
@@ -391,7 +391,7 @@ fn slow_coordinator(addr: SocketAddr, header: RequestHeader) -> Reply {
             Reply::Late(Duration::from_millis(200), parts)
         }
         Some(ApiKey::SyncGroup) => {
-            let assignment = ailurus_client::assignor::encode_assignment(&Default::default());
+            let assignment = ailurus_client::consumer::assignor::encode_assignment(&Default::default());
             reply(&header, &SyncGroupResponse { assignment, ..Default::default() })
         }
         Some(ApiKey::LeaveGroup) => Reply::Silence,

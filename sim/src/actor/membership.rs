@@ -1,7 +1,7 @@
 //! The membership of an actor in a group, with either protocol. A group whose members differ
 //! migrates between the protocols.
 
-use ailurus_client::groups::Committer;
+use ailurus_client::admin::groups::Committer;
 use ailurus_client::{Client, ClientError, ConsumerMember, Member, MemberConfig, Sign};
 
 use super::any;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_client::groups::{Committed, DescribedGroup, GroupMember, ListedGroup};
+use ailurus_client::admin::groups::{Committed, DescribedGroup, GroupMember, ListedGroup};
 use ailurus_client::{ClientError, Isolation};
 use ailurus_wire::ErrorCode;
 use clap::{Args, Subcommand};

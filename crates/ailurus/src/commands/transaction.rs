@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ailurus_client::transactions::{DescribedTransaction, ListedTransaction};
+use ailurus_client::admin::transactions::{DescribedTransaction, ListedTransaction};
 use ailurus_rt as rt;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};

@@ -3,8 +3,8 @@
 
 use std::io::{self, BufRead, IsTerminal};
 
+use ailurus_client::admin::users::{Parameters, User as Stored};
 use ailurus_client::error::plain;
-use ailurus_client::users::{Parameters, User as Stored};
 use ailurus_rt as rt;
 use ailurus_security::sasl::Mechanism;
 use ailurus_security::users::{ITERATIONS, ScramHash};

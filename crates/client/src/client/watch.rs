@@ -20,10 +20,10 @@ use ailurus_wire::{ApiKey, ErrorCode};
 
 use super::{Client, ConnectionChange, Target};
 use crate::ClientError;
-use crate::availability::Availability;
+use crate::client::availability::Availability;
+use crate::client::obstacle::Obstacle;
 use crate::connection::Connection;
 use crate::metadata::{Broker, Metadata, PartitionMetadata};
-use crate::obstacle::Obstacle;
 
 /// The interval of reports while an operation is under way.
 const INTERVAL: Duration = Duration::from_millis(500);

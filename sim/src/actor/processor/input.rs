@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use ailurus_client::groups::OUTSIDER;
+use ailurus_client::admin::groups::OUTSIDER;
 use ailurus_client::{
     Client, ClientError, Fetcher, FetcherConfig, Isolation, MemberConfig, Sign, TransactionalProducer,
 };

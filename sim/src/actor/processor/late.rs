@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use ailurus_client::ClientError;
-use ailurus_client::interceptor::{HeldRequest, Interceptor};
+use ailurus_client::client::interceptor::{HeldRequest, Interceptor};
 use ailurus_rt as rt;
 use ailurus_wire::ApiKey;
 

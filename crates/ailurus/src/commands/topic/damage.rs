@@ -1,7 +1,7 @@
 //! `ailurus topic skip-damage`: removes damaged records.
 
 use ailurus_client::ClientError;
-use ailurus_client::damage::Damage;
+use ailurus_client::admin::damage::Damage;
 use clap::Args;
 use serde_json::{Value, json};
 

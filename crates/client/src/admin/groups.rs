@@ -14,10 +14,10 @@ use ailurus_wire::{ApiKey, ErrorCode};
 use bytes::Bytes;
 
 use crate::admin::Outcome;
-use crate::assignor::{Assignment, decode_assignment};
 use crate::client::incomplete;
+use crate::consumer::assignor::{Assignment, decode_assignment};
+use crate::consumer::offsets::TopicPartition;
 use crate::error::check;
-use crate::offsets::TopicPartition;
 use crate::{Client, ClientError, Target};
 
 /// A group as listed by [`Client::list_groups`].

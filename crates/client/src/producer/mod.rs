@@ -3,6 +3,11 @@
 //!
 //! With acks=all the producer is idempotent (KIP-98): if a batch is sent again because its response
 //! was lost, the broker recognises its sequence number and stores the batch once.
+//!
+//! `partitioner` chooses partitions, and `transactional` is the producer with transactions.
+
+pub(crate) mod partitioner;
+pub(crate) mod transactional;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
@@ -20,9 +25,9 @@ use ailurus_wire::{ApiKey, ErrorCode};
 use bytes::Bytes;
 
 use crate::client::incomplete;
+use crate::consumer::offsets::TopicPartition;
 use crate::error::check;
-use crate::offsets::TopicPartition;
-use crate::partitioner::{Sticky, by_key};
+use crate::producer::partitioner::{Sticky, by_key};
 use crate::{Client, ClientError, Target};
 
 /// Configuration of a producer.

@@ -14,8 +14,8 @@ use ailurus_wire::ErrorCode;
 use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData};
 use bytes::Bytes;
 
+use crate::consumer::offsets::{Isolation, TopicPartition, When};
 use crate::error::check;
-use crate::offsets::{Isolation, TopicPartition, When};
 use crate::{Client, ClientError, Target};
 
 /// The reason given when the client closes a connection because of a late response.

@@ -12,11 +12,11 @@ use ailurus_wire::consumer_group_heartbeat::{
 };
 use ailurus_wire::{ApiKey, ErrorCode};
 
-use crate::assignor::Assignment;
+use crate::admin::groups::Committer;
 use crate::client::incomplete;
+use crate::consumer::assignor::Assignment;
+use crate::consumer::member::{MemberConfig, Sign};
 use crate::error::check;
-use crate::groups::Committer;
-use crate::member::{MemberConfig, Sign};
 use crate::{Client, ClientError, Target};
 
 /// The member epoch with which a member joins.

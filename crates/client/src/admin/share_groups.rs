@@ -8,10 +8,10 @@ use ailurus_wire::describe_share_group_offsets::{
 };
 use ailurus_wire::share_group_describe::{Member, ShareGroupDescribeRequest};
 
+use crate::admin::groups::{DescribedGroup, GroupMember};
 use crate::client::incomplete;
+use crate::consumer::offsets::TopicPartition;
 use crate::error::check;
-use crate::groups::{DescribedGroup, GroupMember};
-use crate::offsets::TopicPartition;
 use crate::{Client, ClientError, Target};
 
 /// How far a share group has come in one partition.

@@ -11,8 +11,8 @@ use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic};
 use ailurus_wire::{ApiKey, ErrorCode};
 use bytes::Bytes;
 
-use crate::assignor::decode_subscription;
 use crate::client::{OFFSETS_TOPIC, incomplete};
+use crate::consumer::assignor::decode_subscription;
 use crate::error::check;
 use crate::{Client, ClientError, Target};
 

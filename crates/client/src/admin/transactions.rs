@@ -7,8 +7,8 @@ use ailurus_wire::describe_transactions::DescribeTransactionsRequest;
 use ailurus_wire::list_transactions::ListTransactionsRequest;
 
 use crate::client::incomplete;
+use crate::consumer::offsets::TopicPartition;
 use crate::error::check;
-use crate::offsets::TopicPartition;
 use crate::{Client, ClientError, Target};
 
 /// A transactional id as listed by [`Client::list_transactions`].

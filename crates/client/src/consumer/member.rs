@@ -10,13 +10,13 @@ use ailurus_wire::leave_group::{LeaveGroupRequest, MemberIdentity};
 use ailurus_wire::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
 use ailurus_wire::{ApiKey, ErrorCode};
 
-use crate::assignor::{
+use crate::admin::groups::{Committed, Committer};
+use crate::client::incomplete;
+use crate::consumer::assignor::{
     Assignment, RANGE, assign, decode_assignment, decode_subscription, encode_assignment, encode_subscription,
 };
-use crate::client::incomplete;
+use crate::consumer::offsets::TopicPartition;
 use crate::error::check;
-use crate::groups::{Committed, Committer};
-use crate::offsets::TopicPartition;
 use crate::{Client, ClientError, Target};
 
 /// Additional time that the client waits for the response to a join. The coordinator answers by the

@@ -21,9 +21,9 @@ use ailurus_wire::txn_offset_commit::{
 };
 use ailurus_wire::{ErrorCode, Request};
 
+use crate::admin::groups::Committer;
+use crate::consumer::offsets::TopicPartition;
 use crate::error::check;
-use crate::groups::Committer;
-use crate::offsets::TopicPartition;
 use crate::producer::produce_request;
 use crate::{Client, ClientError, Target};
 

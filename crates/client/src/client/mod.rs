@@ -1,6 +1,12 @@
 //! The client of a cluster: bootstrapping, one connection per broker, routing to leaders and
 //! coordinators, and retries until a deadline.
+//!
+//! `watch`, `availability` and `obstacle` keep commands from waiting for missing brokers. With
+//! [`interceptor`], the simulator delays chosen requests.
 
+pub(crate) mod availability;
+pub mod interceptor;
+pub(crate) mod obstacle;
 mod watch;
 
 use std::cell::{Cell, RefCell};
@@ -19,12 +25,12 @@ use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic};
 use ailurus_wire::{ApiKey, ErrorCode, Request};
 
-use crate::availability::Watch;
+use crate::client::availability::Watch;
+use crate::client::interceptor::{HeldRequest, Interceptor};
+use crate::client::obstacle::unless;
 use crate::connection::Connection;
 use crate::error::check;
-use crate::interceptor::{HeldRequest, Interceptor};
 use crate::metadata::{Cache, Metadata, TopicMetadata};
-use crate::obstacle::unless;
 use crate::{ClientError, Security, address};
 
 /// Configuration of a client.

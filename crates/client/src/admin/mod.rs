@@ -2,6 +2,19 @@
 //!
 //! A request for several objects returns one result per object. The outer error means that the
 //! whole request failed.
+//!
+//! Each other kind of resource has a module of its own. `dry_run` predicts the outcome of requests
+//! that brokers cannot validate.
+
+pub(crate) mod acls;
+pub mod damage;
+pub(crate) mod dry_run;
+pub mod groups;
+pub mod quotas;
+pub(crate) mod replicas;
+pub mod share_groups;
+pub mod transactions;
+pub mod users;
 
 use std::collections::BTreeMap;
 
@@ -15,8 +28,8 @@ use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableCon
 use ailurus_wire::{ApiKey, ErrorCode};
 
 use crate::client::incomplete;
+use crate::consumer::offsets::TopicPartition;
 use crate::error::check;
-use crate::offsets::TopicPartition;
 use crate::{Client, ClientError, Target};
 
 /// A topic to be created. For `partitions` and `replicas`, `-1` selects the broker's default.

@@ -3,7 +3,7 @@
 
 use std::{fs, path::Path};
 
-use ailurus_rpc::frame::{Content, FrameWriter, HEAD_BYTES, Kind};
+use ailurus_rpc::protocol::frame::{Content, FrameWriter, HEAD_BYTES, Kind};
 
 fn unhex(text: &str) -> Vec<u8> {
     let pair = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).expect("ascii"), 16).expect("hex");

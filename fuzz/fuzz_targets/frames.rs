@@ -4,8 +4,8 @@
 #![no_main]
 
 use ailurus_fuzz::within;
-use ailurus_rpc::frame::{Content, FrameWriter, HEAD_BYTES, Head, Item};
-use ailurus_rpc::hello::{Envelope, Hello, Welcome};
+use ailurus_rpc::protocol::frame::{Content, FrameWriter, HEAD_BYTES, Head, Item};
+use ailurus_rpc::protocol::hello::{Envelope, Hello, Welcome};
 use bytes::Bytes;
 use crc32c::crc32c;
 

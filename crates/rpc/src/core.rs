@@ -11,7 +11,7 @@ use ailurus_rt::LogLimit;
 use crate::config::Config;
 use crate::connection::{Connection, End, Opened};
 use crate::handlers::Handlers;
-use crate::hello::{Identity, Limits, Registration};
+use crate::protocol::hello::{Identity, Limits, Registration};
 use crate::stats::RpcStats;
 
 /// The address on which a broker accepts connections of other brokers. The host name is resolved

@@ -7,7 +7,7 @@ use ailurus_rt::{Gate, LocalBoxFuture};
 
 use crate::channel::Channel;
 use crate::connection::Connection;
-use crate::frame::{Content, Received};
+use crate::protocol::frame::{Content, Received};
 
 /// Takes a message. It runs between two messages of the connection, so it must be short.
 type OnMessage = dyn Fn(&Rc<Connection>, Received);

@@ -18,40 +18,30 @@
 //!
 //! Modules, in reading order:
 //! - [`config`]: the limits and the use of TLS; [`stats`]: the metrics.
-//! - [`frame`], [`hello`], `admission`: the formats of frames and of the handshake, and the
-//!   decision whether a connection is accepted. These modules are pure.
-//! - `transport`: the stream of bytes, with or without TLS.
+//! - [`protocol`]: the formats, and the decision whether a connection is accepted.
 //! - `channel`, `handlers`: which layer receives what.
-//! - `outbox`, [`calls`], `connection`, `driver`: what waits to be sent, requests without a
-//!   response, one end of a connection, and its tasks.
-//! - `core`, `handshake`, `peer`, `rpc`, `server`: the state of a shard, the opening of a
-//!   connection, one that stays open, all of a shard, and the listener.
+//! - [`connection`]: one end of a connection.
+//! - `core`, `peer`, `rpc`, `server`: the state of a shard, a connection that stays open, all
+//!   connections of a shard, and the listener.
 
-mod admission;
-pub mod calls;
 mod channel;
 pub mod config;
-mod connection;
+pub mod connection;
 mod core;
-mod driver;
-pub mod frame;
 mod handlers;
-mod handshake;
-pub mod hello;
-mod outbox;
 mod peer;
+pub mod protocol;
 mod rpc;
 mod server;
 pub mod stats;
-mod transport;
 
 pub use self::core::{Address, Broker};
 pub use channel::Channel;
 pub use config::{Config, Protection};
 pub use connection::{CallError, Connection, Remote, Unsent};
-pub use frame::{Content, Received};
-pub use hello::{Identity, Registration};
 pub use peer::Peer;
+pub use protocol::frame::{Content, Received};
+pub use protocol::hello::{Identity, Registration};
 pub use rpc::Rpc;
 pub use server::Server;
 pub use stats::RpcStats;

@@ -8,15 +8,15 @@ use ailurus_base::sync::Notify;
 use ailurus_model::{NodeId, ShardId};
 use ailurus_rt::{self as rt, TaskClass};
 
-use crate::admission;
 use crate::channel::Channel;
+use crate::connection::driver::run;
+use crate::connection::handshake::{self, OpenError};
+use crate::connection::transport::Stream;
 use crate::connection::{CallError, Connection, End, Opened, Remote, Unsent};
 use crate::core::{Address, Core};
-use crate::driver::run;
-use crate::frame::{Content, Received};
-use crate::handshake::{self, OpenError};
-use crate::hello::{Hello, VERSIONS, Wanted};
-use crate::transport::Stream;
+use crate::protocol::admission;
+use crate::protocol::frame::{Content, Received};
+use crate::protocol::hello::{Hello, VERSIONS, Wanted};
 
 /// The first pause between two attempts to connect. It doubles with each attempt.
 const PAUSE_MIN: Duration = Duration::from_millis(20);

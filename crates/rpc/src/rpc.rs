@@ -11,9 +11,9 @@ use crate::channel::Channel;
 use crate::config::Config;
 use crate::connection::{Connection, End, Opened};
 use crate::core::{Address, Broker, Core};
-use crate::frame::{Content, Received};
-use crate::hello::Identity;
 use crate::peer::{Destination, Peer};
+use crate::protocol::frame::{Content, Received};
+use crate::protocol::hello::Identity;
 use crate::stats::RpcStats;
 
 /// The connections of one shard with all other brokers.

@@ -10,14 +10,14 @@ use std::task::Poll;
 use ailurus_rt::net::Unauthenticated;
 use ailurus_rt::{self as rt, Abort, Conn, Gate, Lane, Listener, Sharded, TaskClass};
 
-use crate::admission::{Facts, judge, name};
+use crate::connection::driver::run;
+use crate::connection::handshake::{self, OpenError};
+use crate::connection::transport::{Stream, Writer};
 use crate::connection::{Connection, End, Opened, Remote};
 use crate::core::Core;
-use crate::driver::run;
-use crate::handshake::{self, OpenError};
-use crate::hello::{Hello, Welcome};
+use crate::protocol::admission::{Facts, judge, name};
+use crate::protocol::hello::{Hello, Welcome};
 use crate::rpc::Rpc;
-use crate::transport::{Stream, Writer};
 
 /// Connections whose handshake may be in progress at the same time. Each of them takes a few KiB,
 /// or up to [`rt::net::TLS_HANDSHAKE_MEMORY_MAX`] with TLS, for at most

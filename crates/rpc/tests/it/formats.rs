@@ -1,8 +1,8 @@
 //! Frames and handshakes are read as they were written, and damaged ones are refused.
 
 use ailurus_model::{DirectoryId, NodeId, Revision, ShardId};
-use ailurus_rpc::frame::{Content, FrameError, FrameWriter, HEAD_BYTES, Head, Item, Kind};
-use ailurus_rpc::hello::{ENVELOPE_BYTES, Envelope, Hello, Limits, MAGIC, Wanted, Welcome};
+use ailurus_rpc::protocol::frame::{Content, FrameError, FrameWriter, HEAD_BYTES, Head, Item, Kind};
+use ailurus_rpc::protocol::hello::{ENVELOPE_BYTES, Envelope, Hello, Limits, MAGIC, Wanted, Welcome};
 use ailurus_rpc::{Identity, Registration};
 use bytes::Bytes;
 use proptest::collection::vec;

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ailurus_model::{NodeId, ShardId};
-use ailurus_rpc::frame::{FrameWriter, Kind};
-use ailurus_rpc::hello::{Hello, Limits, VERSIONS, Wanted};
+use ailurus_rpc::protocol::frame::{FrameWriter, Kind};
+use ailurus_rpc::protocol::hello::{Hello, Limits, VERSIONS, Wanted};
 use ailurus_rpc::{Channel, Content, Rpc, Unsent};
 use ailurus_rt::{self as rt, Conn, ConnRx, ConnTx, TaskClass};
 use bytes::Bytes;
@@ -197,7 +197,7 @@ fn a_peer_that_stops_reading_costs_limited_memory_and_time() {
             let deaf = |conn: Conn| async {
                 let (mut rx, mut tx) = conn.split();
                 _ = rx.read(16).await;
-                let welcome = ailurus_rpc::hello::Welcome { version: 2, from: identity(2), limits: LIMITS };
+                let welcome = ailurus_rpc::protocol::hello::Welcome { version: 2, from: identity(2), limits: LIMITS };
                 tx.write(vec![welcome.encode()]).await.expect("it reads");
                 std::future::pending::<()>().await;
             };
@@ -233,7 +233,7 @@ fn a_response_beyond_the_limit_of_its_request_ends_the_connection() {
         let listener = rt::Listener::bind(SocketAddr::from(([0, 0, 0, 0], PORT))).await.expect("the port is free");
         let verbose = |conn: Conn| async {
             let (_rx, mut tx) = conn.split();
-            let welcome = ailurus_rpc::hello::Welcome { version: 2, from: identity(2), limits: LIMITS };
+            let welcome = ailurus_rpc::protocol::hello::Welcome { version: 2, from: identity(2), limits: LIMITS };
             tx.write(vec![welcome.encode()]).await.expect("it reads");
             rt::sleep(SECOND / 2).await;
             tx.write(vec![frame(&[(Kind::Response { id: 0, outcome: 0 }, 100)]).into()]).await.expect("it reads");

@@ -12,7 +12,7 @@ use ailurus_base::HashMap;
 use ailurus_base::sync::{Semaphore, Units, oneshot};
 use ailurus_rt as rt;
 
-use crate::frame::{FrameError, Received};
+use crate::protocol::frame::{FrameError, Received};
 
 /// Memory that a request takes beside its content, as an upper estimate. It limits the number of
 /// requests.

@@ -2,6 +2,15 @@
 //!
 //! Both ends can send messages and requests. A layer that receives something can therefore respond
 //! on the same connection, without knowing the address of the other broker.
+//!
+//! `transport` is the stream of bytes, `handshake` opens it, and `driver` has its tasks. `outbox`
+//! holds what waits to be sent, and [`calls`] the requests without a response.
+
+pub mod calls;
+pub(crate) mod driver;
+pub(crate) mod handshake;
+pub(crate) mod outbox;
+pub(crate) mod transport;
 
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -11,11 +20,11 @@ use std::time::Duration;
 use ailurus_model::ShardId;
 use ailurus_rt as rt;
 
-use crate::calls::{self, Calls, Outcome, Served};
 use crate::channel::Channel;
-use crate::frame::{Content, FrameError, Kind, Received};
-use crate::hello::{Identity, Limits};
-use crate::outbox::Outbox;
+use crate::connection::calls::{Calls, Outcome, Served};
+use crate::connection::outbox::Outbox;
+use crate::protocol::frame::{Content, FrameError, Kind, Received};
+use crate::protocol::hello::{Identity, Limits};
 use crate::stats::RpcStats;
 
 /// The other end of a connection.

@@ -78,7 +78,7 @@ pub enum Kind {
     Response {
         /// The id of the request.
         id: u32,
-        /// The number of the [`crate::calls::Outcome`].
+        /// The number of the [`crate::connection::calls::Outcome`].
         outcome: u8,
     },
     /// The sender no longer needs the response to this request.

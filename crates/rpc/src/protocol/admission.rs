@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 
 use ailurus_model::NodeId;
 
-use crate::hello::{Hello, Identity, MAGIC, Registration, VERSIONS};
+use crate::protocol::hello::{Hello, Identity, MAGIC, Registration, VERSIONS};
 
 /// What the accepting broker knows.
 pub(crate) struct Facts<'a> {
@@ -122,7 +122,7 @@ mod tests {
     use ailurus_model::{DirectoryId, Revision, ShardId};
 
     use super::*;
-    use crate::hello::{Limits, Wanted};
+    use crate::protocol::hello::{Limits, Wanted};
 
     fn registration(directory: u128, revision: u64) -> Registration {
         Registration { directory: DirectoryId(directory), revision: Revision(revision) }

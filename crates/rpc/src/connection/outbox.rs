@@ -5,7 +5,7 @@
 //! frame begins with one, so that calls are not delayed for ever.
 //!
 //! Invariants: the order within each queue is kept. Messages hold units of `space` until they are
-//! written. The queue of calls is limited by their senders: see [`crate::calls`].
+//! written. The queue of calls is limited by their senders: see [`crate::connection::calls`].
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -14,7 +14,7 @@ use std::rc::Rc;
 use ailurus_base::sync::{Notify, Semaphore, Units};
 use ailurus_rt as rt;
 
-use crate::frame::{Content, FrameWriter, ITEM_BYTES, Kind};
+use crate::protocol::frame::{Content, FrameWriter, ITEM_BYTES, Kind};
 
 /// Usual maximum length of a frame without its head. A single larger item has a frame of its own.
 pub(crate) const FRAME_BYTES: usize = 256 << 10;
@@ -180,7 +180,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::frame::{HEAD_BYTES, Head};
+    use crate::protocol::frame::{HEAD_BYTES, Head};
 
     fn message(outbox: &Outbox, channel: u8, bytes: usize) {
         let content = Content::head(vec![0; bytes]);

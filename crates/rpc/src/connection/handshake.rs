@@ -8,10 +8,10 @@ use ailurus_model::NodeId;
 use ailurus_rt::{self as rt, Conn, TlsError};
 use bytes::Bytes;
 
-use crate::admission::stranger;
 use crate::config::Protection;
-use crate::hello::{ENVELOPE_BYTES, Envelope, Hello, HelloError, MAGIC, Welcome};
-use crate::transport::{Reader, Stream};
+use crate::connection::transport::{Reader, Stream};
+use crate::protocol::admission::stranger;
+use crate::protocol::hello::{ENVELOPE_BYTES, Envelope, Hello, HelloError, MAGIC, Welcome};
 
 /// The reason why a connection was not opened.
 #[derive(Clone, Debug, thiserror::Error)]

@@ -9,13 +9,13 @@ use ailurus_base::sync::Units;
 use ailurus_rt::{self as rt, TaskClass};
 use bytes::Bytes;
 
-use crate::calls::{self, Outcome};
+use crate::connection::calls::{self, Outcome};
+use crate::connection::outbox::frame_bytes_max;
+use crate::connection::transport::{Reader, Stream, Writer};
 use crate::connection::{Connection, End, Progress};
 use crate::core::Core;
-use crate::frame::{Content, FrameError, HEAD_BYTES, Head, Item, Kind, Received};
 use crate::handlers::Handlers;
-use crate::outbox::frame_bytes_max;
-use crate::transport::{Reader, Stream, Writer};
+use crate::protocol::frame::{Content, FrameError, HEAD_BYTES, Head, Item, Kind, Received};
 
 /// Number of checks within the time after which a silent connection is closed.
 const CHECKS: u32 = 4;

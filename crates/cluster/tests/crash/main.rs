@@ -27,7 +27,6 @@ use ailurus_settings::{BrokerSettings, Layer};
 use ailurus_storage::StorageConfig;
 use bytes::Bytes;
 
-#[path = "crash/caching.rs"]
 mod caching;
 
 const PARTITIONS: i32 = 5;

@@ -7,7 +7,7 @@
 use std::error::Error;
 
 use ailurus_broker::embedded::EmbeddedCluster;
-use ailurus_client::admin::NewTopic;
+use ailurus_client::admin::TopicSpec;
 use ailurus_client::{
     Client, ClientConfig, ClientError, Fetcher, FetcherConfig, Producer, ProducerConfig, ProducerRecord,
 };
@@ -28,7 +28,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 async fn produce(client: Client) -> Result<(), ClientError> {
-    let topic = NewTopic { name: TOPIC.into(), partitions: 1, replicas: 3, configs: Vec::new() };
+    let topic = TopicSpec { name: TOPIC.into(), partitions: 1, replicas: 3, configs: Vec::new() };
     for (_, created) in client.create_topics(&[topic], false).await? {
         created?;
     }
@@ -57,5 +57,5 @@ fn with_client<T: Send + 'static>(
         let client = Client::new(ClientConfig { bootstrap, ..ClientConfig::default() });
         work(client).await.map_err(|error| error.to_string())
     };
-    Ok(rt::run(rt::Config { shards: 1, ..rt::Config::small() }, main)??)
+    Ok(rt::run(rt::RuntimeConfig { shards: 1, ..rt::RuntimeConfig::small() }, main)??)
 }

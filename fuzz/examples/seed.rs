@@ -3,7 +3,7 @@
 
 use std::{fs, path::Path};
 
-use ailurus_rpc::protocol::frame::{Content, FrameWriter, HEAD_BYTES, Kind};
+use ailurus_rpc::protocol::frame::{Content, FrameWriter, HEAD_BYTES, ItemKind};
 
 fn unhex(text: &str) -> Vec<u8> {
     let pair = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).expect("ascii"), 16).expect("hex");
@@ -33,10 +33,10 @@ fn seed(target: &str, line: &str) -> Option<Vec<u8>> {
 
 /// Returns a frame between brokers as the fuzz target takes it: the length of the items, and the
 /// frame without its head.
-fn between_brokers(kinds: &[Kind]) -> Vec<u8> {
+fn between_brokers(kinds: &[ItemKind]) -> Vec<u8> {
     let mut writer = FrameWriter::default();
     for kind in kinds {
-        let is_empty = matches!(kind, Kind::Cancel { .. });
+        let is_empty = matches!(kind, ItemKind::Cancel { .. });
         writer.push(*kind, if is_empty { Content::default() } else { Content::head("a head") });
     }
     let frame = writer.finish(0).concat();
@@ -71,8 +71,8 @@ fn main() {
         return;
     }
     if target == "frames" {
-        let request = Kind::Request { channel: 2, id: 3, response_bytes_max: 100 };
-        let all = [Kind::Message { channel: 1 }, request, Kind::Response { id: 4, outcome: 0 }, Kind::Cancel { id: 5 }];
+        let request = ItemKind::Request { channel: 2, id: 3, response_bytes_max: 100 };
+        let all = [ItemKind::Message { channel: 1 }, request, ItemKind::Response { id: 4, outcome: 0 }, ItemKind::Cancel { id: 5 }];
         return fs::write(Path::new(folder).join("seed-0"), between_brokers(&all)).expect("the corpus can be written");
     }
     let captured = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/wire/testdata/captured");

@@ -4,7 +4,7 @@
 
 use std::sync::LazyLock;
 
-use ailurus_security::tls::{Certificate, Identity, MappingRules, Pem, show_time};
+use ailurus_security::tls::{Certificate, TlsIdentity, MappingRules, Pem, show_time};
 
 static RULES: LazyLock<MappingRules> = LazyLock::new(|| {
     MappingRules::parse(r"RULE:^CN=(.*?),OU=(\w*).*$/$1@$2/L,RULE:.*/$0/U,DEFAULT").expect("valid rules")
@@ -20,7 +20,7 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
         show_time(certificate.not_after);
     }
     let pem = Pem::new("fuzz", data.to_vec());
-    _ = Identity::parse(&pem, &pem);
+    _ = TlsIdentity::parse(&pem, &pem);
     _ = ailurus_security::tls::certificates(&pem);
     if let Some((rules, subject)) = str::from_utf8(data).ok().and_then(|text| text.split_once('\n'))
         && data.len() <= RULES_BYTES_MAX

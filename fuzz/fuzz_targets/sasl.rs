@@ -9,9 +9,9 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use ailurus_security::sasl::{
-    Failure, Grant, KeySet, Mechanism, PasswordCheck, Proof, RequestKind, Session, Step, TokenRules,
+    Failure, Grant, KeySet, Mechanism, PasswordCheck, Proof, RequestKind, Session, SaslStep, TokenRules,
 };
-use ailurus_security::users::{Change, Credential, ScramHash, Users};
+use ailurus_security::users::{UserChange, Credential, ScramHash, Users};
 use ailurus_security::{self as security, SecurityState};
 
 const TOKEN: &str = include_str!("../../crates/security/testdata/rs256.jwt").trim_ascii();
@@ -22,7 +22,7 @@ static KEYS: LazyLock<KeySet> =
 static STATE: LazyLock<SecurityState> = LazyLock::new(|| {
     let credentials = ScramHash::ALL.map(|hash| Credential::new(hash, 4096, b"salt", b"salted password"));
     let mut state = SecurityState::default();
-    state.apply(&security::Change::User(Change::Credentials("alice".into(), credentials.into())));
+    state.apply(&security::SecurityChange::User(UserChange::Credentials("alice".into(), credentials.into())));
     state
 });
 
@@ -51,8 +51,8 @@ fn verify(proof: Proof, users: &Users) -> Result<Grant, Failure> {
 fn take(session: &mut Session, message: &[u8]) -> Result<bool, Failure> {
     let users = STATE.users();
     match session.step(message, users, Default::default(), [0; 24])? {
-        Step::Verify(proof) => session.succeed(&verify(proof, users)?, None, Duration::ZERO).map(|_| true),
-        Step::Challenge(_) | Step::Acknowledged(_) => Ok(false),
+        SaslStep::Verify(proof) => session.succeed(&verify(proof, users)?, None, Duration::ZERO).map(|_| true),
+        SaslStep::Challenge(_) | SaslStep::Acknowledged(_) => Ok(false),
     }
 }
 

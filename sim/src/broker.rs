@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_broker::{Broker, BrokerOptions, StartError};
-use ailurus_cluster::{ClientLimits, Cluster, ReplicationConfig};
+use ailurus_cluster::{ClientLimits, ClusterShard, ReplicationConfig};
 use ailurus_record::{Batches, Limits, records};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerSettings, Layer};
@@ -32,7 +32,7 @@ pub struct Control {
     /// Set by the run: the process is to shut down in an orderly way.
     pub stop: Cell<bool>,
     /// Set by the process while clients are served.
-    pub serving: Cell<Option<Sharded<Cluster>>>,
+    pub serving: Cell<Option<Sharded<ClusterShard>>>,
     /// Set by the run: the process is to add the content of its replicas to this history. The
     /// process clears the value afterwards.
     pub audit: RefCell<Option<History>>,
@@ -73,7 +73,7 @@ pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), Start
 }
 
 /// Returns the content of all replicas of this shard.
-async fn read_replicas(cluster: Rc<Cluster>) -> Vec<(TopicPartition, Content)> {
+async fn read_replicas(cluster: Rc<ClusterShard>) -> Vec<(TopicPartition, Content)> {
     let mut contents = Vec::new();
     for partition in cluster.partitions() {
         let name = cluster.state().topic_by_id(partition.id().topic).map(|topic| topic.name.to_string());

@@ -9,7 +9,7 @@ use std::time::Duration;
 use ailurus_broker::StartError;
 use ailurus_client::{ClientError, Isolation};
 use ailurus_model::Acks;
-use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, Run, World};
+use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, ProcessHandle, World};
 use ailurus_rt::{Fatal, Instant, Sharded};
 
 use crate::actor::{Context, admin, member, operator, processor, producer, reader, trimmer};
@@ -35,7 +35,7 @@ pub struct Broker {
     pub name: String,
     arguments: Arguments,
     control: Rc<Control>,
-    process: Option<Run<Result<(), StartError>>>,
+    process: Option<ProcessHandle<Result<(), StartError>>>,
     /// When the broker starts again, while no process runs.
     start_at: Instant,
     has_disk_errors: bool,
@@ -56,7 +56,7 @@ pub struct Actor {
     pub name: String,
     /// Number of successes of the actor.
     pub progress: Rc<Cell<u64>>,
-    process: Run<()>,
+    process: ProcessHandle<()>,
 }
 
 /// A cluster with its actors.
@@ -87,11 +87,11 @@ pub struct Cluster {
 
 impl Broker {
     /// Returns the cluster service of the process, while it serves clients.
-    pub fn service(&self) -> Option<Sharded<ailurus_cluster::Cluster>> {
+    pub fn service(&self) -> Option<Sharded<ailurus_cluster::ClusterShard>> {
         self.control
             .serving
             .get()
-            .filter(|_| !self.control.stop.get() && self.process.as_ref().is_some_and(Run::is_running))
+            .filter(|_| !self.control.stop.get() && self.process.as_ref().is_some_and(ProcessHandle::is_running))
     }
 
     /// Lets the process shut down in an orderly way, and start again after `pause`.
@@ -124,7 +124,7 @@ impl Broker {
     /// Starts the broker if its pause is over. Returns a sentence if the last process ended for a
     /// reason that the run has not caused.
     fn look_after(&mut self, world: &mut World) -> Result<(), String> {
-        if let Some(outcome) = self.process.as_ref().and_then(Run::outcome) {
+        if let Some(outcome) = self.process.as_ref().and_then(ProcessHandle::outcome) {
             timeline::set_time(world.now());
             tracing::info!(broker = self.name, ?outcome, "a process has ended");
             self.process = None;
@@ -294,7 +294,7 @@ impl Cluster {
 
     /// Returns whether the process of a broker runs.
     pub fn is_running(&self) -> bool {
-        self.brokers.iter().any(|broker| broker.process.as_ref().is_some_and(Run::is_running))
+        self.brokers.iter().any(|broker| broker.process.as_ref().is_some_and(ProcessHandle::is_running))
     }
 
     /// Lets all brokers shut down for good.
@@ -395,7 +395,7 @@ impl Cluster {
         &mut self,
         world: &mut World,
         step: impl FnOnce(Context) -> F + 'static,
-    ) -> Run<Result<(), ClientError>> {
+    ) -> ProcessHandle<Result<(), ClientError>> {
         let name = format!("auditor-{}-{}", self.place, self.machines);
         let (machine, _) = self.add_machine(world, &name, MachineConfig { shards: 1, ..MachineConfig::default() });
         let context = self.context(&name);

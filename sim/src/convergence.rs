@@ -35,9 +35,9 @@ pub fn is_redundant(world: &mut World, cluster: &Cluster) -> bool {
 fn on_each_broker(
     world: &mut World,
     cluster: &Cluster,
-    mut check: impl FnMut(&ailurus_cluster::Cluster) -> Result<(), String>,
+    mut check: impl FnMut(&ailurus_cluster::ClusterShard) -> Result<(), String>,
 ) -> Result<(), String> {
-    let mut check = |view: &ailurus_cluster::Cluster| {
+    let mut check = |view: &ailurus_cluster::ClusterShard| {
         for (log, placed) in view.state().topics().flat_map(|topic| topic.iter()) {
             cluster.monitor.note_placed(log, &placed.replicas);
         }
@@ -52,7 +52,7 @@ fn on_each_broker(
     })
 }
 
-fn plan_is_complete(cluster: &Cluster, view: &ailurus_cluster::Cluster) -> Result<(), String> {
+fn plan_is_complete(cluster: &Cluster, view: &ailurus_cluster::ClusterShard) -> Result<(), String> {
     let state = view.state();
     let is_on_spare = |(partition, _): &(_, _)| view.shard_of(*partition) >= Some(ShardId(ailurus_rt::active_shards()));
     if let Some((partition, _)) = state.replicas_on(view.node()).find(is_on_spare) {
@@ -65,7 +65,7 @@ fn plan_is_complete(cluster: &Cluster, view: &ailurus_cluster::Cluster) -> Resul
     }
 }
 
-fn preferred_replicas_lead(view: &ailurus_cluster::Cluster) -> Result<(), String> {
+fn preferred_replicas_lead(view: &ailurus_cluster::ClusterShard) -> Result<(), String> {
     for topic in view.state().topics() {
         for (partition, placed) in topic.iter() {
             let (status, leader) = (view.status(partition), view.leader(partition).map(|(broker, _)| broker));
@@ -79,14 +79,14 @@ fn preferred_replicas_lead(view: &ailurus_cluster::Cluster) -> Result<(), String
 }
 
 /// A replica that is in sync may still lack the latest entries.
-fn all_have_caught_up(cluster: &Cluster, view: &ailurus_cluster::Cluster) -> Result<(), String> {
+fn all_have_caught_up(cluster: &Cluster, view: &ailurus_cluster::ClusterShard) -> Result<(), String> {
     let state = view.state();
     let mut logs = state.topics().flat_map(|topic| topic.iter()).map(|(log, _)| log);
     logs.find(|log| !cluster.monitor.all_have_caught_up(*log))
         .map_or(Ok(()), |log| Err(format!("a replica of {log} lags")))
 }
 
-fn all_vote(cluster: &Cluster, view: &ailurus_cluster::Cluster, replicas_min: usize) -> Result<(), String> {
+fn all_vote(cluster: &Cluster, view: &ailurus_cluster::ClusterShard, replicas_min: usize) -> Result<(), String> {
     let state = view.state();
     let partitions = state.topics().flat_map(|topic| topic.iter()).map(|(log, placed)| (log, placed.replicas.len()));
     partitions.chain([(CONTROLLER, cluster.brokers.len())]).try_for_each(|(log, replicas)| {

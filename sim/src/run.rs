@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ailurus_client::ClientError;
-use ailurus_rt::sim::{DiskFaults, MachineId, NetworkFaults, Outcome, Run, World, WorldConfig};
+use ailurus_rt::sim::{DiskFaults, MachineId, NetworkFaults, Outcome, ProcessHandle, World, WorldConfig};
 
 use crate::actor::auditor;
 use crate::check::{self, Subject};
@@ -226,8 +226,9 @@ impl Stage {
         what: &str,
         step: impl Fn(crate::actor::Context) -> F + Copy + 'static,
     ) -> Result<(), String> {
-        let steps: Vec<Run<_>> = self.clusters.iter_mut().map(|cluster| cluster.audit(&mut self.world, step)).collect();
-        self.until(STEP_MAX, what, |_| !steps.iter().any(Run::is_running))?;
+        let steps: Vec<ProcessHandle<_>> =
+            self.clusters.iter_mut().map(|cluster| cluster.audit(&mut self.world, step)).collect();
+        self.until(STEP_MAX, what, |_| !steps.iter().any(ProcessHandle::is_running))?;
         for step in steps {
             match step.outcome() {
                 Some(Outcome::Finished(Ok(()))) => {}

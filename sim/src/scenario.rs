@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use ailurus_client::TransactionVersion;
+use ailurus_client::TransactionProtocol;
 use ailurus_rt::sim::{DiskFaults, NetworkFaults};
 
 use crate::draw::Draw;
@@ -96,7 +96,7 @@ pub struct ProcessorPlan {
     /// Whether they are members of a group. Otherwise each one has a partition of [`INPUT`].
     pub is_group: bool,
     /// The versions of the protocol, from which each instance draws one.
-    pub versions: &'static [TransactionVersion],
+    pub versions: &'static [TransactionProtocol],
     /// Number of their requests in a million that arrive late, twice or never.
     pub late_ppm: u32,
 }
@@ -199,7 +199,7 @@ impl Scenario {
     /// Adds processors to the first cluster. They take the place of some other actors and topics,
     /// so that the run costs about the same.
     pub fn with_transactions(mut self) -> Scenario {
-        use TransactionVersion::{V1, V2};
+        use TransactionProtocol::{V1, V2};
         let (draw, cluster) = (Draw::new(self.seed, "processors"), &mut self.clusters[0]);
         let (inputs, is_group) = (1 + draw.below(2) as i32, draw.chance(2));
         cluster.processors = Some(ProcessorPlan {

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_model::{DirectoryId, NodeId, Revision, ShardId};
-use ailurus_rpc::{Address, Broker, Channel, Config, Content, Identity, Registration, Rpc, Server};
+use ailurus_rpc::{PeerAddress, RemoteBroker, Channel, RpcConfig, Content, PeerIdentity, Registration, Rpc, Server};
 use ailurus_rt::{self as rt, Listener, Sharded};
 use bytes::Bytes;
 
@@ -17,8 +17,8 @@ const HEAD_BYTES: usize = 100;
 
 async fn start(node: i32) -> (Rc<Rpc>, Server) {
     let registration = Registration { directory: DirectoryId(node as u128), revision: Revision(1) };
-    let identity = Identity { cluster: None, node: Some(NodeId(node)), registration };
-    let shards = Sharded::start(move |_| Rpc::new(Config::default(), identity.clone())).await;
+    let identity = PeerIdentity { cluster: None, node: Some(NodeId(node)), registration };
+    let shards = Sharded::start(move |_| Rpc::new(RpcConfig::default(), identity.clone())).await;
     let listener = Listener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).await.expect("a free port");
     (shards.local(), Server::start(shards, listener))
 }
@@ -29,8 +29,8 @@ pub(crate) fn messages(together: u64, bytes: usize) -> u64 {
     const COUNTED: u64 = 6_400;
     on_machine(1, move || async move {
         let (first, second) = (start(1).await, start(2).await);
-        let address = Address { host: "localhost".to_owned(), port: second.1.local_addr().port() };
-        first.0.set_broker(NodeId(2), Broker { address, registration: None });
+        let address = PeerAddress { host: "localhost".to_owned(), port: second.1.local_addr().port() };
+        first.0.set_broker(NodeId(2), RemoteBroker { address, registration: None });
         let arrived = Rc::new(ailurus_base::sync::Watch::new(0));
         let arrives = arrived.clone();
         second.0.on_messages(Channel::Raft, move |_, _| arrives.set(arrives.get() + 1));

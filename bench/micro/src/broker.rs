@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use ailurus_broker::BrokerOptions;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_kafka::{KafkaShard, in_process};
@@ -22,7 +22,7 @@ use crate::SEED;
 /// Runs `main` on a machine with this number of shards. Its memory and the number of calls between
 /// shards are those of production.
 pub(crate) fn on_machine<F: Future<Output = u64> + 'static>(shards: u16, main: impl FnOnce() -> F + 'static) -> u64 {
-    let production = rt::Config::default();
+    let production = rt::RuntimeConfig::default();
     let config = SimConfig {
         shards,
         lane_credits: production.lane_credits,
@@ -67,7 +67,7 @@ pub(crate) fn batch() -> Bytes {
 /// A broker whose requests bypass its sockets. They are made on shard 0.
 #[derive(Clone, Copy)]
 pub(crate) struct Broker {
-    cluster: Sharded<Cluster>,
+    cluster: Sharded<ClusterShard>,
     shards: Sharded<KafkaShard>,
 }
 
@@ -120,7 +120,7 @@ impl Broker {
         let local = self.cluster.local();
         let target = local.state().topic(topic).expect("it was made").partition(PartitionId(partition));
         let owner = local.shard_of(target).expect("it is led");
-        let ask = move |owner: &std::rc::Rc<Cluster>| owner.partition(target).expect("it owns it").high_watermark();
+        let ask = move |owner: &std::rc::Rc<ClusterShard>| owner.partition(target).expect("it owns it").high_watermark();
         self.cluster.on(owner, Lane::Kafka, ask).await.expect("it leads").0
     }
 }

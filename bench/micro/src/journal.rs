@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_model::{Index, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, Term, TopicId, TopicIdPartition};
 use ailurus_record::{BatchBuilder, BatchHeader};
 use ailurus_rt as rt;
-use ailurus_storage::{DataDir, Entry, Log, LogConfig, LogId, Storage, StorageConfig};
+use ailurus_storage::{DataDir, LogEntry, Log, LogConfig, LogId, Storage, StorageConfig};
 use bytes::Bytes;
 
 use crate::broker::{batch, on_machine, storage, until_idle};
@@ -33,7 +33,7 @@ async fn open(config: StorageConfig, logs: i32) -> (DataDir, Rc<Storage>, Vec<Rc
 fn push(log: &Rc<Log>, batch: &Bytes) -> Index {
     let mut header = BatchHeader::parse(batch).expect("it was just built");
     (header.base_offset, header.partition_leader_epoch) = (log.end_offset().0, TERM.0);
-    log.writer().append(TERM, Entry::Batch { header, bytes: batch.clone() }).expect("there is space")
+    log.writer().append(TERM, LogEntry::Batch { header, bytes: batch.clone() }).expect("there is space")
 }
 
 async fn until_durable(log: &Log, index: Index) {

@@ -225,7 +225,7 @@ mod tests {
     use crate::commit::Commit;
     use crate::memory::Memory;
     use crate::topics::Registry;
-    use ailurus_rt::{self as rt, Config};
+    use ailurus_rt::{self as rt, RuntimeConfig};
     use ailurus_wire::api_versions::ApiVersionsRequest;
     use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchTopic};
     use ailurus_wire::init_producer_id::InitProducerIdRequest;
@@ -276,7 +276,7 @@ mod tests {
 
     #[test]
     fn every_advertised_version_is_answered() {
-        let counts = rt::run(Config { shards: 1, ..Config::small() }, || async {
+        let counts = rt::run(RuntimeConfig { shards: 1, ..RuntimeConfig::small() }, || async {
             let node = node();
             let produce = |version| {
                 let (name, topic_id) = topic(version, 13);

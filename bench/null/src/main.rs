@@ -34,7 +34,7 @@ mod partition;
 mod produce;
 mod topics;
 
-use ailurus_rt::{self as rt, Config};
+use ailurus_rt::{self as rt, RuntimeConfig};
 use clap::{Parser, ValueEnum};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -90,7 +90,7 @@ fn main() -> ExitCode {
         std::thread::spawn(move || {
             // Requests do not reserve memory here. The setting only determines how many bytes of
             // free buffers a shard keeps for reuse.
-            let config = Config { shards: 1, memory: (4 << 30) / u64::from(cli.shards), ..Config::default() };
+            let config = RuntimeConfig { shards: 1, memory: (4 << 30) / u64::from(cli.shards), ..RuntimeConfig::default() };
             let on = said.clone();
             let run = move || rt::run(config, move || node::serve(cli, shard, registry, on));
             // Without one of its shards, the null broker measures nothing useful, so the whole

@@ -1,6 +1,6 @@
 //! One shard, which runs as a separate machine.
 
-use ailurus_rt::{self as rt, Abort, Listener, TaskClass};
+use ailurus_rt::{self as rt, StopRequest, Listener, TaskClass};
 use std::cell::{Cell, RefCell};
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -74,7 +74,7 @@ pub(crate) async fn serve(
     // know only this shard.
     _ = listening.send(Ok((shard, listener.local_addr())));
     let here = Here::set(node);
-    listener.serve(rt::Lane::Kafka, Abort::new(), move |conn| connection::serve(here.get(), conn)).await;
+    listener.serve(rt::Lane::Kafka, StopRequest::new(), move |conn| connection::serve(here.get(), conn)).await;
     Ok(())
 }
 

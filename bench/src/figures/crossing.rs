@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ailurus_model::ShardId;
-use ailurus_rt::{Config, Lane, Sharded, Spin};
+use ailurus_rt::{RuntimeConfig, Lane, Sharded, Spin};
 
 use super::quantile;
 use crate::Context;
@@ -18,7 +18,7 @@ pub(crate) fn measure(context: &Context) -> Result<Vec<Row>, String> {
     let samples = context.pick(20_000, 500);
     // Use the same polling as the broker. With few cores, the other shard may share its core with
     // other programs, so the result is the median.
-    let config = Config { shards: 2, spin: Spin::Auto, ..Config::default() };
+    let config = RuntimeConfig { shards: 2, spin: Spin::Auto, ..RuntimeConfig::default() };
     let (mut alone, mut many) = ailurus_rt::run(config, move || async move {
         let other = Sharded::start(|_| ()).await;
         let alone = one_by_one(other, samples).await;

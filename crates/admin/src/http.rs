@@ -7,7 +7,7 @@ use crate::text::{self, Format};
 
 /// The parts of an HTTP request that affect the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Request<'a> {
+pub struct HttpRequest<'a> {
     /// The method, such as `GET` or `HEAD`.
     pub method: &'a str,
     /// The path without the query.
@@ -18,7 +18,7 @@ pub struct Request<'a> {
 
 /// A complete response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Response {
+pub struct HttpResponse {
     /// The HTTP status code.
     pub status: u16,
     /// The `Content-Type`.
@@ -29,7 +29,7 @@ pub struct Response {
 
 /// The data that must be gathered from the shards before a request can be answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Need {
+pub enum NeededData {
     /// No data.
     Nothing,
     /// All metrics.
@@ -44,7 +44,7 @@ pub enum Need {
 
 /// The result of a probe that explains itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verdict {
+pub struct ProbeResult {
     /// Whether the probe succeeds.
     pub is_ok: bool,
     /// The body of the response.
@@ -53,15 +53,15 @@ pub struct Verdict {
 
 /// The gathered data. An `Err` holds a sentence that names the source that did not answer.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Facts {
-    /// The data for [`Need::Nothing`].
+pub enum Gathered {
+    /// The data for [`NeededData::Nothing`].
     Nothing,
-    /// The data for [`Need::Metrics`].
+    /// The data for [`NeededData::Metrics`].
     Metrics(Result<Vec<Family>, String>),
-    /// The data for [`Need::Liveness`] and [`Need::Health`]: the number of shards that responded.
+    /// The data for [`NeededData::Liveness`] and [`NeededData::Health`]: the number of shards that responded.
     Health(Result<u16, String>),
-    /// The data for [`Need::Restart`].
-    Restart(Result<Verdict, String>),
+    /// The data for [`NeededData::Restart`].
+    Restart(Result<ProbeResult, String>),
 }
 
 const PLAIN: &str = "text/plain; charset=utf-8";
@@ -75,73 +75,75 @@ const INDEX: &str = "<!doctype html><title>Ailurus</title><h1>Ailurus</h1>\
 const PATHS: [&str; 5] = ["/", "/metrics", "/healthz", "/livez", "/safe-to-restart"];
 
 /// Returns the path of a request if the server has it. Other paths are never recorded.
-pub(crate) fn known_path(request: Request<'_>) -> Option<&'static str> {
+pub(crate) fn known_path(request: HttpRequest<'_>) -> Option<&'static str> {
     PATHS.into_iter().find(|path| *path == request.path)
 }
 
 /// Returns the response to a request that is not admitted, or `None` if it is.
-pub(crate) fn refusal(admission: Result<Admission, String>) -> Option<Response> {
+pub(crate) fn refusal(admission: Result<Admission, String>) -> Option<HttpResponse> {
     let (status, text) = match admission {
         Ok(Admission::Granted) => return None,
         Ok(Admission::Unauthenticated) => (401, "Credentials are missing or wrong; see admin.anonymous.access.\n"),
         Ok(Admission::Forbidden) => (403, "This needs the right to describe the cluster.\n"),
         Err(_) => (503, "Credentials cannot be checked at the moment.\n"),
     };
-    Some(Response { status, content_type: PLAIN, body: text.to_owned() })
+    Some(HttpResponse { status, content_type: PLAIN, body: text.to_owned() })
 }
 
 /// Removes the number of shards and the reason of a failure from the response to a probe.
-pub(crate) fn for_stranger(probe: Response) -> Response {
+pub(crate) fn for_stranger(probe: HttpResponse) -> HttpResponse {
     let status = if probe.status == 200 { "ok" } else { "unavailable" };
-    Response { body: format!("{{\"status\":\"{status}\"}}\n"), ..probe }
+    HttpResponse { body: format!("{{\"status\":\"{status}\"}}\n"), ..probe }
 }
 
 /// Returns the data that a request needs. Only `GET` and `HEAD` requests of known paths need any.
-pub fn need(request: Request<'_>) -> Need {
+pub fn need(request: HttpRequest<'_>) -> NeededData {
     match (request.method, request.path) {
-        ("GET" | "HEAD", "/metrics") => Need::Metrics,
-        ("GET" | "HEAD", "/healthz") => Need::Health,
-        ("GET" | "HEAD", "/livez") => Need::Liveness,
-        ("GET" | "HEAD", "/safe-to-restart") => Need::Restart,
-        _ => Need::Nothing,
+        ("GET" | "HEAD", "/metrics") => NeededData::Metrics,
+        ("GET" | "HEAD", "/healthz") => NeededData::Health,
+        ("GET" | "HEAD", "/livez") => NeededData::Liveness,
+        ("GET" | "HEAD", "/safe-to-restart") => NeededData::Restart,
+        _ => NeededData::Nothing,
     }
 }
 
 /// Returns the response to a request. `facts` holds the data that [`need`] asked for.
-pub fn answer(request: Request<'_>, facts: Facts) -> Response {
+pub fn answer(request: HttpRequest<'_>, facts: Gathered) -> HttpResponse {
     match facts {
-        Facts::Metrics(Ok(families)) => {
+        Gathered::Metrics(Ok(families)) => {
             let format = Format::accepted(request.accept);
-            Response { status: 200, content_type: format.content_type(), body: text::encode(families, format) }
+            HttpResponse { status: 200, content_type: format.content_type(), body: text::encode(families, format) }
         }
-        Facts::Health(Ok(shards)) => {
+        Gathered::Health(Ok(shards)) => {
             let body = format!("{{\"status\":\"ok\",\"shards\":{shards}}}\n");
-            Response { status: 200, content_type: JSON, body }
+            HttpResponse { status: 200, content_type: JSON, body }
         }
-        Facts::Metrics(Err(why)) => unavailable(PLAIN, format!("{why}\n")),
-        Facts::Restart(Ok(Verdict { is_ok, json })) => {
-            Response { status: if is_ok { 200 } else { 503 }, content_type: JSON, body: json }
+        Gathered::Metrics(Err(why)) => unavailable(PLAIN, format!("{why}\n")),
+        Gathered::Restart(Ok(ProbeResult { is_ok, json })) => {
+            HttpResponse { status: if is_ok { 200 } else { 503 }, content_type: JSON, body: json }
         }
-        Facts::Health(Err(why)) | Facts::Restart(Err(why)) => {
+        Gathered::Health(Err(why)) | Gathered::Restart(Err(why)) => {
             // `{:?}` escapes quotes and backslashes as JSON requires, which is enough for these
             // messages.
             unavailable(JSON, format!("{{\"status\":\"unavailable\",\"reason\":{why:?}}}\n"))
         }
-        Facts::Nothing => answer_unaided(request),
+        Gathered::Nothing => answer_unaided(request),
     }
 }
 
-fn unavailable(content_type: &'static str, body: String) -> Response {
-    Response { status: 503, content_type, body }
+fn unavailable(content_type: &'static str, body: String) -> HttpResponse {
+    HttpResponse { status: 503, content_type, body }
 }
 
-fn answer_unaided(request: Request<'_>) -> Response {
+fn answer_unaided(request: HttpRequest<'_>) -> HttpResponse {
     match (request.method, request.path) {
-        ("GET" | "HEAD", "/") => Response { status: 200, content_type: HTML, body: INDEX.to_owned() },
+        ("GET" | "HEAD", "/") => HttpResponse { status: 200, content_type: HTML, body: INDEX.to_owned() },
         _ if known_path(request).is_some() => {
-            Response { status: 405, content_type: PLAIN, body: "Only GET and HEAD are served here.\n".to_owned() }
+            HttpResponse { status: 405, content_type: PLAIN, body: "Only GET and HEAD are served here.\n".to_owned() }
         }
-        _ => Response { status: 404, content_type: PLAIN, body: "Not found. Try /metrics or /healthz.\n".to_owned() },
+        _ => {
+            HttpResponse { status: 404, content_type: PLAIN, body: "Not found. Try /metrics or /healthz.\n".to_owned() }
+        }
     }
 }
 
@@ -149,33 +151,33 @@ fn answer_unaided(request: Request<'_>) -> Response {
 mod tests {
     use super::*;
 
-    fn get(path: &str) -> Request<'_> {
-        Request { method: "GET", path, accept: "" }
+    fn get(path: &str) -> HttpRequest<'_> {
+        HttpRequest { method: "GET", path, accept: "" }
     }
 
     #[test]
     fn only_known_paths_cause_work_on_shards() {
-        assert_eq!(need(get("/metrics")), Need::Metrics);
-        assert_eq!(need(get("/healthz")), Need::Health);
-        assert_eq!(need(get("/")), Need::Nothing);
-        assert_eq!(need(get("/metrics/")), Need::Nothing);
-        assert_eq!(need(Request { method: "POST", ..get("/metrics") }), Need::Nothing);
+        assert_eq!(need(get("/metrics")), NeededData::Metrics);
+        assert_eq!(need(get("/healthz")), NeededData::Health);
+        assert_eq!(need(get("/")), NeededData::Nothing);
+        assert_eq!(need(get("/metrics/")), NeededData::Nothing);
+        assert_eq!(need(HttpRequest { method: "POST", ..get("/metrics") }), NeededData::Nothing);
     }
 
     #[test]
     fn responses_have_the_right_status() {
         let status = |request, facts| answer(request, facts).status;
-        assert_eq!(status(get("/"), Facts::Nothing), 200);
-        assert_eq!(status(get("/nowhere"), Facts::Nothing), 404);
-        assert_eq!(status(Request { method: "DELETE", ..get("/healthz") }, Facts::Nothing), 405);
-        assert_eq!(status(get("/metrics"), Facts::Metrics(Ok(vec![]))), 200);
-        assert_eq!(status(get("/metrics"), Facts::Metrics(Err("shard 1 is silent".into()))), 503);
+        assert_eq!(status(get("/"), Gathered::Nothing), 200);
+        assert_eq!(status(get("/nowhere"), Gathered::Nothing), 404);
+        assert_eq!(status(HttpRequest { method: "DELETE", ..get("/healthz") }, Gathered::Nothing), 405);
+        assert_eq!(status(get("/metrics"), Gathered::Metrics(Ok(vec![]))), 200);
+        assert_eq!(status(get("/metrics"), Gathered::Metrics(Err("shard 1 is silent".into()))), 503);
     }
 
     #[test]
     fn health_is_json_for_success_and_failure() {
-        assert_eq!(answer(get("/healthz"), Facts::Health(Ok(4))).body, "{\"status\":\"ok\",\"shards\":4}\n");
-        let ill = answer(get("/healthz"), Facts::Health(Err("shard 1 did not answer".into())));
+        assert_eq!(answer(get("/healthz"), Gathered::Health(Ok(4))).body, "{\"status\":\"ok\",\"shards\":4}\n");
+        let ill = answer(get("/healthz"), Gathered::Health(Err("shard 1 did not answer".into())));
         assert_eq!(ill.status, 503);
         assert_eq!(ill.body, "{\"status\":\"unavailable\",\"reason\":\"shard 1 did not answer\"}\n");
     }

@@ -30,6 +30,8 @@ mod text;
 
 pub use access::{Admission, Anonymous, Credentials, Visit};
 pub use download::download;
-pub use http::{Facts, Need, Request, Response, Verdict, answer, need};
-pub use metric::{Family, Histogram, Kind, Number, Sample};
-pub use server::{Admin, AdminError, Bound, Gather, Guard, Health, Probe, Protection, Source, Sources, Unanswered};
+pub use http::{Gathered, HttpRequest, HttpResponse, NeededData, ProbeResult, answer, need};
+pub use metric::{Family, HistogramSample, MetricKind, Number, Sample};
+pub use server::{
+    Admin, AdminError, AdminProtection, Bound, Gather, HealthCheck, Probe, Source, Sources, Unanswered, VisitCheck,
+};

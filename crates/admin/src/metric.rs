@@ -15,14 +15,14 @@ pub struct Family {
     /// One sentence for the `# HELP` line.
     pub help: &'static str,
     /// The type of the metric.
-    pub kind: Kind,
+    pub kind: MetricKind,
     /// The samples, one for each set of label values.
     pub samples: Vec<Sample>,
 }
 
 /// The type of a metric family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum MetricKind {
     /// A number that never decreases while the process runs. The metric's name ends in `_total`.
     Counter,
     /// A number that can increase and decrease.
@@ -45,19 +45,19 @@ pub struct Sample {
 /// The value of a sample.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Number {
-    /// An integer value of a [`Kind::Counter`].
+    /// An integer value of a [`MetricKind::Counter`].
     Count(u64),
-    /// A fractional value of a [`Kind::Counter`], such as seconds.
+    /// A fractional value of a [`MetricKind::Counter`], such as seconds.
     Amount(f64),
-    /// The value of a [`Kind::Gauge`] or a [`Kind::Untyped`].
+    /// The value of a [`MetricKind::Gauge`] or a [`MetricKind::Untyped`].
     Level(f64),
-    /// The value of a [`Kind::Histogram`].
-    Spread(Histogram),
+    /// The value of a [`MetricKind::Histogram`].
+    Spread(HistogramSample),
 }
 
 /// A distribution of observations in buckets. The counts are not cumulative.
 #[derive(Clone, Debug, PartialEq, Default)]
-pub struct Histogram {
+pub struct HistogramSample {
     /// Upper bounds in ascending order, each with the number of observations above the previous
     /// bound and up to and including this one.
     pub buckets: Vec<(f64, u64)>,
@@ -67,7 +67,7 @@ pub struct Histogram {
     pub sum: f64,
 }
 
-impl Histogram {
+impl HistogramSample {
     /// Returns the total number of observations.
     pub fn count(&self) -> u64 {
         self.buckets.iter().map(|(_, n)| n).sum::<u64>() + self.above
@@ -78,43 +78,43 @@ impl Family {
     /// Creates an empty family of counters. `name` must end in `_total`.
     pub fn counter(name: &'static str, help: &'static str) -> Self {
         assert!(name.ends_with("_total"), "the counter {name} must end in _total");
-        Family { name: name.into(), help, kind: Kind::Counter, samples: Vec::new() }
+        Family { name: name.into(), help, kind: MetricKind::Counter, samples: Vec::new() }
     }
 
     /// Creates an empty family of gauges.
     pub fn gauge(name: &'static str, help: &'static str) -> Self {
-        Family { name: name.into(), help, kind: Kind::Gauge, samples: Vec::new() }
+        Family { name: name.into(), help, kind: MetricKind::Gauge, samples: Vec::new() }
     }
 
     /// Creates an empty family of histograms.
     pub fn histogram(name: &'static str, help: &'static str) -> Self {
-        Family { name: name.into(), help, kind: Kind::Histogram, samples: Vec::new() }
+        Family { name: name.into(), help, kind: MetricKind::Histogram, samples: Vec::new() }
     }
 
     /// Adds a sample with an integer to a family of counters.
     pub fn count(mut self, labels: &[(&'static str, &dyn ToString)], count: u64) -> Self {
-        assert_eq!(self.kind, Kind::Counter, "{}", self.name);
+        assert_eq!(self.kind, MetricKind::Counter, "{}", self.name);
         self.samples.push(Sample { labels: owned(labels), number: Number::Count(count) });
         self
     }
 
     /// Adds a sample with a fractional number to a family of counters.
     pub fn amount(mut self, labels: &[(&'static str, &dyn ToString)], amount: f64) -> Self {
-        assert_eq!(self.kind, Kind::Counter, "{}", self.name);
+        assert_eq!(self.kind, MetricKind::Counter, "{}", self.name);
         self.samples.push(Sample { labels: owned(labels), number: Number::Amount(amount) });
         self
     }
 
     /// Adds a sample to a family of gauges.
     pub fn level(mut self, labels: &[(&'static str, &dyn ToString)], level: f64) -> Self {
-        assert_eq!(self.kind, Kind::Gauge, "{}", self.name);
+        assert_eq!(self.kind, MetricKind::Gauge, "{}", self.name);
         self.samples.push(Sample { labels: owned(labels), number: Number::Level(level) });
         self
     }
 
     /// Adds a sample to a family of histograms.
-    pub fn spread(mut self, labels: &[(&'static str, &dyn ToString)], spread: Histogram) -> Self {
-        assert_eq!(self.kind, Kind::Histogram, "{}", self.name);
+    pub fn spread(mut self, labels: &[(&'static str, &dyn ToString)], spread: HistogramSample) -> Self {
+        assert_eq!(self.kind, MetricKind::Histogram, "{}", self.name);
         self.samples.push(Sample { labels: owned(labels), number: Number::Spread(spread) });
         self
     }

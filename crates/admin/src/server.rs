@@ -28,7 +28,9 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::access::{Admission, Anonymous, Credentials, Visit};
 use crate::connections::{Connections, Peer};
-use crate::http::{Facts, Need, Request, Response, Verdict, answer, for_stranger, known_path, need, refusal};
+use crate::http::{
+    Gathered, HttpRequest, HttpResponse, NeededData, ProbeResult, answer, for_stranger, known_path, need, refusal,
+};
 use crate::metric::Family;
 
 /// Time limit for gathering data. A scrape that took longer would overlap with the next one.
@@ -59,16 +61,16 @@ pub type Gather<T> = Pin<Box<dyn Future<Output = Result<T, Unanswered>> + Send>>
 /// A source of metrics. It queries its shards and returns their metric families.
 pub type Source = Box<dyn Fn() -> Gather<Vec<Family>> + Send + Sync>;
 /// Checks that every shard responds, and returns the number of shards.
-pub type Health = Box<dyn Fn() -> Gather<u16> + Send + Sync>;
+pub type HealthCheck = Box<dyn Fn() -> Gather<u16> + Send + Sync>;
 /// A probe that explains its result.
-pub type Probe = Box<dyn Fn() -> Gather<Verdict> + Send + Sync>;
+pub type Probe = Box<dyn Fn() -> Gather<ProbeResult> + Send + Sync>;
 
 /// Verifies the credentials and the right of a visit, and audits it.
-pub type Guard = Box<dyn Fn(Visit) -> Gather<Admission> + Send + Sync>;
+pub type VisitCheck = Box<dyn Fn(Visit) -> Gather<Admission> + Send + Sync>;
 
 /// The protection of the listener.
 #[derive(Clone, Debug, Default)]
-pub struct Protection {
+pub struct AdminProtection {
     /// The addresses that need no credentials.
     pub anonymous: Anonymous,
     /// The certificates, if connections use TLS.
@@ -85,13 +87,13 @@ pub struct Sources {
     /// Named sources of metrics. `/metrics` combines all of them.
     pub metrics: Vec<(&'static str, Source)>,
     /// The source of `/healthz`.
-    pub health: Health,
+    pub health: HealthCheck,
     /// The source of `/livez`.
-    pub liveness: Health,
+    pub liveness: HealthCheck,
     /// The source of `/safe-to-restart`.
     pub restart: Probe,
     /// The guard of all paths except `/healthz` and `/livez`.
-    pub guard: Guard,
+    pub guard: VisitCheck,
 }
 
 /// The reason why the admin server cannot start.
@@ -135,7 +137,7 @@ impl Bound {
 impl Admin {
     /// Starts the server on its own thread. Blocks until the server is ready, so it must be called
     /// at startup, before the shard has other work.
-    pub fn start(bound: Bound, protection: Protection) -> Result<Admin, AdminError> {
+    pub fn start(bound: Bound, protection: AdminProtection) -> Result<Admin, AdminError> {
         let (stop, stopped) = oneshot::channel();
         let (tell, told) = std::sync::mpsc::sync_channel(1);
         let Bound { listener, addr } = bound;
@@ -193,7 +195,7 @@ fn serve_thread(listener: std::net::TcpListener, shared: Arc<Shared>, stopped: o
 
 /// State shared by all connections.
 struct Shared {
-    protection: Protection,
+    protection: AdminProtection,
     /// The places for [`CHECKS_MAX`] checks.
     checks: Arc<Semaphore>,
     /// Empty while the broker starts.
@@ -268,13 +270,18 @@ async fn answer_one(
     server.serve_connection(TokioIo::new(stream), service).await.map_err(io::Error::other)
 }
 
-async fn handle(shared: &Shared, peer: &Peer, credentials: Credentials, request: hyper::Request<Incoming>) -> Response {
+async fn handle(
+    shared: &Shared,
+    peer: &Peer,
+    credentials: Credentials,
+    request: hyper::Request<Incoming>,
+) -> HttpResponse {
     let accept = request.headers().get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let host = request.headers().get(HOST).map(|value| String::from_utf8_lossy(value.as_bytes())).unwrap_or_default();
-    let request = Request { method: request.method().as_str(), path: request.uri().path(), accept };
+    let request = HttpRequest { method: request.method().as_str(), path: request.uri().path(), accept };
     let (need, may_be_anonymous) = (need(request), shared.protection.anonymous.admits(peer.address, &host));
     // Orchestrators send probes without credentials, and restart a broker that refuses them.
-    let is_probe = matches!(need, Need::Liveness | Need::Health);
+    let is_probe = matches!(need, NeededData::Liveness | NeededData::Health);
     if !is_probe {
         let path = known_path(request).unwrap_or("*");
         let visit = Visit { address: peer.address, credentials, may_be_anonymous, path };
@@ -282,7 +289,7 @@ async fn handle(shared: &Shared, peer: &Peer, credentials: Credentials, request:
             return refusal;
         }
     }
-    let _gathering = if need == Need::Metrics { Some(shared.gathering.lock().await) } else { None };
+    let _gathering = if need == NeededData::Metrics { Some(shared.gathering.lock().await) } else { None };
     let facts = match shared.sources.get() {
         Some(sources) => gather(sources, need).await,
         None => while_starting(need),
@@ -314,24 +321,24 @@ async fn admit(shared: &Shared, peer: &Peer, visit: Visit) -> Result<Admission, 
     known.map_or(checked, Ok)
 }
 
-fn while_starting(need: Need) -> Facts {
+fn while_starting(need: NeededData) -> Gathered {
     let why = "the broker is starting; if it waits for other brokers, its log says so".to_owned();
     match need {
-        Need::Nothing => Facts::Nothing,
-        Need::Metrics => Facts::Metrics(Err(why)),
-        Need::Liveness => Facts::Health(Ok(0)),
-        Need::Restart => Facts::Restart(Err(why)),
-        Need::Health => Facts::Health(Err(why)),
+        NeededData::Nothing => Gathered::Nothing,
+        NeededData::Metrics => Gathered::Metrics(Err(why)),
+        NeededData::Liveness => Gathered::Health(Ok(0)),
+        NeededData::Restart => Gathered::Restart(Err(why)),
+        NeededData::Health => Gathered::Health(Err(why)),
     }
 }
 
-async fn gather(sources: &Sources, need: Need) -> Facts {
+async fn gather(sources: &Sources, need: NeededData) -> Gathered {
     match need {
-        Need::Nothing => Facts::Nothing,
-        Need::Metrics => Facts::Metrics(in_time("metrics", gather_metrics(sources)).await),
-        Need::Liveness => Facts::Health(in_time("liveness", (sources.liveness)()).await),
-        Need::Restart => Facts::Restart(in_time("the restart probe", (sources.restart)()).await),
-        Need::Health => Facts::Health(in_time("health", (sources.health)()).await),
+        NeededData::Nothing => Gathered::Nothing,
+        NeededData::Metrics => Gathered::Metrics(in_time("metrics", gather_metrics(sources)).await),
+        NeededData::Liveness => Gathered::Health(in_time("liveness", (sources.liveness)()).await),
+        NeededData::Restart => Gathered::Restart(in_time("the restart probe", (sources.restart)()).await),
+        NeededData::Health => Gathered::Health(in_time("health", (sources.health)()).await),
     }
 }
 
@@ -351,7 +358,7 @@ async fn in_time<T>(what: &str, gathering: impl Future<Output = Result<T, Unansw
     }
 }
 
-fn into_http(response: Response) -> hyper::Response<Full<Bytes>> {
+fn into_http(response: HttpResponse) -> hyper::Response<Full<Bytes>> {
     let mut head = hyper::Response::builder().status(response.status).header(CONTENT_TYPE, response.content_type);
     if response.status == 401 {
         head = head.header(WWW_AUTHENTICATE, r#"Basic realm="Ailurus", charset="UTF-8""#);
@@ -369,24 +376,24 @@ mod tests {
     use super::*;
     use crate::connections::CONNECTIONS_MAX;
 
-    fn start(health: Health) -> Admin {
+    fn start(health: HealthCheck) -> Admin {
         start_with(
             Box::new(|| Box::pin(async { Ok(vec![Family::counter("ailurus_tests_total", "Tests.").count(&[], 1)]) })),
             health,
         )
     }
 
-    fn start_with(source: Source, health: Health) -> Admin {
-        start_protected(source, health, Protection::default())
+    fn start_with(source: Source, health: HealthCheck) -> Admin {
+        start_protected(source, health, AdminProtection::default())
     }
 
-    fn start_protected(source: Source, health: Health, protection: Protection) -> Admin {
+    fn start_protected(source: Source, health: HealthCheck, protection: AdminProtection) -> Admin {
         let metrics = vec![("test", source)];
         let bound = Bound::bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let admin = Admin::start(bound, protection).unwrap();
-        let liveness: Health = Box::new(|| Box::pin(async { Ok(2) }));
-        let restart: Probe = Box::new(|| Box::pin(async { Ok(Verdict { is_ok: true, json: "{}".into() }) }));
-        let guard: Guard = Box::new(|visit| {
+        let liveness: HealthCheck = Box::new(|| Box::pin(async { Ok(2) }));
+        let restart: Probe = Box::new(|| Box::pin(async { Ok(ProbeResult { is_ok: true, json: "{}".into() }) }));
+        let guard: VisitCheck = Box::new(|visit| {
             let admission = match visit.credentials {
                 Credentials::Bearer(token) if *token == "right" => Ok(Admission::Granted),
                 Credentials::Bearer(token) if *token == "weak" => Ok(Admission::Forbidden),
@@ -445,8 +452,8 @@ mod tests {
             counted.fetch_add(1, Ordering::Relaxed);
             Box::pin(async { Ok(Vec::new()) })
         });
-        let health: Health = Box::new(|| Box::pin(async { Err(Unanswered("shard 1 is gone".to_owned())) }));
-        let admin = start_protected(source, health, Protection { anonymous: Anonymous::None, tls: None });
+        let health: HealthCheck = Box::new(|| Box::pin(async { Err(Unanswered("shard 1 is gone".to_owned())) }));
+        let admin = start_protected(source, health, AdminProtection { anonymous: Anonymous::None, tls: None });
         let addr = admin.local_addr();
         for path in ["/", "/metrics", "/safe-to-restart", "/else", "/livez/../metrics"] {
             let reply = get(addr, path);

@@ -7,7 +7,7 @@ use std::fmt::{self, Write};
 
 use ailurus_base::text::needs_escape;
 
-use crate::metric::{Family, Histogram, Kind, Number, Sample, merge};
+use crate::metric::{Family, HistogramSample, MetricKind, Number, Sample, merge};
 
 /// A text format for metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,16 +59,16 @@ pub(crate) fn encode(families: Vec<Family>, format: Format) -> String {
 
 fn write_family(out: &mut String, family: &Family, format: Format) -> fmt::Result {
     let kind = match family.kind {
-        Kind::Counter => "counter",
-        Kind::Gauge => "gauge",
-        Kind::Histogram => "histogram",
-        Kind::Untyped if format == Format::OpenMetrics => "unknown",
-        Kind::Untyped => "untyped",
+        MetricKind::Counter => "counter",
+        MetricKind::Gauge => "gauge",
+        MetricKind::Histogram => "histogram",
+        MetricKind::Untyped if format == Format::OpenMetrics => "unknown",
+        MetricKind::Untyped => "untyped",
     };
     let (name, quote) = match format {
         Format::Prometheus => (&*family.name, "\""),
         Format::OpenMetrics => {
-            let of_counter = family.name.strip_suffix("_total").filter(|_| family.kind == Kind::Counter);
+            let of_counter = family.name.strip_suffix("_total").filter(|_| family.kind == MetricKind::Counter);
             (of_counter.unwrap_or(&family.name), "\\\"")
         }
     };
@@ -86,7 +86,7 @@ fn write_family(out: &mut String, family: &Family, format: Format) -> fmt::Resul
     Ok(())
 }
 
-fn write_histogram(out: &mut String, name: &str, sample: &Sample, spread: &Histogram) -> fmt::Result {
+fn write_histogram(out: &mut String, name: &str, sample: &Sample, spread: &HistogramSample) -> fmt::Result {
     let mut count = 0;
     for (bound, more) in &spread.buckets {
         count += more;
@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn families_of_all_kinds_and_shards_become_one_exposition() {
-        let spread = Histogram { buckets: vec![(0.001, 3), (0.01, 1)], above: 2, sum: 1.5 };
+        let spread = HistogramSample { buckets: vec![(0.001, 3), (0.01, 1)], above: 2, sum: 1.5 };
         let families = vec![
             Family::counter("ailurus_journal_flushes_total", "Flushes of the shard journal.")
                 .count(&[("shard", &0)], 7),
@@ -182,7 +182,7 @@ process_cpu_seconds_total 1.25
 
     #[test]
     fn an_untyped_family_keeps_its_whole_name() {
-        let family = Family { kind: Kind::Untyped, ..Family::gauge("x_total", "X").level(&[], 1.0) };
+        let family = Family { kind: MetricKind::Untyped, ..Family::gauge("x_total", "X").level(&[], 1.0) };
         assert!(encode(vec![family.clone()], Format::Prometheus).contains("# TYPE x_total untyped\nx_total 1\n"));
         assert!(encode(vec![family], Format::OpenMetrics).contains("# TYPE x_total unknown\nx_total 1\n"));
     }

@@ -80,7 +80,7 @@ pub(crate) fn on_one_shard<F>(main: F) -> Result<(), CommandError>
 where
     F: AsyncFnOnce() -> Result<(), CommandError> + Send + 'static,
 {
-    let config = rt::Config { shards: 1, memory: MEMORY_BYTES, ..rt::Config::small() };
+    let config = rt::RuntimeConfig { shards: 1, memory: MEMORY_BYTES, ..rt::RuntimeConfig::small() };
     match rt::run(config, move || async move { main().await }) {
         Ok(outcome) => outcome,
         Err(error) => Err(CommandError::local(format!("cannot start: {error}"))

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ailurus_cluster::{Cluster, Rescue, node};
+use ailurus_cluster::{ClusterShard, Rescue, node};
 use ailurus_coordinator::Groups;
 use ailurus_coordinator::transaction::Transactions;
 use ailurus_kafka::{AuditLog, KafkaServer, KafkaServices};
@@ -36,7 +36,7 @@ pub(crate) enum Departure {
 
 /// A running broker.
 pub struct Broker {
-    cluster: rt::Sharded<Cluster>,
+    cluster: rt::Sharded<ClusterShard>,
     services: KafkaServices,
     kafka: KafkaServer,
     /// See [`BrokerOptions::companion`].
@@ -132,7 +132,7 @@ impl Broker {
     }
 
     /// Returns the cluster service.
-    pub fn cluster(&self) -> rt::Sharded<Cluster> {
+    pub fn cluster(&self) -> rt::Sharded<ClusterShard> {
         self.cluster
     }
 

@@ -60,11 +60,11 @@ impl fmt::Display for StartError {
     }
 }
 
-impl From<rt::Error> for StartError {
-    fn from(error: rt::Error) -> Self {
+impl From<rt::RuntimeError> for StartError {
+    fn from(error: rt::RuntimeError) -> Self {
         match error {
-            rt::Error::Config(why) => StartError::settings(why),
-            rt::Error::Fatal(why) => StartError::new(why, why),
+            rt::RuntimeError::Config(why) => StartError::settings(why),
+            rt::RuntimeError::Fatal(why) => StartError::new(why, why),
             error => {
                 StartError::new(rt::Fatal::System, error).hint("`ailurus doctor` shows what is missing on this machine")
             }

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use ailurus_base::text::show_bytes;
-use ailurus_cluster::{Cluster, ClusterOptions};
+use ailurus_cluster::{ClusterOptions, ClusterShard};
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, IoBackend};
 
@@ -18,7 +18,7 @@ use crate::memory::{self, MemoryPlan, Part};
 const SIMULATED_MEMORY_BYTES: u64 = 64 << 30;
 
 /// A function that creates the task of [`BrokerOptions::companion`].
-type Companion = fn(Rc<Cluster>) -> rt::LocalBoxFuture<()>;
+type Companion = fn(Rc<ClusterShard>) -> rt::LocalBoxFuture<()>;
 
 /// The checked input for starting a broker.
 #[derive(Clone)]
@@ -76,9 +76,9 @@ impl BrokerOptions {
     }
 
     /// Returns the configuration of the runtime on which the broker is to start.
-    pub fn runtime(&self) -> rt::Config {
+    pub fn runtime(&self) -> rt::RuntimeConfig {
         let BrokerOptions { config, memory, .. } = self;
-        rt::Config {
+        rt::RuntimeConfig {
             shards: memory.shards() as usize,
             backend: match config.io_backend {
                 IoBackend::Auto => rt::Backend::Auto,
@@ -95,7 +95,7 @@ impl BrokerOptions {
             direct_io: config.io_direct,
             disk_space_max: config.storage_max_bytes.map(|bytes| bytes as u64),
             disk_space_root: config.storage_max_bytes.and_then(|_| config.log_dirs.first().map(PathBuf::from)),
-            ..rt::Config::default()
+            ..rt::RuntimeConfig::default()
         }
     }
 }

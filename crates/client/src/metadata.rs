@@ -8,7 +8,7 @@ use ailurus_wire::metadata::{MetadataResponse, MetadataResponsePartition, Metada
 
 /// A broker with its advertised address.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Broker {
+pub struct BrokerMetadata {
     /// The node id.
     pub id: i32,
     /// The advertised host.
@@ -61,14 +61,14 @@ pub struct Metadata {
     /// The node id of the controller. -1 if unknown.
     pub controller: i32,
     /// The brokers, sorted by node id.
-    pub brokers: Vec<Broker>,
+    pub brokers: Vec<BrokerMetadata>,
     /// The requested topics, sorted by name.
     pub topics: Vec<TopicMetadata>,
 }
 
 impl Metadata {
     /// Returns the broker with this node id.
-    pub fn broker(&self, id: i32) -> Option<&Broker> {
+    pub fn broker(&self, id: i32) -> Option<&BrokerMetadata> {
         self.brokers.iter().find(|broker| broker.id == id)
     }
 
@@ -103,7 +103,7 @@ impl Metadata {
 
 impl From<MetadataResponse> for Metadata {
     fn from(response: MetadataResponse) -> Self {
-        let mut brokers: Vec<Broker> = response.brokers.iter().map(broker).collect();
+        let mut brokers: Vec<BrokerMetadata> = response.brokers.iter().map(broker).collect();
         brokers.sort_by_key(|broker| broker.id);
         let mut topics: Vec<TopicMetadata> = response.topics.iter().map(topic).collect();
         topics.sort_by(|a, b| a.name.cmp(&b.name));
@@ -112,9 +112,9 @@ impl From<MetadataResponse> for Metadata {
     }
 }
 
-fn broker(from: &ailurus_wire::metadata::MetadataResponseBroker) -> Broker {
+fn broker(from: &ailurus_wire::metadata::MetadataResponseBroker) -> BrokerMetadata {
     let rack = from.rack.as_ref().map(ToString::to_string);
-    Broker { id: from.node_id, host: from.host.to_string(), port: from.port, rack }
+    BrokerMetadata { id: from.node_id, host: from.host.to_string(), port: from.port, rack }
 }
 
 fn topic(from: &MetadataResponseTopic) -> TopicMetadata {
@@ -144,7 +144,7 @@ fn partition(from: &MetadataResponsePartition) -> PartitionMetadata {
 /// The latest known metadata: brokers by node id, topics by name.
 #[derive(Debug, Default)]
 pub(crate) struct Cache {
-    pub(crate) brokers: HashMap<i32, Broker>,
+    pub(crate) brokers: HashMap<i32, BrokerMetadata>,
     pub(crate) controller: i32,
     pub(crate) topics: HashMap<String, TopicMetadata>,
 }

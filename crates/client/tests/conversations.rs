@@ -40,7 +40,7 @@ type Script = Arc<dyn Fn(SocketAddr, RequestHeader, Bytes) -> Reply + Send + Syn
 
 /// Runs `test` with a client of a broker that answers as `script` says.
 fn with_broker<F: Future<Output = ()> + 'static>(script: Script, test: impl FnOnce(Client) -> F + Send + 'static) {
-    let config = rt::Config { shards: 1, ..rt::Config::small() };
+    let config = rt::RuntimeConfig { shards: 1, ..rt::RuntimeConfig::small() };
     rt::run(config, move || converse(script, test)).unwrap();
 }
 
@@ -52,7 +52,7 @@ fn with_simulated_broker<F: Future<Output = ()> + 'static>(script: Script, test:
 async fn converse<F: Future<Output = ()>>(script: Script, test: impl FnOnce(Client) -> F) {
     let listener = rt::Listener::bind("127.0.0.1:0".parse().unwrap()).await.unwrap();
     let addr = listener.local_addr();
-    let stop = rt::Abort::new();
+    let stop = rt::StopRequest::new();
     let serve = move |conn| serve(conn, addr, script.clone());
     let accepting = rt::spawn(rt::TaskClass::Kafka, listener.serve(rt::Lane::Kafka, stop.clone(), serve));
     let client = Client::new(ClientConfig {
@@ -151,7 +151,7 @@ fn an_old_broker_gets_requests_of_version_0() {
 
 #[test]
 fn an_unreachable_broker_is_reported_at_once() {
-    rt::run(rt::Config { shards: 1, ..rt::Config::small() }, || async {
+    rt::run(rt::RuntimeConfig { shards: 1, ..rt::RuntimeConfig::small() }, || async {
         let listener = rt::Listener::bind("127.0.0.1:0".parse().unwrap()).await.unwrap();
         let addr = listener.local_addr().to_string();
         drop(listener);

@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use ailurus_cluster::planner::{self, BrokerFacts, Facts, Fitness, PartitionFacts, Policy, TopicFacts};
+use ailurus_cluster::planner::{self, BalancePolicy, BrokerFacts, Facts, Fitness, PartitionFacts, PlannedTopic};
 use ailurus_model::{NodeId, PartitionId, TopicId, TopicIdPartition};
 
 const PARTITIONS: usize = 100_000;
@@ -33,9 +33,9 @@ fn cluster(per_topic: usize) -> Facts {
     };
     Facts {
         brokers: (0..BROKERS).map(broker).collect(),
-        topics: vec![TopicFacts::default(); PARTITIONS.div_ceil(per_topic)],
+        topics: vec![PlannedTopic::default(); PARTITIONS.div_ceil(per_topic)],
         partitions: (0..PARTITIONS).map(partition).collect(),
-        policy: Policy { is_off: false, rest: Duration::from_secs(300), disk_percent_max: 80 },
+        policy: BalancePolicy { is_off: false, rest: Duration::from_secs(300), disk_percent_max: 80 },
     }
 }
 

@@ -40,7 +40,7 @@ pub use node::options::{ClusterOptions, Peering, RETRY_PAUSE, Rescue};
 pub use peers::invitations::INVITATION_TIME_MAX;
 pub use peers::messages::ReplicaPosition;
 pub use peers::transport::replication_bytes;
-pub use shard::Cluster;
+pub use shard::ClusterShard;
 pub use shard::limits::{ClientLimits, acl_bytes, name_limit, security_capacity};
 
 /// Kafka's topic of group state and committed offsets.

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigResource, HowToAlter, Reply, TopicRef};
 use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal};
-use ailurus_cluster::{Cluster, ClusterOptions, node};
+use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{ShardId, Term};
 use ailurus_partition::AppendOutcome;
 use ailurus_partition::append::AppendOrigin;
@@ -25,7 +25,7 @@ fn machine(seed: u64, shards: u16) -> Sim {
     Sim::new(seed, SimConfig { shards, ..SimConfig::default() })
 }
 
-async fn started(settings: &[(&str, &str)]) -> Result<Sharded<Cluster>, node::NodeStartError> {
+async fn started(settings: &[(&str, &str)]) -> Result<Sharded<ClusterShard>, node::NodeStartError> {
     let mut layers = BrokerSettings::default();
     for (name, value) in settings {
         layers.set(Layer::Flags, name, value).unwrap();
@@ -42,7 +42,7 @@ async fn started(settings: &[(&str, &str)]) -> Result<Sharded<Cluster>, node::No
     .await
 }
 
-async fn boot() -> Sharded<Cluster> {
+async fn boot() -> Sharded<ClusterShard> {
     started(&[]).await.unwrap()
 }
 
@@ -53,12 +53,12 @@ fn create(name: &str, partitions: i32) -> Command {
 /// Submits `command` on `shard` and inspects that shard's copy of the state as soon as the reply
 /// arrives.
 async fn submit_at<R: Send + 'static>(
-    cluster: Sharded<Cluster>,
+    cluster: Sharded<ClusterShard>,
     shard: u16,
     command: Command,
-    look: impl FnOnce(&Cluster) -> R + Send + 'static,
+    look: impl FnOnce(&ClusterShard) -> R + Send + 'static,
 ) -> (Reply, R) {
-    let ask = |local: Rc<Cluster>| async move {
+    let ask = |local: Rc<ClusterShard>| async move {
         let reply = local.submit(command).await.unwrap();
         (reply, look(&local))
     };
@@ -92,7 +92,7 @@ fn a_topic_that_exists_already_is_known_on_every_shard() {
         let told = move || async move {
             let cluster = boot().await;
             let ask = move |shard| {
-                let sees = |local: &Cluster| local.state().topic("t").is_some();
+                let sees = |local: &ClusterShard| local.state().topic("t").is_some();
                 rt::spawn(rt::TaskClass::Kafka, submit_at(cluster, shard, create("t", 3), sees))
             };
             let mut existed = 0;
@@ -136,8 +136,8 @@ fn an_alteration_that_changes_nothing_is_acknowledged_when_the_first_is_durable(
     }
 }
 
-async fn led_everywhere(cluster: Sharded<Cluster>, topic: &'static str) -> bool {
-    let led = move |local: Rc<Cluster>| async move { local.until_led(topic, Duration::from_secs(60)).await };
+async fn led_everywhere(cluster: Sharded<ClusterShard>, topic: &'static str) -> bool {
+    let led = move |local: Rc<ClusterShard>| async move { local.until_led(topic, Duration::from_secs(60)).await };
     cluster.map_async(Lane::Kafka, led).await.into_iter().all(|led| led)
 }
 
@@ -177,20 +177,21 @@ fn leadership_is_withdrawn_and_reported_again() {
                 let at = cluster.local().state().topic("t").unwrap().iter().next().unwrap().0;
                 let owner = cluster.local().shard_of(at).unwrap();
                 let known = move |wanted: Option<Term>| {
-                    let known = move |local: Rc<Cluster>| async move {
+                    let known = move |local: Rc<ClusterShard>| async move {
                         let known = || (local.leader(at).map(|(_, term)| term) == wanted).then_some(());
                         rt::timeout(Duration::from_secs(1), local.changed().until(known)).await.is_ok()
                     };
                     async move { cluster.map_async(Lane::Kafka, known).await.into_iter().all(|known| known) }
                 };
-                let resign = move |local: &Rc<Cluster>| {
+                let resign = move |local: &Rc<ClusterShard>| {
                     let partition = local.partition(at).unwrap();
                     partition.resign();
                     partition.leader_epoch()
                 };
                 let term = cluster.on(owner, Lane::Kafka, resign).await;
                 assert!(known(None).await, "seed {seed}: a shard does not know that the leader resigned");
-                let lead = move |local: Rc<Cluster>| async move { local.partition(at).unwrap().lead().await.is_ok() };
+                let lead =
+                    move |local: Rc<ClusterShard>| async move { local.partition(at).unwrap().lead().await.is_ok() };
                 assert!(cluster.on_async(owner, Lane::Kafka, lead).await);
                 assert!(known(Some(Term(term.0 + 1))).await, "seed {seed}: a shard does not know the new term");
             })
@@ -215,8 +216,8 @@ fn delete(name: &str) -> Command {
 }
 
 /// Returns the number of logs on all shards, including the controller's log.
-async fn logs(cluster: Sharded<Cluster>) -> usize {
-    cluster.map(Lane::Kafka, |local: &Rc<Cluster>| local.storage().logs().len()).await.into_iter().sum()
+async fn logs(cluster: Sharded<ClusterShard>) -> usize {
+    cluster.map(Lane::Kafka, |local: &Rc<ClusterShard>| local.storage().logs().len()).await.into_iter().sum()
 }
 
 /// The power fails after a deletion is committed and before the files are removed. The next start

@@ -25,11 +25,11 @@ use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::metadata::brokers::BrokerRegistration;
 use ailurus_cluster::metadata::change::{CONTROLLER, CONTROLLER_REPLICA, Snapshot, StoredReplica, TopicSnapshot};
 use ailurus_cluster::metadata::state::ClusterState;
-use ailurus_cluster::{Cluster, ClusterOptions, node};
+use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{DirectoryId, NodeId, PartitionId, Revision, ShardId, TopicId, TopicIdPartition};
 use ailurus_rt::sim::{Dice, Outcome, Sim, SimConfig, seeds};
 use ailurus_rt::{self as rt, Lane, Sharded};
-use ailurus_settings::{Alteration, BrokerSettings, Operation};
+use ailurus_settings::{AlterOperation, Alteration, BrokerSettings};
 use ailurus_storage::StorageConfig;
 
 const CLIENTS: usize = 2;
@@ -176,7 +176,7 @@ fn choose(client: usize) -> Op {
 
 fn command(op: Op, client: usize, state: &ClusterState) -> Command {
     let alter = |resource, name: &str, retention: Option<i64>| {
-        let operation = if retention.is_some() { Operation::Set } else { Operation::Delete };
+        let operation = if retention.is_some() { AlterOperation::Set } else { AlterOperation::Delete };
         let value = retention.map(|value| value.to_string());
         let how = HowToAlter::Incremental(vec![Alteration { name: name.into(), operation, value }]);
         Command::AlterConfigs(vec![ConfigChange { resource, how }])
@@ -210,7 +210,7 @@ fn command(op: Op, client: usize, state: &ClusterState) -> Command {
     }
 }
 
-async fn boot() -> Sharded<Cluster> {
+async fn boot() -> Sharded<ClusterShard> {
     rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
     let settings = Arc::new(BrokerSettings::default());
     node::start(ClusterOptions {
@@ -226,13 +226,13 @@ async fn boot() -> Sharded<Cluster> {
 
 /// Runs one client. It sends each command to a random shard, whose state must contain the result
 /// when the command is answered.
-async fn client(cluster: Sharded<Cluster>, world: Shared, client: usize) {
+async fn client(cluster: Sharded<ClusterShard>, world: Shared, client: usize) {
     for _ in 0..OPS_PER_LIFE {
         let op = choose(client);
         world.borrow_mut().under_way[client] = Some(op.clone());
         let shard = ShardId(rt::random_below(u64::from(rt::shard_count())) as u16);
         let asked = op.clone();
-        let ask = move |local: Rc<Cluster>| async move {
+        let ask = move |local: Rc<ClusterShard>| async move {
             let asked = command(asked, client, &local.state());
             let reply = local.submit(asked).await.unwrap();
             (reply, local.state().snapshot())
@@ -250,7 +250,7 @@ async fn client(cluster: Sharded<Cluster>, world: Shared, client: usize) {
 }
 
 /// Registers a broker that does not run.
-async fn register_other_broker(cluster: Sharded<Cluster>) {
+async fn register_other_broker(cluster: Sharded<ClusterShard>) {
     let (broker, directory) = (NodeId(2), Some(DirectoryId(2)));
     let registration = BrokerRegistration { broker, directory, endpoints: vec![], address: None, rack: None };
     cluster.local().submit(Command::RegisterBroker(registration)).await.unwrap();
@@ -270,7 +270,7 @@ struct Look {
     logs: BTreeSet<u64>,
 }
 
-fn look(cluster: &Cluster) -> Look {
+fn look(cluster: &ClusterShard) -> Look {
     let state = cluster.state();
     let key = |at: ailurus_model::TopicIdPartition| (at.topic.0, at.partition.0 as usize);
     let partitions = state.topics().flat_map(|topic| topic.iter().map(|(at, _)| at));
@@ -291,9 +291,9 @@ fn look(cluster: &Cluster) -> Look {
 }
 
 /// Waits until the actual state equals the desired state, and returns the view of each shard.
-async fn until_reconciled(cluster: Sharded<Cluster>) -> Vec<Look> {
+async fn until_reconciled(cluster: Sharded<ClusterShard>) -> Vec<Look> {
     for _ in 0..1_000 {
-        let looks = cluster.map(Lane::Kafka, |local: &Rc<Cluster>| look(local)).await;
+        let looks = cluster.map(Lane::Kafka, |local: &Rc<ClusterShard>| look(local)).await;
         let led = looks.iter().all(|look| look.places.values().all(|(_, led)| *led));
         let desired = looks[0].places.values().filter(|(shard, _)| shard.is_some()).count();
         let open: usize = looks.iter().map(|look| look.open.len()).sum();
@@ -306,7 +306,7 @@ async fn until_reconciled(cluster: Sharded<Cluster>) -> Vec<Look> {
     panic!("ten seconds after the last command not every partition is where it is desired, and known to be led");
 }
 
-async fn check(cluster: Sharded<Cluster>, world: &Shared) {
+async fn check(cluster: Sharded<ClusterShard>, world: &Shared) {
     let looks = until_reconciled(cluster).await;
     compare_state(&looks, &mut world.borrow_mut());
     compare_partitions(&looks, &world.borrow());

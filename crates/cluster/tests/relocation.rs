@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigResource, HowToAlter};
 use ailurus_cluster::controller::topics::NewTopic;
-use ailurus_cluster::{Cluster, ClusterOptions, node};
+use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{Acks, Offset, PartitionId, ShardId};
 use ailurus_partition::AppendOutcome;
 use ailurus_partition::append::AppendOrigin;
@@ -27,7 +27,7 @@ const LIVES: u64 = 8;
 struct Known {
     /// The number of acknowledged records in each of the two partitions.
     acked: [i64; 2],
-    service: Option<Sharded<Cluster>>,
+    service: Option<Sharded<ClusterShard>>,
 }
 
 /// Checks the partitions, changes the number of active shards, and appends for ever.
@@ -59,11 +59,11 @@ async fn live(known: Rc<RefCell<Known>>) {
 }
 
 /// Appends records whose values are their offsets, and reads a random earlier one each time.
-async fn write(local: Rc<Cluster>, number: usize, known: Rc<RefCell<Known>>) {
+async fn write(local: Rc<ClusterShard>, number: usize, known: Rc<RefCell<Known>>) {
     let id = local.state().topic("t").unwrap().partition(PartitionId(number as i32));
     loop {
         let acked = known.borrow().acked[number];
-        let append = async move |owner: Rc<Cluster>| {
+        let append = async move |owner: Rc<ClusterShard>| {
             let (partition, mut batch) = (owner.partition(id).unwrap(), BatchBuilder::new());
             let next = partition.replica().next_offset().0;
             assert!(next >= acked, "{acked} records were acknowledged, and {next} are left");

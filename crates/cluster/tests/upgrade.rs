@@ -15,7 +15,7 @@ use ailurus_cluster::controller::command::{
     Command, ConfigChange, ConfigResource, HowToAlter, MorePartitions, Reply, TopicRef,
 };
 use ailurus_cluster::controller::topics::NewTopic;
-use ailurus_cluster::{Cluster, ClusterOptions, node};
+use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{Acks, Offset, PartitionId};
 use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{AppendOutcome, Partition};
@@ -31,7 +31,7 @@ const VERSION: u32 = 5;
 const PARTITIONS: i32 = 4;
 const RECORDS: i64 = 40;
 
-async fn boot() -> Sharded<Cluster> {
+async fn boot() -> Sharded<ClusterShard> {
     rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
     let (settings, storage) = (Arc::new(BrokerSettings::default()), StorageConfig::tiny("/data"));
     node::start(ClusterOptions { settings, storage, limits: Default::default(), peering: None, endpoints: vec![] })
@@ -76,19 +76,19 @@ fn value(partition: i32, record: i64) -> String {
 
 /// Runs `ask` on the shard that owns the partition.
 async fn at_owner<R: Send + 'static, F: Future<Output = R> + 'static>(
-    cluster: Sharded<Cluster>,
+    cluster: Sharded<ClusterShard>,
     partition: i32,
     ask: impl FnOnce(Rc<Partition>) -> F + Send + 'static,
 ) -> R {
     let local = cluster.local();
     let target = local.state().topic("kept").unwrap().partition(PartitionId(partition));
     let owner = local.shard_of(target).unwrap();
-    let ask = move |owner: Rc<Cluster>| async move { ask(owner.partition(target).unwrap()).await };
+    let ask = move |owner: Rc<ClusterShard>| async move { ask(owner.partition(target).unwrap()).await };
     cluster.on_async(owner, Lane::Kafka, ask).await
 }
 
 /// Appends a record, which must get its number as offset.
-async fn append(cluster: Sharded<Cluster>, partition: i32, record: i64) {
+async fn append(cluster: Sharded<ClusterShard>, partition: i32, record: i64) {
     at_owner(cluster, partition, move |open| async move {
         let mut batch = BatchBuilder::new();
         batch.push(rt::unix_ms(), None, Some(value(partition, record).as_bytes()), &[]);
@@ -104,7 +104,7 @@ async fn append(cluster: Sharded<Cluster>, partition: i32, record: i64) {
     .await;
 }
 
-async fn read_all(cluster: Sharded<Cluster>, partition: i32) -> Vec<String> {
+async fn read_all(cluster: Sharded<ClusterShard>, partition: i32) -> Vec<String> {
     at_owner(cluster, partition, |open| async move {
         let (mut next, mut found) = (open.log_start(), Vec::new());
         while Some(next) < open.high_watermark() {

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_cluster::{Cluster, ClusterOptions, node};
+use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{Acks, Offset, PartitionId, Voter};
 use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{AppendOutcome, Partition};
@@ -40,7 +40,7 @@ async fn unpack(version: u32) {
     rt::fs::sync_fs("/data".as_ref()).await.unwrap();
 }
 
-async fn boot() -> Sharded<Cluster> {
+async fn boot() -> Sharded<ClusterShard> {
     let options = ClusterOptions {
         settings: Arc::new(BrokerSettings::default()),
         storage: StorageConfig::new("/data"),
@@ -78,13 +78,13 @@ async fn produce(partition: &Partition, value: &str) {
 
 /// Checks that the partitions of the topic `events` have the records 0 to `next`, and appends
 /// another one to each.
-async fn check_and_produce(cluster: Sharded<Cluster>, next: usize) {
+async fn check_and_produce(cluster: Sharded<ClusterShard>, next: usize) {
     let local = cluster.local();
     assert!(local.state().topic("gone").is_none(), "a deleted topic stays deleted");
     let topic = local.state().topic("events").unwrap().clone();
     for (index, target) in topic.iter().map(|(target, _)| target).enumerate() {
         assert_eq!(target.partition, PartitionId(index as i32));
-        let check = move |owner: Rc<Cluster>| async move {
+        let check = move |owner: Rc<ClusterShard>| async move {
             let partition = owner.partition(target).unwrap();
             assert_eq!(values(&partition).await, (0..next).map(|n| format!("event {n}")).collect::<Vec<_>>());
             let log = partition.replica().log();

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use ailurus_cluster::controller::command::{Command, Reply, TopicRef};
 use ailurus_cluster::controller::topics::NewTopic;
-use ailurus_cluster::{Cluster, ClusterOptions, OFFSETS_TOPIC, node};
+use ailurus_cluster::{ClusterOptions, ClusterShard, OFFSETS_TOPIC, node};
 use ailurus_coordinator::format::{CommittedOffset, GroupRecord};
 use ailurus_coordinator::{
     CommitPartition, CommitRequest, CoordinatorError, FetchRequest, GroupState, Groups, HeartbeatRequest, JoinProtocol,
@@ -37,7 +37,7 @@ fn machine(seed: u64) -> Sim {
 /// A broker with the cluster and the group coordinator, but without the network.
 #[derive(Clone, Copy)]
 struct Broker {
-    cluster: Sharded<Cluster>,
+    cluster: Sharded<ClusterShard>,
     groups: Groups,
 }
 
@@ -215,7 +215,7 @@ fn two_members_rebalance_on_any_shard() {
             is_ok(&waiting.await, &second);
             let partition = groups.partition_of(&group).expect("it has one");
             let shard = broker.cluster.local().shard_of(partition).expect("it is placed");
-            let here = move |_: &Rc<Cluster>| groups.list_here(&ListFilter::default());
+            let here = move |_: &Rc<ClusterShard>| groups.list_here(&ListFilter::default());
             let listed = broker.cluster.on(shard, Lane::Kafka, here).await;
             assert!(listed.groups.iter().any(|listed| listed.group_id == group), "{listed:?}");
         }
@@ -315,7 +315,7 @@ async fn at_partition<F: Future<Output = ()>>(
     number: i32,
     act: impl Fn(Rc<Partition>) -> F + Send + Clone + 'static,
 ) {
-    let act_here = move |local: Rc<Cluster>| {
+    let act_here = move |local: Rc<ClusterShard>| {
         let act = act.clone();
         async move {
             let id = local.state().topic(OFFSETS_TOPIC).unwrap().partition(PartitionId(number));

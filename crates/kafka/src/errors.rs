@@ -250,8 +250,8 @@ pub(crate) fn of_topic(refusal: &TopicRefusal) -> (ErrorCode, Option<String>) {
 }
 
 /// Returns the code and the reason for a refused change of ACLs, roles, users or quotas.
-pub(crate) fn of_security(refusal: &ailurus_security::Refusal) -> Explained {
-    use ailurus_security::Refusal::*;
+pub(crate) fn of_security(refusal: &ailurus_security::SecurityRefusal) -> Explained {
+    use ailurus_security::SecurityRefusal::*;
     let code = match refusal {
         Invalid(_) => ErrorCode::InvalidRequest,
         NotFound(_) => ErrorCode::ResourceNotFound,

@@ -11,7 +11,7 @@ use ailurus_rt as rt;
 use ailurus_wire::LENGTH_BYTES;
 use bytes::Bytes;
 
-use crate::connection::client_context::Origin;
+use crate::connection::client_context::ClientContext;
 use crate::dispatch;
 use crate::listener::ClientListener;
 use crate::request::{Answer, Request};
@@ -19,8 +19,8 @@ use crate::shard::KafkaShard;
 
 thread_local! {
     /// The client of all requests. As on a connection, it is not allocated for each request.
-    static ORIGIN: Rc<Origin> =
-        Rc::new(Origin::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into()));
+    static ORIGIN: Rc<ClientContext> =
+        Rc::new(ClientContext::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into()));
 }
 
 /// Returns the response of `shard` to a request, as the parts of one frame. `frame` begins with its
@@ -34,7 +34,7 @@ pub fn answer(shard: Rc<KafkaShard>, frame: Bytes) -> impl Future<Output = Optio
 }
 
 /// Like [`answer`], for a request of this client.
-pub(crate) async fn answer_for(origin: Rc<Origin>, shard: Rc<KafkaShard>, frame: Bytes) -> Option<Vec<Bytes>> {
+pub(crate) async fn answer_for(origin: Rc<ClientContext>, shard: Rc<KafkaShard>, frame: Bytes) -> Option<Vec<Bytes>> {
     let length = frame.len() - LENGTH_BYTES;
     let memory = shard.admission().for_frame(length as u64).all().clone();
     let permit = memory.acquire((rt::net::footprint(length) as u64).min(memory.largest())).await;

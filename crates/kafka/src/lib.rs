@@ -47,6 +47,6 @@ mod throttling;
 pub use audit::log::AuditLog;
 pub use authorization::denials::DenialCounts;
 pub use listener::{BoundListener, ClientListener};
-pub use routing::nodes::{Endpoint, Nodes};
+pub use routing::nodes::{NodeEndpoint, Nodes};
 pub use server::{KafkaServer, KafkaServices};
 pub use shard::KafkaShard;

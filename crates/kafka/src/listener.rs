@@ -3,11 +3,11 @@
 
 use ailurus_cluster::metadata::brokers;
 use ailurus_rt as rt;
-use ailurus_security::Protocol;
+use ailurus_security::SecurityProtocol;
 use ailurus_security::tls::Tls;
 use ailurus_settings::{BrokerConfig, BrokerSettings, ListenerSetting};
 
-use crate::routing::nodes::Endpoint;
+use crate::routing::nodes::NodeEndpoint;
 
 /// A listener for Kafka clients. It does not change while the broker runs.
 pub struct ClientListener {
@@ -16,7 +16,7 @@ pub struct ClientListener {
     /// The name in `listeners`, in upper case.
     pub name: String,
     /// The protection of the listener's connections.
-    pub protocol: Protocol,
+    pub protocol: SecurityProtocol,
     /// The broker's settings as of the start, with the overrides for this listener.
     pub config: BrokerConfig,
     /// The certificates. Must be set before the server starts if the protocol has TLS.
@@ -33,7 +33,7 @@ impl ClientListener {
         let described = settings.config().client_listeners().expect("the settings were checked");
         let listener = |(index, ListenerSetting { endpoint, protocol, .. })| ClientListener {
             index,
-            protocol: Protocol::named(protocol).expect("the settings know the same protocols"),
+            protocol: SecurityProtocol::named(protocol).expect("the settings know the same protocols"),
             config: settings.of_listener(&endpoint.listener).config(),
             tls: None,
             settings: settings.clone(),
@@ -61,16 +61,16 @@ pub struct BoundListener {
     /// The sockets, in the order of the shards.
     pub sockets: Vec<rt::Listener>,
     /// The address that clients are told for each socket.
-    pub advertised: Vec<Endpoint>,
+    pub advertised: Vec<NodeEndpoint>,
 }
 
 /// Returns the advertised addresses as the broker registers them with the controller.
-pub fn registration(listeners: &[BoundListener], is_direct: bool) -> Vec<brokers::Endpoint> {
+pub fn registration(listeners: &[BoundListener], is_direct: bool) -> Vec<brokers::RegisteredEndpoint> {
     let mut endpoints = Vec::new();
     for bound in listeners {
-        for (shard, Endpoint { host, port }) in (0..).zip(&bound.advertised) {
-            let listener = brokers::Listener::new(&bound.listener.name, is_direct.then_some(shard));
-            endpoints.push(brokers::Endpoint { listener, host: host.clone(), port: *port });
+        for (shard, NodeEndpoint { host, port }) in (0..).zip(&bound.advertised) {
+            let listener = brokers::RegisteredListener::new(&bound.listener.name, is_direct.then_some(shard));
+            endpoints.push(brokers::RegisteredEndpoint { listener, host: host.clone(), port: *port });
         }
     }
     endpoints

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_coordinator::Groups;
 use ailurus_coordinator::transaction::Transactions;
 use ailurus_model::ShardId;
@@ -48,7 +48,7 @@ impl KafkaServer {
     /// # Panics
     /// If a listener lacks the socket or the address of a node, or the certificates for its TLS.
     pub async fn start(
-        cluster: Sharded<Cluster>,
+        cluster: Sharded<ClusterShard>,
         services: KafkaServices,
         bound: Vec<BoundListener>,
         is_direct: bool,
@@ -132,7 +132,7 @@ fn accept(shard: &KafkaShard, listener: Arc<ClientListener>, socket: Listener) {
 
 /// Starts the server's part on each shard, without sockets.
 async fn start_shards(
-    cluster: Sharded<Cluster>,
+    cluster: Sharded<ClusterShard>,
     KafkaServices { groups, transactions, audit }: KafkaServices,
     nodes: Arc<Nodes>,
     listeners: Vec<Arc<ClientListener>>,

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use ailurus_base::sync::Semaphore;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_coordinator::share::SharePartitions;
 use ailurus_coordinator::transaction::{TransactionCounts, Transactions};
 use ailurus_coordinator::{GroupLag, Groups, Readable};
@@ -24,7 +24,7 @@ use crate::connection::affinity::ShardLoad;
 use crate::connection::connections::Connections;
 use crate::connection::refusals::Refusals;
 use crate::listener::ClientListener;
-use crate::request::request_memory::Admission;
+use crate::request::request_memory::RequestMemory;
 use crate::routing::brokers::Brokers;
 use crate::routing::nodes::Nodes;
 use crate::sasl::state::{SaslCounts, SaslState};
@@ -34,13 +34,13 @@ use crate::throttling::accounts::Accounts;
 
 /// The part of the Kafka server that runs on one shard.
 pub struct KafkaShard {
-    cluster: Rc<Cluster>,
+    cluster: Rc<ClusterShard>,
     groups: Groups,
     transactions: Transactions,
     nodes: Arc<Nodes>,
     listeners: Vec<Arc<ClientListener>>,
     handle: OnceCell<Sharded<KafkaShard>>,
-    admission: Admission,
+    admission: RequestMemory,
     connections: Rc<Connections>,
     address_counts: Rc<AddressCounts>,
     sessions: RefCell<Sessions>,
@@ -62,7 +62,7 @@ pub struct KafkaShard {
 
 impl KafkaShard {
     pub(crate) fn new(
-        cluster: Rc<Cluster>,
+        cluster: Rc<ClusterShard>,
         groups: Groups,
         transactions: Transactions,
         audit_log: AuditLog,
@@ -91,7 +91,7 @@ impl KafkaShard {
             handle: OnceCell::new(),
             // All of the free memory can be taken, because nothing else uses the memory for
             // requests.
-            admission: Admission::of(rt::memory().free()),
+            admission: RequestMemory::of(rt::memory().free()),
             connections: Rc::default(),
             address_counts: Rc::default(),
             waits: Waits::default(),
@@ -118,7 +118,7 @@ impl KafkaShard {
     }
 
     /// Returns this shard's view of the cluster.
-    pub fn cluster(&self) -> &Rc<Cluster> {
+    pub fn cluster(&self) -> &Rc<ClusterShard> {
         &self.cluster
     }
 
@@ -148,7 +148,7 @@ impl KafkaShard {
         Brokers::new(&self.cluster, &self.nodes)
     }
 
-    pub(crate) fn admission(&self) -> &Admission {
+    pub(crate) fn admission(&self) -> &RequestMemory {
         &self.admission
     }
 

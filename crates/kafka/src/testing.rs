@@ -9,11 +9,11 @@ use ailurus_security::Principal;
 use ailurus_settings::SubscriptionConfig;
 use bytes::Bytes;
 
-use crate::connection::client_context::Origin;
+use crate::connection::client_context::ClientContext;
 use crate::in_process::answer_for;
 use crate::listener::ClientListener;
 use crate::shard::KafkaShard;
-use crate::telemetry::effective::Terms;
+use crate::telemetry::effective::EffectiveSubscription;
 use crate::telemetry::{Report, Unreadable, otlp};
 
 /// The number of requests after which the shard of a connection is reviewed.
@@ -25,12 +25,12 @@ pub const MISFITS_MAX: u32 = crate::api::fetch::owner::MISFITS_MAX;
 
 /// A client that has a principal without authenticating, and calls handlers without a socket.
 #[derive(Clone)]
-pub struct InProcessClient(Rc<Origin>);
+pub struct InProcessClient(Rc<ClientContext>);
 
 impl InProcessClient {
     /// Creates a client on the loopback address.
     pub fn new(principal: Principal) -> Self {
-        let origin = Origin::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into());
+        let origin = ClientContext::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into());
         origin.set_principal(principal);
         InProcessClient(Rc::new(origin))
     }
@@ -65,5 +65,5 @@ pub fn memory_for_decoding(shard: &KafkaShard) -> Rc<rt::Memory> {
 pub fn decode_metrics(instance: u128, client_id: &str, data: &[u8]) -> Result<Report, Unreadable> {
     let all = SubscriptionConfig { metrics: vec!["*".into()], interval_ms: 100, conditions: vec![] };
     let mut report = Report::new(instance, client_id.into());
-    otlp::decode(data, &Terms::of(&[&all]), &mut report).map(|()| report)
+    otlp::decode(data, &EffectiveSubscription::of(&[&all]), &mut report).map(|()| report)
 }

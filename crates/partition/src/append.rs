@@ -5,7 +5,7 @@ use ailurus_model::{Acks, TimestampType};
 use ailurus_record::VerifiedBatch;
 use ailurus_replica::{AckOutcome, ProposeError, Receipt};
 use ailurus_settings::TopicConfig;
-use ailurus_storage::{Entry, StorageError};
+use ailurus_storage::{LogEntry, StorageError};
 
 use crate::Partition;
 use crate::producers::{ProducerBatch, SequenceCheck, is_ahead};
@@ -280,7 +280,7 @@ impl Partition {
         let last = base.plus(i64::from(batch.header.last_offset_delta));
         let time = batch.time(self.config().message_timestamp_type, now_ms);
         let header = batch.stamped(base, replica.term(), time);
-        let entry = Entry::Batch { header, bytes: batch.bytes.clone() };
+        let entry = LogEntry::Batch { header, bytes: batch.bytes.clone() };
         let receipt = replica.propose(base, last, entry).map_err(refusal)?;
         assert_eq!(replica.next_offset(), last.plus(1), "the log ends with the appended batch");
         if header.has_producer() {

@@ -29,10 +29,10 @@ pub mod transactions;
 
 pub use acks::{AckPolicy, NotEnoughReplicasAfterAppend};
 pub use ailurus_replica::{LeadError, ProposeError, Waiter, WaiterRegistration};
-pub use ailurus_storage::{Background, Damage};
+pub use ailurus_storage::{Background, DamagedRange};
 pub use append::{AppendOutcome, AppendRefusal, AppendedBatch};
 pub use backlog::BacklogSlot;
 pub use partition::{EpochMismatch, Partition, PartitionInTransit, PartitionOpenError, Traffic};
 pub use producer_budget::ProducerBudget;
 pub use read::{AbortedTransaction, BatchesRead, CommittedRead, Divergence, OffsetAt, PartitionReadError};
-pub use transactions::{Outcome, TransactionConfirmed, TransactionMarker, VerificationGuard};
+pub use transactions::{TransactionConfirmed, TransactionMarker, TransactionOutcome, VerificationGuard};

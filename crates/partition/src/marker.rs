@@ -3,7 +3,7 @@
 use ailurus_model::TimestampType;
 use ailurus_record::{BatchBuilder, BatchHeader, MarkerRecord};
 use ailurus_replica::{AckOutcome, Receipt};
-use ailurus_storage::Entry;
+use ailurus_storage::LogEntry;
 
 use crate::Partition;
 use crate::append::{AppendOutcome, AppendRefusal, AppendedBatch, refusal};
@@ -73,7 +73,7 @@ impl Partition {
         let record = MarkerRecord { outcome: marker.outcome, coordinator_epoch: marker.coordinator_epoch };
         let bytes = record.build(builder, marker.producer_id, marker.producer_epoch, now_ms);
         let header = BatchHeader::parse(&bytes).expect("the batch was just built");
-        let receipt = replica.propose(offset, offset, Entry::Batch { header, bytes }).map_err(refusal)?;
+        let receipt = replica.propose(offset, offset, LogEntry::Batch { header, bytes }).map_err(refusal)?;
         self.producers_mut().replay_marker(&header, record, replica.committed_end(), now_ms);
         self.producers_changed();
         self.count_append(&header);

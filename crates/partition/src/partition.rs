@@ -12,7 +12,7 @@ use ailurus_replica::{
 };
 use ailurus_rt as rt;
 use ailurus_settings::TopicConfig;
-use ailurus_storage::segment::Body;
+use ailurus_storage::segment::FrameBody;
 use ailurus_storage::{Log, Lookahead, StorageError};
 
 use crate::backlog::{AppendBacklog, BacklogSlot};
@@ -29,7 +29,7 @@ const RESEND_TIME: Duration = Duration::from_secs(10);
 /// producer state.
 #[derive(Debug, thiserror::Error)]
 #[error("the log could not be read: {0}")]
-pub struct PartitionOpenError(#[from] ailurus_storage::ReadError);
+pub struct PartitionOpenError(#[from] ailurus_storage::LogReadError);
 
 /// The leader epoch in a client's request differs from the partition's (KIP-320).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -479,7 +479,7 @@ impl Partition {
 
 /// Rebuilds the state of producers from the last checkpoint and every readable batch after it. Also
 /// returns whether the log may lack batches although the checkpoint does not record that.
-async fn rebuild(log: &Rc<Log>) -> Result<(Producers, bool), ailurus_storage::ReadError> {
+async fn rebuild(log: &Rc<Log>) -> Result<(Producers, bool), ailurus_storage::LogReadError> {
     let saved = log.recovered_state().and_then(|(index, state)| Some((producers::decode(&state)?, index.next())));
     let (mut producers, from) = saved.unwrap_or((Producers::default(), Index::ZERO));
     let was_incomplete = producers.is_incomplete();
@@ -509,7 +509,7 @@ fn replay_deleted(log: &Log, from: Index, mut visit: impl FnMut(&BatchHeader, &[
     let start = log.log_start().offset;
     log.visit_tail(from.plus(-1), |frame, end| {
         let is_deleted = end.offset <= start;
-        if let (Some(header), Body::Batch(batch)) = (frame.header().batch.filter(|_| is_deleted), &frame.body) {
+        if let (Some(header), FrameBody::Batch(batch)) = (frame.header().batch.filter(|_| is_deleted), &frame.body) {
             visit(&header, batch);
         }
         is_deleted

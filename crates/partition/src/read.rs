@@ -2,7 +2,7 @@
 
 use ailurus_model::{Offset, Term};
 use ailurus_replica::ReplicaRole;
-use ailurus_storage::{self as storage, AbortIndex, Damage, SegmentError};
+use ailurus_storage::{self as storage, AbortIndex, DamagedRange, SegmentError};
 use bytes::Bytes;
 
 use crate::Partition;
@@ -194,7 +194,7 @@ impl Partition {
         // Offsets between the high watermark and the log's end are valid, but there is nothing to
         // read yet.
         if from < log_start || from > self.replica().next_offset() {
-            return Err(self.read_error(&storage::ReadError::OutOfRange));
+            return Err(self.read_error(&storage::LogReadError::OutOfRange));
         }
         let mut read = BatchesRead { batches: Vec::new(), bytes: 0, high_watermark, log_start };
         if from >= below || (max_bytes == 0 && !at_least_one) {
@@ -215,7 +215,7 @@ impl Partition {
     ///
     /// # Errors
     /// An I/O error.
-    pub async fn damage(&self, at: Option<Offset>) -> Result<Vec<Damage>, SegmentError> {
+    pub async fn damage(&self, at: Option<Offset>) -> Result<Vec<DamagedRange>, SegmentError> {
         self.replica().log().repair().damage(at).await
     }
 
@@ -224,7 +224,7 @@ impl Partition {
     ///
     /// # Errors
     /// An I/O error, or the disk is full.
-    pub async fn skip_damage(&self, at: Option<Offset>) -> Result<Vec<Damage>, SegmentError> {
+    pub async fn skip_damage(&self, at: Option<Offset>) -> Result<Vec<DamagedRange>, SegmentError> {
         let skipped = self.replica().log().repair().skip_damage(at).await?;
         for damage in &skipped {
             tracing::warn!(partition = %self.id(), from = %damage.from, to = %damage.to, "damaged records were removed");
@@ -284,18 +284,18 @@ impl Partition {
         self.high_watermark().ok_or(PartitionReadError::NotLeader)
     }
 
-    fn read_error(&self, error: &storage::ReadError) -> PartitionReadError {
+    fn read_error(&self, error: &storage::LogReadError) -> PartitionReadError {
         match error {
             // The replica has left during the read.
             _ if self.replica().role() == ReplicaRole::Offline => PartitionReadError::NotLeader,
             // The leader may have the records.
-            storage::ReadError::OutOfRange | storage::ReadError::Damaged(_) if !self.is_leader() => {
+            storage::LogReadError::OutOfRange | storage::LogReadError::Damaged(_) if !self.is_leader() => {
                 PartitionReadError::NotLeader
             }
-            storage::ReadError::OutOfRange => PartitionReadError::OutOfRange,
-            storage::ReadError::Damaged(damage) if self.replica().may_repair(damage) => PartitionReadError::Storage,
+            storage::LogReadError::OutOfRange => PartitionReadError::OutOfRange,
+            storage::LogReadError::Damaged(damage) if self.replica().may_repair(damage) => PartitionReadError::Storage,
             // Not logged here: the cluster logs each damaged range once, with the topic's name.
-            storage::ReadError::Damaged(damage) => PartitionReadError::Damaged { from: damage.from, to: damage.to },
+            storage::LogReadError::Damaged(damage) => PartitionReadError::Damaged { from: damage.from, to: damage.to },
             error => {
                 tracing::error!(partition = %self.id(), %error, "a read failed");
                 PartitionReadError::Storage

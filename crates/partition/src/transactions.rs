@@ -20,8 +20,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
 use ailurus_model::{Offset, Term};
-pub use ailurus_record::Outcome;
-use ailurus_storage::{Abort, AbortIndex, Decided, Unlisted};
+pub use ailurus_record::TransactionOutcome;
+use ailurus_storage::{AbortIndex, AbortedRange, Decided, Unlisted};
 
 use crate::fields::take;
 
@@ -39,7 +39,7 @@ pub struct TransactionMarker {
     /// The epoch of the coordinator; -1 for the marker of an operator.
     pub coordinator_epoch: i32,
     /// Whether the transaction is committed.
-    pub outcome: Outcome,
+    pub outcome: TransactionOutcome,
     /// The end of the coordinator's log after the decision was appended; `None` for the
     /// marker of an operator.
     pub decided_at: Option<Offset>,
@@ -84,7 +84,7 @@ struct EndedTransaction {
     producer_id: i64,
     transaction: PartitionTransaction,
     marker: Offset,
-    outcome: Outcome,
+    outcome: TransactionOutcome,
 }
 
 /// All transactions of one partition.
@@ -107,9 +107,9 @@ impl PartitionTransaction {
 }
 
 impl EndedTransaction {
-    fn abort(&self) -> Option<Abort> {
-        let abort = Abort { producer_id: self.producer_id, first: self.transaction.first, marker: self.marker };
-        (self.outcome == Outcome::Abort).then_some(abort)
+    fn abort(&self) -> Option<AbortedRange> {
+        let abort = AbortedRange { producer_id: self.producer_id, first: self.transaction.first, marker: self.marker };
+        (self.outcome == TransactionOutcome::Abort).then_some(abort)
     }
 }
 
@@ -150,7 +150,7 @@ impl PartitionTransactions {
     }
 
     /// Ends the open transaction of a producer, if there is one, by the marker at this offset.
-    pub(crate) fn end(&mut self, producer_id: i64, marker: Offset, outcome: Outcome) {
+    pub(crate) fn end(&mut self, producer_id: i64, marker: Offset, outcome: TransactionOutcome) {
         if let Some(transaction) = self.open.remove(&producer_id) {
             self.by_first.remove(&(transaction.first, producer_id));
             self.ended.push_back(EndedTransaction { producer_id, transaction, marker, outcome });
@@ -259,7 +259,8 @@ impl PartitionTransactions {
         let (below, span, deleted_below) = (Offset(word(rest)?), word(rest)?, Offset(word(rest)?));
         let mut aborts = AbortIndex::new(Unlisted { below, span, deleted_below });
         for _ in 0..u32::from_le_bytes(take(rest)?) {
-            let abort = Abort { producer_id: word(rest)?, first: Offset(word(rest)?), marker: Offset(word(rest)?) };
+            let abort =
+                AbortedRange { producer_id: word(rest)?, first: Offset(word(rest)?), marker: Offset(word(rest)?) };
             aborts.listed().last().is_none_or(|last| last.marker < abort.marker).then(|| aborts.push(abort))?;
         }
         Some(PartitionTransactions { aborts, ..transactions })

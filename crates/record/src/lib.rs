@@ -55,7 +55,7 @@ pub use builder::BatchBuilder;
 pub use codec::{Codec, Compression, Limits};
 pub use error::{ErrorKind, RecordError};
 pub use header::{BatchHeader, HEADER_LEN};
-pub use marker::{MarkerRecord, Outcome};
+pub use marker::{MarkerRecord, TransactionOutcome};
 pub use recompress::recompress;
 pub use record::{
     Record, RecordHeaders, RecordIter, RecordTime, find_by_time, find_max_timestamp, read_records, records,

@@ -13,7 +13,7 @@ use crate::{BatchBuilder, BatchHeader, Codec, Limits, records};
 
 /// The end of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Outcome {
+pub enum TransactionOutcome {
     /// Consumers with `read_committed` skip the records of the transaction.
     Abort = 0,
     /// All consumers read the records of the transaction.
@@ -24,14 +24,14 @@ pub enum Outcome {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MarkerRecord {
     /// Whether the transaction was committed.
-    pub outcome: Outcome,
+    pub outcome: TransactionOutcome,
     /// The epoch of the coordinator that sent the marker; -1 for an operator's marker.
     pub coordinator_epoch: i32,
 }
 
-impl Outcome {
+impl TransactionOutcome {
     /// Returns the outcome that a batch announces, or `None` if it is not a transaction marker.
-    pub fn of(batch: &[u8]) -> Option<Outcome> {
+    pub fn of(batch: &[u8]) -> Option<TransactionOutcome> {
         MarkerRecord::of(batch).map(|marker| marker.outcome)
     }
 }
@@ -42,8 +42,8 @@ impl MarkerRecord {
         BatchHeader::parse(batch).ok().filter(|header| header.is_control() && header.codec() == Ok(Codec::None))?;
         let record = records(&Bytes::copy_from_slice(batch), &Limits::STORED).ok()?.next()?.ok()?;
         let outcome = match record.key?.get(2..4)? {
-            [0, 0] => Outcome::Abort,
-            [0, 1] => Outcome::Commit,
+            [0, 0] => TransactionOutcome::Abort,
+            [0, 1] => TransactionOutcome::Commit,
             _ => return None,
         };
         let coordinator_epoch = i32::from_be_bytes(record.value?.get(2..6)?.try_into().ok()?);
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn a_marker_has_the_layout_of_the_protocol() {
-        let marker = MarkerRecord { outcome: Outcome::Commit, coordinator_epoch: 258 };
+        let marker = MarkerRecord { outcome: TransactionOutcome::Commit, coordinator_epoch: 258 };
         let batch = marker.build(BatchBuilder::new(), 7, 3, 1000);
         assert_eq!(batch[HEADER_LEN..], [32, 0, 0, 0, 8, 0, 0, 0, 1, 12, 0, 0, 0, 0, 1, 2, 0]);
         let header = BatchHeader::parse(&batch).expect("just built");
@@ -80,6 +80,6 @@ mod tests {
     fn a_data_batch_is_not_a_marker() {
         let mut builder = BatchBuilder::new().producer(7, 3, 0).transactional();
         builder.push(1000, Some(&[0; 4]), Some(&[0; 6]), &[]);
-        assert_eq!(Outcome::of(&builder.build()), None);
+        assert_eq!(TransactionOutcome::of(&builder.build()), None);
     }
 }

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use crate::builder::with_header;
 use crate::codec::{Compression, Compressor, with_growing_buffer};
 use crate::header::{DELETE_HORIZON_BIT, HEADER_LEN, NO_TIMESTAMP};
-use crate::stream::{Broken, RecordBytes};
+use crate::stream::{RecordBytes, StreamError};
 use crate::{BatchHeader, Codec, Limits, RecordError, RecordFacts, RecordStream, Workspace, varint};
 
 /// The result of [`retain`].
@@ -202,7 +202,7 @@ struct Copier<F> {
 
 impl<F: Fn(io::Error) -> RecordError> Copier<F> {
     /// Copies the next record, which has `length` bytes.
-    async fn copy(&mut self, from: &mut RecordBytes<'_, impl Workspace>, length: usize) -> Result<(), Broken> {
+    async fn copy(&mut self, from: &mut RecordBytes<'_, impl Workspace>, length: usize) -> Result<(), StreamError> {
         let start = from.position();
         let attributes = from.read(|source| source.byte()).await?;
         // This is the inverse of the addition in readers, also for numbers that wrap.

@@ -20,30 +20,30 @@ const LONG_BYTES: u64 = 2 << 30;
 const NUMBER_BYTES_MAX: usize = 10;
 
 /// The reason why reading failed: a fault of one record, or an error of the whole batch.
-pub(crate) enum Broken {
+pub(crate) enum StreamError {
     Record(RecordFault),
     Batch(RecordError),
 }
 
-impl Broken {
+impl StreamError {
     /// Returns the error for the record with this index.
     pub(crate) fn at(self, index: i32) -> RecordError {
         match self {
-            Broken::Record(fault) => RecordError::Record { index, fault },
-            Broken::Batch(error) => error,
+            StreamError::Record(fault) => RecordError::Record { index, fault },
+            StreamError::Batch(error) => error,
         }
     }
 }
 
-impl From<RecordFault> for Broken {
+impl From<RecordFault> for StreamError {
     fn from(fault: RecordFault) -> Self {
-        Broken::Record(fault)
+        StreamError::Record(fault)
     }
 }
 
-impl From<RecordError> for Broken {
+impl From<RecordError> for StreamError {
     fn from(error: RecordError) -> Self {
-        Broken::Batch(error)
+        StreamError::Batch(error)
     }
 }
 
@@ -316,7 +316,7 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
 
     /// Reads one record.
     #[inline]
-    async fn fields(&mut self, key: &mut impl FnMut(&[u8])) -> Result<Fields, Broken> {
+    async fn fields(&mut self, key: &mut impl FnMut(&[u8])) -> Result<Fields, StreamError> {
         self.pause_if_due().await;
         if let Some(fields) = self.fields_here(key)? {
             return Ok(fields);
@@ -350,7 +350,7 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
     }
 
     /// Reads one record that is larger than the window. Makes the same checks as [`walk`].
-    async fn fields_in_pieces(&mut self, key: &mut impl FnMut(&[u8])) -> Result<Fields, Broken> {
+    async fn fields_in_pieces(&mut self, key: &mut impl FnMut(&[u8])) -> Result<Fields, StreamError> {
         let length = self.read(|source| source.varint()).await?;
         let end = self.position() + usize::try_from(length).map_err(|_| RecordFault::Length(length))?;
         if length as u32 > self.record_bytes_max {
@@ -379,7 +379,7 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
 
     /// Reads a length and a field of that length, which must end at or before `end`. Returns false
     /// if the length is -1.
-    async fn field(&mut self, end: usize, piece: &mut impl FnMut(&[u8])) -> Result<bool, Broken> {
+    async fn field(&mut self, end: usize, piece: &mut impl FnMut(&[u8])) -> Result<bool, StreamError> {
         let length = self.read(|source| source.varint()).await?;
         if length == -1 {
             return Ok(false);
@@ -396,7 +396,7 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
         Ok(true)
     }
 
-    async fn whole(&mut self, bytes_max: usize) -> Result<Bytes, Broken> {
+    async fn whole(&mut self, bytes_max: usize) -> Result<Bytes, StreamError> {
         let length = self.read(|source| source.varint()).await?;
         let len = usize::try_from(length).map_err(|_| RecordFault::Length(length))?;
         if len > bytes_max {
@@ -416,7 +416,7 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
     pub(crate) async fn read<T>(
         &mut self,
         read: impl FnOnce(&mut SliceSource<'_>) -> Result<T, RecordFault>,
-    ) -> Result<T, Broken> {
+    ) -> Result<T, StreamError> {
         if self.here().len() < NUMBER_BYTES_MAX {
             self.fill(NUMBER_BYTES_MAX).await?;
         }
@@ -431,7 +431,7 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
         &mut self,
         mut len: usize,
         piece: &mut impl FnMut(&[u8]) -> Result<(), RecordError>,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), StreamError> {
         while len > 0 {
             self.pause_if_due().await;
             if self.here().is_empty() && !self.fill(1).await? {

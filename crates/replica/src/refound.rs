@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use ailurus_model::{NodeId, Term, Voter};
-use ailurus_storage::{Entry, HardState, Log, StorageError};
+use ailurus_storage::{Log, LogEntry, StorageError, StoredHardState};
 
 use crate::format::control::ControlEntry;
 use crate::membership::ReplicaSet;
@@ -36,6 +36,6 @@ pub async fn refound(log: &Rc<Log>, node: NodeId, count: u16) -> Result<(), Stor
     let own = Voter { node, replica: log.id().replica };
     let term = Term(i32::from(count) * TERMS_PER_FOUNDING).max(log.hard_state().term);
     log.writer()
-        .append(term, Entry::Control { payload: ControlEntry::Members(ReplicaSet::of_voters(&[own])).encode() })?;
-    log.until_durable(log.writer().save_hard_state(HardState { term, vote: Some(own) })).await
+        .append(term, LogEntry::Control { payload: ControlEntry::Members(ReplicaSet::of_voters(&[own])).encode() })?;
+    log.until_durable(log.writer().save_hard_state(StoredHardState { term, vote: Some(own) })).await
 }

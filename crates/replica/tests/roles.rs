@@ -17,7 +17,7 @@ use ailurus_record::{BatchBuilder, Limits, verify};
 use ailurus_replica::{AckOutcome, LeadError, ProposeError, Receipt, Replica, ReplicaHost, ReplicaRole, Waiter};
 use ailurus_rt as rt;
 use ailurus_rt::sim::{Sim, SimConfig};
-use ailurus_storage::{DataDir, Entry, LogConfig, LogId, Storage, StorageConfig, WriteCaching};
+use ailurus_storage::{DataDir, LogConfig, LogEntry, LogId, Storage, StorageConfig, WriteCaching};
 
 const TOPIC: TopicIdPartition = TopicIdPartition { topic: TopicId(99), partition: PartitionId(0) };
 
@@ -69,7 +69,7 @@ fn propose(replica: &Replica, count: i64) -> Result<Receipt, ProposeError> {
     let base = replica.next_offset();
     let time = batch.time(TimestampType::CreateTime, rt::unix_ms());
     let header = batch.stamped(base, replica.term(), time);
-    replica.propose(base, base.plus(count - 1), Entry::Batch { header, bytes: batch.bytes.clone() })
+    replica.propose(base, base.plus(count - 1), LogEntry::Batch { header, bytes: batch.bytes.clone() })
 }
 
 async fn acked(replica: &Replica, receipt: Receipt) -> AckOutcome {

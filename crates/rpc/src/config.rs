@@ -44,7 +44,7 @@ impl Protection {
 
 /// The limits of the connections between brokers. Each shard applies them to its own connections.
 #[derive(Clone, Debug)]
-pub struct Config {
+pub struct RpcConfig {
     /// The largest message, request or response that this broker accepts, in bytes. It must not be
     /// smaller than the largest record batch. Other brokers receive this limit when a connection
     /// opens.
@@ -67,9 +67,9 @@ pub struct Config {
     pub protection: Protection,
 }
 
-impl Default for Config {
+impl Default for RpcConfig {
     fn default() -> Self {
-        Config {
+        RpcConfig {
             message_bytes_max: 101 << 20,
             queue_bytes_max: 16 << 20,
             calls_bytes_max: 8 << 20,

@@ -8,23 +8,23 @@ use ailurus_base::HashMap;
 use ailurus_model::NodeId;
 use ailurus_rt::LogLimit;
 
-use crate::config::Config;
+use crate::config::RpcConfig;
 use crate::connection::{Connection, End, Opened};
 use crate::handlers::Handlers;
-use crate::protocol::hello::{Identity, Limits, Registration};
+use crate::protocol::hello::{PeerIdentity, PeerLimits, Registration};
 use crate::stats::RpcStats;
 
 /// The address on which a broker accepts connections of other brokers. The host name is resolved
 /// again at each attempt to connect.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Address {
+pub struct PeerAddress {
     /// A host name or an IP address.
     pub host: String,
     /// The port.
     pub port: u16,
 }
 
-impl std::fmt::Display for Address {
+impl std::fmt::Display for PeerAddress {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.host.contains(':') {
             true => write!(f, "[{}]:{}", self.host, self.port),
@@ -35,17 +35,17 @@ impl std::fmt::Display for Address {
 
 /// What a shard knows of another broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Broker {
+pub struct RemoteBroker {
     /// Its address for other brokers.
-    pub address: Address,
+    pub address: PeerAddress,
     /// The latest registration of its data directory, or `None` if it is unknown.
     pub registration: Option<Registration>,
 }
 
 pub(crate) struct Core {
-    pub(crate) config: Config,
-    pub(crate) identity: RefCell<Identity>,
-    pub(crate) brokers: RefCell<HashMap<NodeId, Broker>>,
+    pub(crate) config: RpcConfig,
+    pub(crate) identity: RefCell<PeerIdentity>,
+    pub(crate) brokers: RefCell<HashMap<NodeId, RemoteBroker>>,
     pub(crate) handlers: Handlers,
     pub(crate) stats: Rc<RpcStats>,
     open: RefCell<Vec<Rc<Connection>>>,
@@ -54,7 +54,7 @@ pub(crate) struct Core {
 }
 
 impl Core {
-    pub(crate) fn new(config: Config, identity: Identity) -> Rc<Core> {
+    pub(crate) fn new(config: RpcConfig, identity: PeerIdentity) -> Rc<Core> {
         assert!(config.message_bytes_max <= 1 << 30, "the lengths of a frame are below 4 GiB");
         let refusals = LogLimit::new(1, |key: Option<&(IpAddr, String)>, repeated| match key {
             Some((host, reason)) => {
@@ -80,9 +80,9 @@ impl Core {
         })
     }
 
-    pub(crate) fn limits(&self) -> Limits {
-        let Config { message_bytes_max, calls_bytes_max, .. } = self.config;
-        Limits { message_bytes_max, calls_bytes_max }
+    pub(crate) fn limits(&self) -> PeerLimits {
+        let RpcConfig { message_bytes_max, calls_bytes_max, .. } = self.config;
+        PeerLimits { message_bytes_max, calls_bytes_max }
     }
 
     /// Returns the latest known registration of a broker.

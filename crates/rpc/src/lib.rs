@@ -35,13 +35,13 @@ mod rpc;
 mod server;
 pub mod stats;
 
-pub use self::core::{Address, Broker};
+pub use self::core::{PeerAddress, RemoteBroker};
 pub use channel::Channel;
-pub use config::{Config, Protection};
+pub use config::{Protection, RpcConfig};
 pub use connection::{CallError, Connection, Remote, Unsent};
 pub use peer::Peer;
 pub use protocol::frame::{Content, Received};
-pub use protocol::hello::{Identity, Registration};
+pub use protocol::hello::{PeerIdentity, Registration};
 pub use rpc::Rpc;
 pub use server::Server;
 pub use stats::RpcStats;

@@ -13,7 +13,7 @@ use crate::connection::driver::run;
 use crate::connection::handshake::{self, OpenError};
 use crate::connection::transport::Stream;
 use crate::connection::{CallError, Connection, End, Opened, Remote, Unsent};
-use crate::core::{Address, Core};
+use crate::core::{Core, PeerAddress};
 use crate::protocol::admission;
 use crate::protocol::frame::{Content, Received};
 use crate::protocol::hello::{Hello, VERSIONS, Wanted};
@@ -27,7 +27,7 @@ pub(crate) enum Destination {
     /// By its id, with the address that this shard knows at the time of the attempt.
     Broker(NodeId),
     /// By an address. Any broker may answer there.
-    Address(Address),
+    Address(PeerAddress),
 }
 
 /// A shard of another broker.
@@ -171,7 +171,7 @@ impl State {
         }
     }
 
-    fn address(&self) -> Result<Address, OpenError> {
+    fn address(&self) -> Result<PeerAddress, OpenError> {
         match &self.destination {
             Destination::Address(address) => Ok(address.clone()),
             Destination::Broker(node) => {
@@ -184,7 +184,7 @@ impl State {
 
     /// Tries the addresses of the broker one after the other.
     async fn open(&self) -> Result<(Rc<Connection>, Stream), OpenError> {
-        let Address { host, port } = self.address()?;
+        let PeerAddress { host, port } = self.address()?;
         // There is no time limit for the resolver: a second request would wait for the same server,
         // and occupy one more thread of the small pool.
         let addresses = handshake::resolve(&host, port).await?;

@@ -8,12 +8,12 @@ use ailurus_model::{NodeId, ShardId};
 use ailurus_rt::LocalBoxFuture;
 
 use crate::channel::Channel;
-use crate::config::Config;
+use crate::config::RpcConfig;
 use crate::connection::{Connection, End, Opened};
-use crate::core::{Address, Broker, Core};
+use crate::core::{Core, PeerAddress, RemoteBroker};
 use crate::peer::{Destination, Peer};
 use crate::protocol::frame::{Content, Received};
-use crate::protocol::hello::Identity;
+use crate::protocol::hello::PeerIdentity;
 use crate::stats::RpcStats;
 
 /// The connections of one shard with all other brokers.
@@ -24,7 +24,7 @@ pub struct Rpc {
 
 impl Rpc {
     /// Creates the part of one shard. Must be called on that shard.
-    pub fn new(config: Config, identity: Identity) -> Rpc {
+    pub fn new(config: RpcConfig, identity: PeerIdentity) -> Rpc {
         Rpc { core: Core::new(config, identity), peers: RefCell::default() }
     }
 
@@ -49,12 +49,12 @@ impl Rpc {
 
     /// Sets what this shard knows of another broker. Connections to an earlier data directory of
     /// this broker end.
-    pub fn set_broker(&self, node: NodeId, broker: Broker) {
+    pub fn set_broker(&self, node: NodeId, broker: RemoteBroker) {
         let registration = broker.registration;
         self.core.brokers.borrow_mut().insert(node, broker);
         let Some(new) = registration else { return };
         self.core.end_where(End::Here, |connection| {
-            let Identity { node: theirs, registration: old, .. } = connection.remote().broker;
+            let PeerIdentity { node: theirs, registration: old, .. } = connection.remote().broker;
             theirs == Some(node) && old.directory != new.directory && old.revision < new.revision
         });
     }
@@ -74,7 +74,7 @@ impl Rpc {
 
     /// Sets what this broker says about itself, for example when it has joined a cluster. All
     /// connections are closed. They are opened again with the new identity when they are used.
-    pub fn set_identity(&self, identity: Identity) {
+    pub fn set_identity(&self, identity: PeerIdentity) {
         self.core.identity.replace(identity);
         self.core.end_where(End::Here, |_| true);
     }
@@ -90,7 +90,7 @@ impl Rpc {
 
     /// Returns shard 0 of the broker at an address, whatever the id of this broker is. Used to join
     /// a cluster.
-    pub fn peer_at(&self, address: Address) -> Peer {
+    pub fn peer_at(&self, address: PeerAddress) -> Peer {
         Peer::new(self.core.clone(), Destination::Address(address), ShardId(0))
     }
 

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::task::Poll;
 
 use ailurus_rt::net::Unauthenticated;
-use ailurus_rt::{self as rt, Abort, Conn, Gate, Lane, Listener, Sharded, TaskClass};
+use ailurus_rt::{self as rt, Conn, Gate, Lane, Listener, Sharded, StopRequest, TaskClass};
 
 use crate::connection::driver::run;
 use crate::connection::handshake::{self, OpenError};
@@ -21,7 +21,7 @@ use crate::rpc::Rpc;
 
 /// Connections whose handshake may be in progress at the same time. Each of them takes a few KiB,
 /// or up to [`rt::net::TLS_HANDSHAKE_MEMORY_MAX`] with TLS, for at most
-/// [`crate::Config::opening_max`]. Beyond this limit, the address with the most loses its oldest.
+/// [`crate::RpcConfig::opening_max`]. Beyond this limit, the address with the most loses its oldest.
 const HANDSHAKES_MAX: usize = 256;
 
 /// The largest message of a sender that names no cluster. It only probes and joins, and sends no
@@ -32,7 +32,7 @@ const ANONYMOUS_MESSAGE_BYTES_MAX: u32 = 768 << 10;
 pub struct Server {
     shards: Sharded<Rpc>,
     addr: SocketAddr,
-    stop: Abort,
+    stop: StopRequest,
     /// Entered by each handshake that is in progress.
     handshakes: Gate,
     accepting: rt::Task<()>,
@@ -41,13 +41,13 @@ pub struct Server {
 impl Server {
     /// Accepts connections for `shards` until [`Server::stop`] is called.
     pub fn start(shards: Sharded<Rpc>, listener: Listener) -> Server {
-        let (addr, stop, handshakes) = (listener.local_addr(), Abort::new(), Gate::new());
+        let (addr, stop, handshakes) = (listener.local_addr(), StopRequest::new(), Gate::new());
         let (core, places) = (shards.local().core.clone(), Rc::new(Unauthenticated::default()));
         let serve = {
             let (stop, handshakes) = (stop.clone(), handshakes.clone());
             move |conn: Conn| {
                 let (core, stop, pass) = (core.clone(), stop.clone(), handshakes.enter());
-                let (host, displaced) = (conn.peer().ip(), Abort::new());
+                let (host, displaced) = (conn.peer().ip(), StopRequest::new());
                 let place = places.enter(host, displaced.clone(), HANDSHAKES_MAX);
                 async move {
                     let Ok(_pass) = pass else { return };
@@ -80,7 +80,7 @@ impl Server {
 }
 
 /// Runs `future` until it is done or `stop` is requested.
-async fn unless(stop: &Abort, future: impl Future<Output = ()>) {
+async fn unless(stop: &StopRequest, future: impl Future<Output = ()>) {
     let (mut stopped, mut future) = (pin!(stop.requested()), pin!(future));
     poll_fn(|context| match stopped.as_mut().poll(context) {
         Poll::Ready(()) => Poll::Ready(()),

@@ -7,12 +7,12 @@
 
 use ailurus_model::ShardId;
 use ailurus_rt as rt;
-use rt::{Config, Lane, Sharded, Spin, TaskClass};
+use rt::{Lane, RuntimeConfig, Sharded, Spin, TaskClass};
 use std::cell::Cell;
 use std::time::Duration;
 
-fn main() -> Result<(), rt::Error> {
-    rt::run(Config { shards: 2, spin: Spin::Auto, ..Config::default() }, || async {
+fn main() -> Result<(), rt::RuntimeError> {
+    rt::run(RuntimeConfig { shards: 2, spin: Spin::Auto, ..RuntimeConfig::default() }, || async {
         println!("{}", rt::backend());
         let counter = Sharded::start(|_| Cell::new(0u64)).await;
         for outstanding in [1u64, 64, 256] {

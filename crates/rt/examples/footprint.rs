@@ -6,19 +6,19 @@
 #![allow(clippy::disallowed_methods, reason = "a measuring program beside the broker")]
 
 use ailurus_rt as rt;
-use rt::{Abort, Config, Conn, Listener, TaskClass};
+use rt::{Conn, Listener, RuntimeConfig, StopRequest, TaskClass};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-fn main() -> Result<(), rt::Error> {
+fn main() -> Result<(), rt::RuntimeError> {
     let mut numbers = std::env::args().skip(1).map(|word| word.parse().unwrap_or(0));
     let (shards, connections) = (numbers.next().unwrap_or(4), numbers.next().unwrap_or(1000));
     println!("before the start: {} KiB", resident_kib());
-    rt::run(Config { shards, ..Config::default() }, move || async move {
+    rt::run(RuntimeConfig { shards, ..RuntimeConfig::default() }, move || async move {
         println!("{shards} shards on {}: {} KiB", rt::backend(), resident_kib());
         let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
         let addr = listener.local_addr();
-        let stop = Abort::new();
+        let stop = StopRequest::new();
         let serve = |conn: Conn| async move {
             let (mut rx, _tx) = conn.split();
             while let Ok(Some(_)) = rx.read(4).await {}

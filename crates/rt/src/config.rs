@@ -5,9 +5,9 @@ use crate::reactor::backend::report::Rung;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The configuration for [`crate::run`]. [`Config::default`] is suitable for production.
+/// The configuration for [`crate::run`]. [`RuntimeConfig::default`] is suitable for production.
 #[derive(Clone, Debug)]
-pub struct Config {
+pub struct RuntimeConfig {
     /// Number of shards. 0 means one per CPU that this process may use, given its affinity and
     /// cgroup quota.
     pub shards: usize,
@@ -52,9 +52,9 @@ pub struct Config {
     pub trim_allocator: fn(),
 }
 
-impl Default for Config {
+impl Default for RuntimeConfig {
     fn default() -> Self {
-        Config {
+        RuntimeConfig {
             shards: 0,
             backend: Backend::Auto,
             memory: 1 << 30,
@@ -74,11 +74,11 @@ impl Default for Config {
     }
 }
 
-impl Config {
+impl RuntimeConfig {
     /// Returns a configuration for tests: two shards that are not bound to CPUs, short queues, few
     /// credits and 64 MiB of memory.
     pub fn small() -> Self {
-        Config {
+        RuntimeConfig {
             shards: 2,
             memory: 64 << 20,
             decompression_memory: 32 << 20,
@@ -86,7 +86,7 @@ impl Config {
             ring_entries: 64,
             lane_credits: 8,
             blocking_threads: 2,
-            ..Config::default()
+            ..RuntimeConfig::default()
         }
     }
 }
@@ -136,7 +136,7 @@ pub enum Spin {
 
 /// An error of the start or the end of the runtime.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub enum RuntimeError {
     /// The requested I/O backend is not available.
     #[error("no I/O driver: {0}")]
     NoDriver(String),

@@ -12,8 +12,8 @@ use std::hint::black_box;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Instant;
 
-use ailurus_security::acl::{self, Acl, Authorizer, Caller, Membership, Operation, ResourceType};
-use ailurus_security::{Change, SecurityState};
+use ailurus_security::acl::{self, Acl, Authorizer, Caller, Operation, ResourceType, RoleMembership};
+use ailurus_security::{SecurityChange, SecurityState};
 use stats_alloc::{Region, StatsAlloc};
 
 #[global_allocator]
@@ -93,9 +93,10 @@ fn main() {
 
 fn state_of(cases: &[Case]) -> SecurityState {
     let mut state = SecurityState::default();
-    let joins = (0..OWN_ROLES).map(|role| Membership { role: role.to_string(), member: "User:app".to_owned() });
-    let changes = cases.iter().map(|case| acl::Change::Added(case.acl.clone())).chain(joins.map(acl::Change::Joined));
-    changes.for_each(|change| state.apply(&Change::Acl(change)));
+    let joins = (0..OWN_ROLES).map(|role| RoleMembership { role: role.to_string(), member: "User:app".to_owned() });
+    let changes =
+        cases.iter().map(|case| acl::AclChange::Added(case.acl.clone())).chain(joins.map(acl::AclChange::Joined));
+    changes.for_each(|change| state.apply(&SecurityChange::Acl(change)));
     state
 }
 

@@ -28,6 +28,6 @@ pub mod users;
 
 pub use capacity::{Capacity, NameLimit};
 pub use principal::Principal;
-pub use protocol::Protocol;
-pub use refusal::Refusal;
-pub use state::{Change, Command, SecurityState};
+pub use protocol::SecurityProtocol;
+pub use refusal::SecurityRefusal;
+pub use state::{SecurityChange, SecurityCommand, SecurityState};

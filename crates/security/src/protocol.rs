@@ -2,7 +2,7 @@
 
 /// The protection that a listener requires.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Protocol {
+pub enum SecurityProtocol {
     /// No encryption and no authentication.
     #[default]
     Plaintext,
@@ -14,30 +14,35 @@ pub enum Protocol {
     SaslSsl,
 }
 
-impl Protocol {
+impl SecurityProtocol {
     /// Returns the protocol with this name, in upper or lower case.
-    pub fn named(name: &str) -> Option<Protocol> {
-        let all = [Protocol::Plaintext, Protocol::Ssl, Protocol::SaslPlaintext, Protocol::SaslSsl];
+    pub fn named(name: &str) -> Option<SecurityProtocol> {
+        let all = [
+            SecurityProtocol::Plaintext,
+            SecurityProtocol::Ssl,
+            SecurityProtocol::SaslPlaintext,
+            SecurityProtocol::SaslSsl,
+        ];
         all.into_iter().find(|protocol| protocol.name().eq_ignore_ascii_case(name))
     }
 
     /// Returns Kafka's name of the protocol.
     pub fn name(self) -> &'static str {
         match self {
-            Protocol::Plaintext => "PLAINTEXT",
-            Protocol::Ssl => "SSL",
-            Protocol::SaslPlaintext => "SASL_PLAINTEXT",
-            Protocol::SaslSsl => "SASL_SSL",
+            SecurityProtocol::Plaintext => "PLAINTEXT",
+            SecurityProtocol::Ssl => "SSL",
+            SecurityProtocol::SaslPlaintext => "SASL_PLAINTEXT",
+            SecurityProtocol::SaslSsl => "SASL_SSL",
         }
     }
 
     /// Returns whether connections begin with a TLS handshake.
     pub fn has_tls(self) -> bool {
-        matches!(self, Protocol::Ssl | Protocol::SaslSsl)
+        matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
     }
 
     /// Returns whether clients must authenticate with SASL.
     pub fn has_sasl(self) -> bool {
-        matches!(self, Protocol::SaslPlaintext | Protocol::SaslSsl)
+        matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
     }
 }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// The reason why a command changed nothing. The text is meant for the operator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+pub enum SecurityRefusal {
     /// The command is malformed.
     #[error("{0}")]
     Invalid(String),
@@ -20,10 +20,10 @@ pub enum Refusal {
     Unavailable,
 }
 
-impl Refusal {
-    /// Logs that `limit` is reached, and returns [`Refusal::Full`].
-    pub(crate) fn full(limit: Limit, why: String) -> Refusal {
+impl SecurityRefusal {
+    /// Logs that `limit` is reached, and returns [`SecurityRefusal::Full`].
+    pub(crate) fn full(limit: Limit, why: String) -> SecurityRefusal {
         limit.reached(&why);
-        Refusal::Full(why)
+        SecurityRefusal::Full(why)
     }
 }

@@ -6,30 +6,30 @@ use serde::{Deserialize, Serialize};
 use crate::acl::{self, Acls};
 use crate::capacity::Capacity;
 use crate::quota::{self, Quotas};
-use crate::refusal::Refusal;
+use crate::refusal::SecurityRefusal;
 use crate::users::{self, Users};
 
 /// A request to change the rules. It is carried out as a whole or not at all. New variants are only
 /// added at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Command {
+pub enum SecurityCommand {
     /// Change ACLs or roles.
-    Acl(acl::Command),
+    Acl(acl::AclAlteration),
     /// Change the credentials of a user.
-    User(users::Command),
+    User(users::UserAlteration),
     /// Change quotas.
-    Quota(quota::Command),
+    Quota(quota::QuotaAlteration),
 }
 
 /// One change of the rules, as the controller's log stores it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Change {
+pub enum SecurityChange {
     /// An ACL or a role has changed.
-    Acl(acl::Change),
+    Acl(acl::AclChange),
     /// A credential has changed.
-    User(users::Change),
+    User(users::UserChange),
     /// A quota has changed.
-    Quota(quota::Change),
+    Quota(quota::QuotaChange),
 }
 
 /// The ACLs, roles, users and quotas of the cluster.
@@ -59,29 +59,39 @@ impl SecurityState {
     /// Returns the changes that carry out `command` within `capacity`.
     ///
     /// # Errors
-    /// [`Refusal`].
-    pub fn decide(&self, command: Command, capacity: &Capacity) -> Result<Vec<Change>, Refusal> {
+    /// [`SecurityRefusal`].
+    pub fn decide(
+        &self,
+        command: SecurityCommand,
+        capacity: &Capacity,
+    ) -> Result<Vec<SecurityChange>, SecurityRefusal> {
         Ok(match command {
-            Command::Acl(command) => self.acls.decide(command, capacity)?.into_iter().map(Change::Acl).collect(),
-            Command::User(command) => self.users.decide(command, capacity)?.into_iter().map(Change::User).collect(),
-            Command::Quota(command) => {
-                self.quotas.decide(command, capacity.quota_entities)?.into_iter().map(Change::Quota).collect()
+            SecurityCommand::Acl(command) => {
+                self.acls.decide(command, capacity)?.into_iter().map(SecurityChange::Acl).collect()
+            }
+            SecurityCommand::User(command) => {
+                self.users.decide(command, capacity)?.into_iter().map(SecurityChange::User).collect()
+            }
+            SecurityCommand::Quota(command) => {
+                self.quotas.decide(command, capacity.quota_entities)?.into_iter().map(SecurityChange::Quota).collect()
             }
         })
     }
 
     /// Applies one change.
-    pub fn apply(&mut self, change: &Change) {
+    pub fn apply(&mut self, change: &SecurityChange) {
         match change {
-            Change::Acl(change) => self.acls.apply(change),
-            Change::User(change) => self.users.apply(change),
-            Change::Quota(change) => self.quotas.apply(change),
+            SecurityChange::Acl(change) => self.acls.apply(change),
+            SecurityChange::User(change) => self.users.apply(change),
+            SecurityChange::Quota(change) => self.quotas.apply(change),
         }
     }
 
     /// Returns the changes that turn an empty state into this one.
-    pub fn snapshot(&self) -> Vec<Change> {
-        let acls = self.acls.snapshot().map(Change::Acl);
-        acls.chain(self.users.snapshot().map(Change::User)).chain(self.quotas.snapshot().map(Change::Quota)).collect()
+    pub fn snapshot(&self) -> Vec<SecurityChange> {
+        let acls = self.acls.snapshot().map(SecurityChange::Acl);
+        acls.chain(self.users.snapshot().map(SecurityChange::User))
+            .chain(self.quotas.snapshot().map(SecurityChange::Quota))
+            .collect()
     }
 }

@@ -11,14 +11,14 @@ use crate::resources::broker::chain;
 use crate::resources::overrides::{Override, row_of};
 use crate::resources::subscription::SubscriptionError;
 use crate::resources::{group, topic};
-use crate::schema::setting::{Kind, Scope, Setting, excerpt};
+use crate::schema::setting::{ConfigType, Scope, Setting, excerpt};
 use crate::schema::value::list;
-use crate::{BrokerSettings, Invalid, Subscription, Texts, TopicOverrides};
+use crate::{BrokerSettings, Invalid, TelemetrySubscription, Texts, TopicOverrides};
 
 /// The change of one setting. The numbers are those of the Kafka protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub enum Operation {
+pub enum AlterOperation {
     /// Sets the value.
     Set = 0,
     /// Removes the value, so that the default applies.
@@ -29,14 +29,14 @@ pub enum Operation {
     Subtract = 3,
 }
 
-impl Operation {
+impl AlterOperation {
     /// Returns the operation for a number of the Kafka protocol.
-    pub fn from_code(code: i8) -> Result<Operation, AlterError> {
+    pub fn from_code(code: i8) -> Result<AlterOperation, AlterError> {
         Ok(match code {
-            0 => Operation::Set,
-            1 => Operation::Delete,
-            2 => Operation::Append,
-            3 => Operation::Subtract,
+            0 => AlterOperation::Set,
+            1 => AlterOperation::Delete,
+            2 => AlterOperation::Append,
+            3 => AlterOperation::Subtract,
             unknown => return Err(AlterError::InvalidRequest(format!("Unknown operation type {unknown}"))),
         })
     }
@@ -49,8 +49,8 @@ pub struct Alteration {
     /// The name of the setting.
     pub name: String,
     /// The operation.
-    pub operation: Operation,
-    /// The value. `None` only for [`Operation::Delete`].
+    pub operation: AlterOperation,
+    /// The value. `None` only for [`AlterOperation::Delete`].
     pub value: Option<String>,
 }
 
@@ -237,7 +237,7 @@ pub fn alter_subscription(
         altered.insert(row.name.to_owned(), checked);
     }
     let bytes_max = broker.config().telemetry_max_regex_bytes as usize;
-    match Subscription::within(&altered, bytes_max) {
+    match TelemetrySubscription::within(&altered, bytes_max) {
         Ok(_) => Ok(altered),
         Err(SubscriptionError::Invalid(invalid)) => Err(invalid.into()),
         Err(SubscriptionError::TooLarge(invalid)) => {
@@ -259,19 +259,19 @@ fn apply(
     change: &Alteration,
     in_force: impl FnOnce() -> Option<String>,
 ) -> Result<Option<String>, AlterError> {
-    let Some(value) = change.value.as_deref().filter(|_| change.operation != Operation::Delete) else {
+    let Some(value) = change.value.as_deref().filter(|_| change.operation != AlterOperation::Delete) else {
         return Ok(None);
     };
-    if change.operation == Operation::Set {
+    if change.operation == AlterOperation::Set {
         return Ok(Some(value.to_owned()));
     }
-    if row.kind != Kind::List {
+    if row.kind != ConfigType::List {
         let message = format!("{} is not a list: only its whole value can be set", row.name);
         return Err(AlterError::InvalidConfig(message));
     }
     let before = in_force().unwrap_or_default();
     let mut parts: Vec<&str> = list(&before).collect();
-    if change.operation == Operation::Append {
+    if change.operation == AlterOperation::Append {
         let mut have: BTreeSet<&str> = parts.iter().copied().collect();
         parts.extend(list(value).filter(|part| have.insert(part)));
     } else {
@@ -284,7 +284,7 @@ fn apply(
 fn as_sets(pairs: &[(String, Option<String>)]) -> Vec<Alteration> {
     let set = |(name, value): &(String, Option<String>)| Alteration {
         name: name.clone(),
-        operation: Operation::Set,
+        operation: AlterOperation::Set,
         value: value.clone(),
     };
     pairs.iter().map(set).collect()
@@ -297,7 +297,7 @@ fn check_form(changes: &[Alteration]) -> Result<(), AlterError> {
         if !seen.insert(name) {
             return Err(AlterError::InvalidRequest(format!("{} is given more than once", excerpt(name))));
         }
-        if value.is_none() && *operation != Operation::Delete {
+        if value.is_none() && *operation != AlterOperation::Delete {
             return Err(AlterError::InvalidRequest(format!("{} needs a value", excerpt(name))));
         }
     }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::registry;
 use crate::resources::broker::chain;
 use crate::resources::group;
-use crate::schema::setting::{Kind, Scope, Setting};
+use crate::schema::setting::{ConfigType, Scope, Setting};
 use crate::{BrokerSettings, ConfigSource, ConfigSynonym, Texts, TopicOverrides};
 
 /// One setting as DescribeConfigs returns it.
@@ -27,7 +27,7 @@ pub struct ConfigEntry {
     /// All values that apply to the setting, in order of precedence. The first one is in effect.
     pub synonyms: Vec<ConfigSynonym>,
     /// The type of the setting.
-    pub kind: Kind,
+    pub kind: ConfigType,
     /// The documentation of the setting.
     pub documentation: &'static str,
 }
@@ -74,11 +74,13 @@ fn in_java_form(row: &Setting, mut values: Vec<(ConfigSynonym, String)>) -> Vec<
     for (synonym, text) in &mut values {
         let mut seen = BTreeSet::new();
         *text = match (row.kind, text.parse::<f64>()) {
-            (Kind::List, _) if row.name.ends_with(".throttled.replicas") => continue,
-            (Kind::List, _) => Vec::from_iter(text.split(',').filter(|part| seen.insert(*part))).join(","),
-            (Kind::Double, Ok(number)) if number == 0.0 || (1e-3..1e7).contains(&number.abs()) => format!("{number:?}"),
-            (Kind::Double, Ok(number)) if format!("{number:E}").contains('.') => format!("{number:E}"),
-            (Kind::Double, Ok(number)) => format!("{number:.1E}"),
+            (ConfigType::List, _) if row.name.ends_with(".throttled.replicas") => continue,
+            (ConfigType::List, _) => Vec::from_iter(text.split(',').filter(|part| seen.insert(*part))).join(","),
+            (ConfigType::Double, Ok(number)) if number == 0.0 || (1e-3..1e7).contains(&number.abs()) => {
+                format!("{number:?}")
+            }
+            (ConfigType::Double, Ok(number)) if format!("{number:E}").contains('.') => format!("{number:E}"),
+            (ConfigType::Double, Ok(number)) => format!("{number:.1E}"),
             _ => continue,
         };
         if matches!(synonym.source, ConfigSource::DynamicTopic | ConfigSource::DynamicSubscription) {

@@ -41,8 +41,8 @@ mod startup;
 pub mod table;
 
 pub use alter::{
-    AlterError, AlterLimit, Alteration, Brokers, Operation, alter_broker, alter_group, alter_subscription, alter_topic,
-    replace_broker, replace_group, replace_subscription, replace_topic,
+    AlterError, AlterLimit, AlterOperation, Alteration, Brokers, alter_broker, alter_group, alter_subscription,
+    alter_topic, replace_broker, replace_group, replace_subscription, replace_topic,
 };
 pub use describe::{
     ConfigEntry, describe_broker, describe_cluster, describe_group, describe_subscription, describe_topic,
@@ -51,10 +51,10 @@ pub use effect::NoEffect;
 pub use files::properties::{Property, parse_properties};
 pub use resources::broker::{BrokerSettings, Layer, Profile};
 pub use resources::listeners::ListenerSetting;
-pub use resources::subscription::{ClientProperty, Subscription};
+pub use resources::subscription::{ClientProperty, TelemetrySubscription};
 pub use resources::topic::TopicOverrides;
 pub use schema::secret::Secret;
-pub use schema::setting::{Invalid, Kind, Scope, Setting, Unit, Valid};
+pub use schema::setting::{ConfigType, Invalid, Scope, Setting, Unit, Valid};
 pub use schema::value::{
     AddressLimit, CleanupPolicy, CompressionType, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset,
 };

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use crate::schema::setting::{Kind, Scope, Setting, Unit};
+use crate::schema::setting::{ConfigType, Scope, Setting, Unit};
 use crate::table::accepted::{BROKER_ACCEPTED, GROUP_ACCEPTED, TOPIC_ACCEPTED};
 use crate::table::broker::BROKER;
 use crate::table::group::GROUP;
@@ -94,7 +94,7 @@ fn defaults(of: &'static Setting) -> Vec<Setting> {
     let last = of.broker.len().saturating_sub(1);
     let row = |(at, &(name, factor)): (usize, &(&'static str, i64))| Setting {
         name,
-        kind: if factor == 1 { of.kind } else { Kind::Int },
+        kind: if factor == 1 { of.kind } else { ConfigType::Int },
         unit: match factor {
             60_000 => Unit::Minutes,
             3_600_000 => Unit::Hours,

@@ -7,8 +7,8 @@ use std::rc::Rc;
 use ailurus_model::{Acks, Offset, Term};
 use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{
-    AppendOutcome, AppendRefusal, Background, Outcome, Partition, PartitionReadError, TransactionConfirmed,
-    TransactionMarker,
+    AppendOutcome, AppendRefusal, Background, Partition, PartitionReadError, TransactionConfirmed, TransactionMarker,
+    TransactionOutcome,
 };
 use ailurus_record::{BatchBuilder, BatchHeader, Limits, RecordError, read_records, verify};
 use ailurus_replica::{AckOutcome, Receipt};
@@ -47,7 +47,7 @@ pub enum Loaded<R> {
     /// A record in the open transaction of the producer with this id.
     Pending(i64, R),
     /// The end of the open transaction of the producer with this id.
-    Marker(i64, Outcome),
+    Marker(i64, TransactionOutcome),
 }
 
 /// The writer in whose name records are appended.
@@ -235,7 +235,9 @@ impl StmLog {
     ) -> Result<(), RecordError> {
         let header = BatchHeader::parse(batch)?;
         if header.is_control() {
-            Outcome::of(batch).into_iter().for_each(|outcome| take(Loaded::Marker(header.producer_id, outcome)));
+            TransactionOutcome::of(batch)
+                .into_iter()
+                .for_each(|outcome| take(Loaded::Marker(header.producer_id, outcome)));
             return Ok(());
         }
         let partition = self.partition.id();

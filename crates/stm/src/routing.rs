@@ -13,7 +13,7 @@ use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::{NodeId, ShardId, TopicIdPartition};
 use ailurus_rpc::{Channel, Content, Received};
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
@@ -38,7 +38,7 @@ pub trait LeaderService: Sized + 'static {
     type Response: Serialize + DeserializeOwned + Send + 'static;
 
     /// Returns this shard's view of the cluster.
-    fn cluster(&self) -> &Rc<Cluster>;
+    fn cluster(&self) -> &Rc<ClusterShard>;
 
     /// Returns the gate that the service closes when it stops. No request is served afterwards.
     fn gate(&self) -> &rt::Gate;
@@ -146,13 +146,13 @@ pub async fn ask_here<S: LeaderService>(parts: Sharded<S>, requests: Requests<S>
 }
 
 /// Returns the broker that leads `partition`, and the shard that probably owns it there.
-fn leader_of(cluster: &Cluster, partition: TopicIdPartition) -> Option<(NodeId, ShardId)> {
+fn leader_of(cluster: &ClusterShard, partition: TopicIdPartition) -> Option<(NodeId, ShardId)> {
     let (node, _) = cluster.leader(partition)?;
     Some((node, cluster.status(partition).and_then(|status| status.shard_on(node)).unwrap_or_default()))
 }
 
 async fn ask_broker<S: LeaderService>(
-    cluster: Rc<Cluster>,
+    cluster: Rc<ClusterShard>,
     node: NodeId,
     shard: ShardId,
     requests: Requests<S>,

@@ -14,7 +14,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::Notify;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_partition::Partition;
 use ailurus_replica::Receipt;
 use ailurus_rt as rt;
@@ -307,7 +307,7 @@ impl<S: Stm> Runtime<S> {
 }
 
 /// Waits until this shard has memory for more appends.
-pub async fn until_space(cluster: &Cluster) -> Result<(), StmError> {
+pub async fn until_space(cluster: &ClusterShard) -> Result<(), StmError> {
     rt::timeout(SPACE_WAIT_MAX, cluster.until_space()).await.map_err(|rt::Elapsed| StmError::Unavailable)
 }
 

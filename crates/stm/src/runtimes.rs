@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::task::Poll;
 
 use ailurus_base::sync::Notify;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_partition::Partition;
 
@@ -17,7 +17,7 @@ use crate::runtime::{Runtime, Stm};
 
 /// The runtimes of one internal topic on this shard.
 pub struct Runtimes<S: Stm> {
-    cluster: Rc<Cluster>,
+    cluster: Rc<ClusterShard>,
     topic: &'static str,
     served: RefCell<BTreeMap<PartitionId, Rc<Runtime<S>>>>,
     /// Notified when a runtime has closed itself, or has found that its term is over.
@@ -26,7 +26,7 @@ pub struct Runtimes<S: Stm> {
 
 impl<S: Stm> Runtimes<S> {
     /// Creates a set without runtimes for the internal topic with this name.
-    pub fn new(cluster: Rc<Cluster>, topic: &'static str) -> Self {
+    pub fn new(cluster: Rc<ClusterShard>, topic: &'static str) -> Self {
         Runtimes { cluster, topic, served: RefCell::default(), attention: Rc::default() }
     }
 

@@ -18,7 +18,7 @@ pub struct LogId {
 
 /// An entry to append.
 #[derive(Clone, Debug)]
-pub enum Entry {
+pub enum LogEntry {
     /// A Kafka v2 batch. Its first index is the log's next index; its base offset must be the log's
     /// end offset.
     Batch {
@@ -38,7 +38,7 @@ pub enum Entry {
 
 /// The state that Raft must keep across restarts (S11): the current term and the vote in that term.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct HardState {
+pub struct StoredHardState {
     /// The largest term seen.
     pub term: Term,
     /// The candidate this replica voted for in that term.
@@ -72,11 +72,11 @@ pub(crate) fn decode_vote(bytes: &[u8], own: ReplicaId) -> Option<Option<Voter>>
 
 /// A position in the order of a log's journal entries; see [`crate::Log::until_durable`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Ticket(pub(crate) u64);
+pub struct JournalTicket(pub(crate) u64);
 
-impl Ticket {
+impl JournalTicket {
     /// The ticket of an entry that the journal did not accept. It never becomes durable.
-    pub(crate) const NEVER: Ticket = Ticket(u64::MAX);
+    pub(crate) const NEVER: JournalTicket = JournalTicket(u64::MAX);
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use ailurus_model::ReplicaId;
 
 use crate::disk_error::is_full;
-use crate::segment::{Damage, SegmentError};
+use crate::segment::{DamagedRange, SegmentError};
 
 /// An error of a log or of a shard's storage.
 #[derive(Debug, thiserror::Error)]
@@ -119,7 +119,7 @@ impl StorageError {
 
 /// The reason why a read returned no records.
 #[derive(Debug, thiserror::Error)]
-pub enum ReadError {
+pub enum LogReadError {
     /// The offset is below the log start or above the log's end.
     #[error("the offset is not in the log")]
     OutOfRange,
@@ -128,7 +128,7 @@ pub enum ReadError {
     Offline,
     /// The next record is damaged. Reading can continue after the damaged range.
     #[error(transparent)]
-    Damaged(Box<Damage>),
+    Damaged(Box<DamagedRange>),
     /// Reading a segment file failed.
     #[error(transparent)]
     Segment(SegmentError),
@@ -137,13 +137,13 @@ pub enum ReadError {
     Record(#[from] ailurus_record::RecordError),
 }
 
-impl From<SegmentError> for ReadError {
+impl From<SegmentError> for LogReadError {
     fn from(error: SegmentError) -> Self {
         match error {
-            SegmentError::OutOfRange { .. } => ReadError::OutOfRange,
-            SegmentError::Offline { .. } => ReadError::Offline,
-            SegmentError::Damaged(damage) => ReadError::Damaged(damage),
-            error => ReadError::Segment(error),
+            SegmentError::OutOfRange { .. } => LogReadError::OutOfRange,
+            SegmentError::Offline { .. } => LogReadError::Offline,
+            SegmentError::Damaged(damage) => LogReadError::Damaged(damage),
+            error => LogReadError::Segment(error),
         }
     }
 }

@@ -55,10 +55,10 @@ mod tasks;
 pub use background::Background;
 pub use config::{LogConfig, StorageConfig, WriteCaching};
 pub use datadir::{DataDir, VERSION as DATA_DIR_VERSION};
-pub use entry::{Entry, HardState, LogId, Ticket};
-pub use error::{ReadError, StorageError};
+pub use entry::{JournalTicket, LogEntry, LogId, StoredHardState};
+pub use error::{LogReadError, StorageError};
 pub use journal::JournalStats;
-pub use log::aborts::{ABORTS_LISTED_MAX, Abort, AbortIndex, Decided, Unlisted};
+pub use log::aborts::{ABORTS_LISTED_MAX, AbortIndex, AbortedRange, Decided, Unlisted};
 pub use log::epochs::{EpochRow, EpochTable};
 pub use log::frontiers::Frontiers;
 pub use log::{
@@ -67,9 +67,9 @@ pub use log::{
     TransactionSource,
 };
 pub use offline::OfflineLog;
-pub use position::{LogStart, Position};
+pub use position::{LogPosition, LogStart};
 pub use relocation::{Arrival, Departed, Departure, FrozenSegments, LogInTransit};
-pub use segment::{Damage, Piece, SegmentError};
+pub use segment::{DamagedRange, SegmentError, SegmentPiece};
 pub use shared::DrainCounts;
 pub use storage::{ScannedJournal, Storage, StorageStats};
 pub use tasks::scrubber::ScrubCounts;

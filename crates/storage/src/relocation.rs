@@ -20,7 +20,7 @@ use ailurus_model::Index;
 use crate::config::LogConfig;
 use crate::entry::LogId;
 use crate::logs::ShardLogs;
-use crate::position::Position;
+use crate::position::LogPosition;
 use crate::recovery::collect::RecoveredLog;
 use crate::segment::{SegmentCheckpoint, SegmentSet};
 use crate::tasks::drain;
@@ -43,7 +43,7 @@ pub struct FrozenSegments {
     id: LogId,
     config: LogConfig,
     checkpoint: SegmentCheckpoint,
-    start: Position,
+    start: LogPosition,
 }
 
 /// The state of a log on its way between two shards.

@@ -22,7 +22,7 @@ use crate::offline::OfflineLog;
 use crate::recovery::checkpoint::{Checkpoint, CheckpointFile};
 use crate::recovery::collect::{Collector, EndedLog, Journaled, RecoveredLog, RecoveredLogs};
 use crate::recovery::scan::scan;
-use crate::segment::{CacheStats, Damage, SegmentCheckpoint, SegmentSet, SegmentShard};
+use crate::segment::{CacheStats, DamagedRange, SegmentCheckpoint, SegmentSet, SegmentShard};
 use crate::shared::{DrainCounts, SharedStorage};
 use crate::tasks::scrubber::{ScrubCounts, Scrubber};
 use crate::tasks::{drain, eraser, housekeeping};
@@ -430,9 +430,9 @@ impl Storage {
 
     /// Returns the damage that readers or the scrubber have found in this shard's logs; at most
     /// [`crate::segment::damage::DAMAGES_MAX`] places.
-    pub fn damages(&self) -> Vec<(TopicIdPartition, Damage)> {
+    pub fn damages(&self) -> Vec<(TopicIdPartition, DamagedRange)> {
         let known = self.shared.segments.damages.list().into_iter();
-        let located = |(replica, damage): (ReplicaId, Damage)| {
+        let located = |(replica, damage): (ReplicaId, DamagedRange)| {
             // Records before the log start are deleted, even if their segment still exists.
             let log = self.logs.get(replica).filter(|log| damage.to > log.log_start().offset)?;
             Some((log.id().topic, damage))

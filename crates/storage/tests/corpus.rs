@@ -15,7 +15,7 @@ use ailurus_model::{
 use ailurus_record::{BatchBuilder, BatchHeader};
 use ailurus_rt as rt;
 use ailurus_rt::sim::{Sim, SimConfig};
-use ailurus_storage::{DataDir, Entry, HardState, Log, LogConfig, LogId, LogStart, Storage, StorageConfig};
+use ailurus_storage::{DataDir, Log, LogConfig, LogEntry, LogId, LogStart, Storage, StorageConfig, StoredHardState};
 use bytes::Bytes;
 
 /// The current version.
@@ -39,7 +39,7 @@ fn append(log: &Rc<Log>, term: i32) {
     }
     let bytes = builder.build();
     let header = BatchHeader::parse(&bytes).expect("it was just built");
-    log.writer().append(Term(term), Entry::Batch { header, bytes }).expect("it is taken");
+    log.writer().append(Term(term), LogEntry::Batch { header, bytes }).expect("it is taken");
 }
 
 /// Writes a log with all kinds of journal entries, a removed log, and a released log that has no
@@ -49,9 +49,13 @@ async fn write() {
     let (storage, _) = Storage::open(config(), ShardId(0)).await.expect("it opens");
     let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
     log.hooks().set_state_source(Rc::new(|_| Bytes::from_static(b"producers")));
+    log.writer().save_hard_state(StoredHardState {
+        term: Term(1),
+        vote: Some(Voter { node: NodeId(0), replica: ReplicaId(1) }),
+    });
     log.writer()
-        .save_hard_state(HardState { term: Term(1), vote: Some(Voter { node: NodeId(0), replica: ReplicaId(1) }) });
-    log.writer().append(Term(1), Entry::Control { payload: Bytes::from_static(b"term start") }).expect("it is taken");
+        .append(Term(1), LogEntry::Control { payload: Bytes::from_static(b"term start") })
+        .expect("it is taken");
     (0..4).for_each(|_| append(&log, 1));
     storage.flush_all().await;
     log.writer().truncate_suffix(Index(5)).await.expect("nothing committed is cut");
@@ -64,7 +68,7 @@ async fn write() {
     storage.remove_log(ReplicaId(2)).await.expect("it is removed");
     let released = storage.create_log(id(3), LogConfig::keeping()).await.expect("it is created");
     (0..3).for_each(|_| append(&released, 5));
-    released.writer().append(Term(5), Entry::Control { payload: Bytes::from_static(b"kept") }).expect("it is taken");
+    released.writer().append(Term(5), LogEntry::Control { payload: Bytes::from_static(b"kept") }).expect("it is taken");
     storage.flush_all().await;
     released.committed(released.frontiers().durable);
     storage.release_log(ReplicaId(3)).await.expect("it is released");
@@ -79,7 +83,7 @@ async fn check(version: u32) {
     assert_eq!(log.id(), id(1));
     assert_eq!(
         log.hard_state(),
-        HardState { term: Term(1), vote: Some(Voter { node: NodeId(0), replica: ReplicaId(1) }) }
+        StoredHardState { term: Term(1), vote: Some(Voter { node: NodeId(0), replica: ReplicaId(1) }) }
     );
     assert_eq!(log.log_start(), LogStart { index: Index(4), offset: Offset(3), term: Term(1) });
     assert_eq!((log.end_offset(), log.last_term()), (Offset(6), Term(2)));

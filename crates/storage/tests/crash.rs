@@ -25,8 +25,8 @@ use ailurus_rt::Fatal;
 use ailurus_rt::sim::disk::DiskFaults;
 use ailurus_rt::sim::{Dice, Outcome, Sim, SimConfig, seeds};
 use ailurus_storage::{
-    DataDir, Entry, HardState, Log, LogConfig, LogId, LogStart, ReadError, Storage, StorageConfig, StorageError,
-    WriteCaching,
+    DataDir, Log, LogConfig, LogEntry, LogId, LogReadError, LogStart, Storage, StorageConfig, StorageError,
+    StoredHardState, WriteCaching,
 };
 use bytes::Bytes;
 
@@ -43,7 +43,7 @@ enum Op {
     Control { index: Index, term: Term, truncations: u32 },
     Cut { to: Index },
     Start { start: LogStart },
-    Hard { state: HardState },
+    Hard { state: StoredHardState },
 }
 
 /// An entry: first and last index, term, and the batch with its offset (`None` for a control
@@ -55,7 +55,7 @@ type Held = (Index, Index, Term, Option<(Offset, Bytes)>);
 struct State {
     entries: Vec<Held>,
     start: LogStart,
-    hard: HardState,
+    hard: StoredHardState,
 }
 
 impl State {
@@ -275,7 +275,7 @@ async fn contents(log: &Rc<Log>) -> Vec<Bytes> {
         let read = match log.reader().read(next, log.end_offset(), 3000, true).await {
             Ok(read) => read,
             // Retention has moved the log start past this offset meanwhile.
-            Err(ReadError::OutOfRange) if log.log_start().offset > next => {
+            Err(LogReadError::OutOfRange) if log.log_start().offset > next => {
                 batches.clear();
                 next = log.log_start().offset;
                 continue;
@@ -367,14 +367,16 @@ fn batch(dice: &mut Dice, base: Offset, term: Term) -> (BatchHeader, Bytes) {
 fn append(dice: &mut Dice, log: &Rc<Log>, model: &mut Model, term: Term) {
     let truncations = log.frontiers().truncations;
     if dice.below(5) == 0 {
-        let index =
-            log.writer().append(term, Entry::Control { payload: Bytes::from_static(b"config") }).expect("it is taken");
+        let index = log
+            .writer()
+            .append(term, LogEntry::Control { payload: Bytes::from_static(b"config") })
+            .expect("it is taken");
         model.ops.push(Op::Control { index, term, truncations });
         return;
     }
     let base = log.end_offset();
     let (header, bytes) = batch(dice, base, term);
-    let last = match log.writer().append(term, Entry::Batch { header, bytes: bytes.clone() }) {
+    let last = match log.writer().append(term, LogEntry::Batch { header, bytes: bytes.clone() }) {
         // The dice have not chosen a commit for a long time.
         Err(ailurus_storage::StorageError::Stalled) if log.last_committed() < log.frontiers().durable => return,
         appended => appended.expect("it is taken"),
@@ -470,7 +472,7 @@ async fn create(dice: &mut Dice, storage: &Rc<Storage>, world: &World, replica: 
 async fn save_hard_state(dice: &mut Dice, world: &World, log: &Rc<Log>) {
     let term = log.last_term().max(log.hard_state().term);
     let voter = Voter { node: NodeId(dice.below(3) as i32), replica: ReplicaId(dice.below(3)) };
-    let state = HardState { term: Term(term.0 + dice.below(2) as i32), vote: Some(voter) };
+    let state = StoredHardState { term: Term(term.0 + dice.below(2) as i32), vote: Some(voter) };
     let ticket = log.writer().save_hard_state(state);
     let count = change(world, log, |model| model.push(Op::Hard { state }));
     if dice.below(2) == 0 {

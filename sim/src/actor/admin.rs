@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use ailurus_client::admin::{ConfigChange, NewTopic, Resource};
+use ailurus_client::admin::{ConfigUpdate, Resource, TopicSpec};
 use ailurus_client::{Client, ClientError};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
@@ -29,7 +29,7 @@ pub async fn run(context: Context) {
 async fn live(context: &Context, client: &Client, topic: &str) -> Result<(), ClientError> {
     let record = |step| context.history.topic(topic, step);
     record(TopicStep::Creating);
-    let new = NewTopic { name: topic.to_owned(), partitions: 1, replicas: -1, configs: Vec::new() };
+    let new = TopicSpec { name: topic.to_owned(), partitions: 1, replicas: -1, configs: Vec::new() };
     let was_repeated = Rc::new(Cell::new(false));
     let flag = was_repeated.clone();
     client.observe_connection(move |_| flag.set(true));
@@ -45,7 +45,7 @@ async fn live(context: &Context, client: &Client, topic: &str) -> Result<(), Cli
         record(TopicStep::Exists { partitions: total });
     }
     if rt::random_below(2) == 0 {
-        let change = ConfigChange::Set("retention.ms".to_owned(), "1234567".to_owned());
+        let change = ConfigUpdate::Set("retention.ms".to_owned(), "1234567".to_owned());
         client.alter_configs(&Resource::Topic(topic.to_owned()), &[change], false).await?;
     }
     if rt::random_below(4) > 0 {

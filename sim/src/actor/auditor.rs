@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ailurus_client::admin::NewTopic;
+use ailurus_client::admin::TopicSpec;
 use ailurus_client::{Client, ClientError, Fetcher, FetcherConfig, Isolation, When};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
@@ -22,13 +22,13 @@ const SETTLING_INTERVAL: Duration = Duration::from_millis(500);
 /// Returns the error of the broker. Brokers have no faults at this time.
 pub async fn create_topics(context: Context) -> Result<(), ClientError> {
     let own = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-    let topics = context.topics.iter().map(|topic| NewTopic {
+    let topics = context.topics.iter().map(|topic| TopicSpec {
         name: topic.name.clone(),
         partitions: topic.partitions,
         replicas: topic.replicas,
         configs: topic.kind.configs().iter().map(own).collect(),
     });
-    let topics: Vec<NewTopic> = topics.collect();
+    let topics: Vec<TopicSpec> = topics.collect();
     for (_, created) in context.client().create_topics(&topics, false).await? {
         match created {
             Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => return Err(error),

@@ -2,7 +2,7 @@
 //! replication factors and numbers of shards, and drains and decommissions brokers. In a run with
 //! transactions, the operator also moves coordinators.
 
-use ailurus_client::admin::{ConfigChange, Resource};
+use ailurus_client::admin::{ConfigUpdate, Resource};
 use ailurus_client::{Client, ClientError};
 use ailurus_rt as rt;
 use ailurus_wire::alter_balance::AlterBalanceRequest;
@@ -38,7 +38,7 @@ pub async fn run(context: Context, may_decommission: bool) {
 /// Sets settings of a topic or of brokers.
 pub(crate) async fn configure(client: &Client, of: &Resource, settings: &[(&str, &str)]) -> Result<(), ClientError> {
     let changes: Vec<_> =
-        settings.iter().map(|(name, value)| ConfigChange::Set((*name).into(), (*value).into())).collect();
+        settings.iter().map(|(name, value)| ConfigUpdate::Set((*name).into(), (*value).into())).collect();
     client.alter_configs(of, &changes, false).await
 }
 

@@ -1,6 +1,6 @@
 //! A client that deletes records in each way that Kafka offers, and watches the log starts.
 
-use ailurus_client::admin::{ConfigChange, Resource};
+use ailurus_client::admin::{ConfigUpdate, Resource};
 use ailurus_client::{Client, ClientError, Isolation, When};
 use ailurus_rt as rt;
 
@@ -58,6 +58,6 @@ async fn delete_records(context: &Context, client: &Client, partition: &TopicPar
 
 async fn change_limit(client: &Client, topic: &str) -> Result<(), ClientError> {
     let (name, value) = *any(&LIMITS);
-    let change = ConfigChange::Set(name.to_owned(), value.to_owned());
+    let change = ConfigUpdate::Set(name.to_owned(), value.to_owned());
     client.alter_configs(&Resource::Topic(topic.to_owned()), &[change], false).await
 }

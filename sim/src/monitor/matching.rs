@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use ailurus_model::{Index, ReplicaId, Term};
 use ailurus_replica::Inspection;
-use ailurus_storage::segment::Body;
+use ailurus_storage::segment::FrameBody;
 
 #[derive(Default)]
 pub(super) struct Matching {
@@ -26,7 +26,7 @@ impl Matching {
             if frame.index > log.frontiers().durable {
                 return false;
             }
-            let (Body::Batch(bytes) | Body::Control { payload: bytes, .. }) = &frame.body;
+            let (FrameBody::Batch(bytes) | FrameBody::Control { payload: bytes, .. }) = &frame.body;
             let before = log.term_at(frame.index.plus(-1));
             let known = self.entries.entry((frame.index, frame.term)).or_insert_with(|| (bytes.to_vec(), before));
             if known.0 != bytes[..] || known.1.zip(before).is_some_and(|(one, other)| one != other) {

@@ -15,7 +15,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_cluster::metadata::state::Replica;
+use ailurus_cluster::metadata::state::PlacedReplica;
 use ailurus_model::TopicIdPartition;
 use ailurus_replica::Inspection;
 use ailurus_rt::sim::{self, MachineId};
@@ -75,7 +75,7 @@ impl Monitor {
     }
 
     /// Tells the monitor which replicas of a log have not moved away.
-    pub fn note_placed(&self, log: TopicIdPartition, placed: &[Replica]) {
+    pub fn note_placed(&self, log: TopicIdPartition, placed: &[PlacedReplica]) {
         if let Some(rules) = self.0.borrow_mut().logs.get_mut(&log) {
             rules.voters.placed = Some(placed.iter().map(|replica| replica.id).collect());
         }

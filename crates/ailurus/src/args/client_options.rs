@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use ailurus_client::Security;
 use ailurus_client::error::plain;
 use ailurus_rt as rt;
-use ailurus_security::Protocol;
+use ailurus_security::SecurityProtocol;
 use ailurus_security::sasl::{JaasEntry, Login, Mechanism};
-use ailurus_security::tls::{self, Identity, Pem};
+use ailurus_security::tls::{self, Pem, TlsIdentity};
 use ailurus_settings::files::text;
 use ailurus_settings::{Property, parse_properties};
 use clap::{Args, ValueHint::FilePath};
@@ -161,10 +161,11 @@ impl ClientOptions {
             values.insert(alias.map_or(property.name, |(_, name)| (*name).to_owned()), property.value);
         }
         let named = |name: &String| {
-            Protocol::named(name).ok_or("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
+            SecurityProtocol::named(name).ok_or("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
         };
         let protocol = values.get("security.protocol").map(named).transpose()?;
-        let applies = |name: &str, it: Protocol| if name.starts_with("ssl.") { it.has_tls() } else { it.has_sasl() };
+        let applies =
+            |name: &str, it: SecurityProtocol| if name.starts_with("ssl.") { it.has_tls() } else { it.has_sasl() };
         values.retain(|name, _| !is_secure(name) || protocol.is_none_or(|protocol| applies(name, protocol)));
         values.keys().try_for_each(|name| check_understood(name))?;
         if let Some(config) = values.remove("sasl.jaas.config") {
@@ -183,7 +184,7 @@ impl ClientOptions {
 
     /// Returns the protection of the connections. Reads the files that the options name.
     pub(crate) fn security(&self) -> Result<Security, CommandError> {
-        let protocol = self.get("security.protocol").and_then(Protocol::named).unwrap_or_default();
+        let protocol = self.get("security.protocol").and_then(SecurityProtocol::named).unwrap_or_default();
         let has = |prefix| self.values.keys().any(|name| name.starts_with(prefix) && name != USES_TLS);
         let is_asked = match self.get(USES_TLS) {
             Some("true" | "1") => true,
@@ -217,7 +218,7 @@ impl ClientOptions {
         let chain = self.pem("ssl.keystore.location", "ssl.keystore.certificate.chain")?;
         let identity = match (chain, self.pem("ssl.keystore.key.location", "ssl.keystore.key")?) {
             (Some(chain), key) => {
-                Some(Identity::parse(&chain, key.as_ref().unwrap_or(&chain)).map_err(CommandError::usage)?)
+                Some(TlsIdentity::parse(&chain, key.as_ref().unwrap_or(&chain)).map_err(CommandError::usage)?)
             }
             (None, Some(_)) => {
                 return Err(CommandError::usage("the key has no certificate").hint("name it with --tls-cert"));

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ailurus_security::acl::{
-    Acl, CLUSTER_NAME, Caller, Filter, Network, Operation, PatternFilter, ResourceType, WILDCARD,
+    Acl, AclFilter, AddressRange, CLUSTER_NAME, Caller, Operation, PatternFilter, ResourceType, WILDCARD,
 };
 use clap::{ArgGroup, Args, Subcommand};
 use serde_json::{Value, json};
@@ -247,7 +247,7 @@ impl Add {
     /// Returns the hosts. Brokers store any text, but an ACL with a host name has no effect.
     fn hosts(&self) -> Result<Vec<String>, CommandError> {
         let hosts = &self.rules.host;
-        match hosts.iter().find(|host| *host != WILDCARD && Network::parse(host).is_none()) {
+        match hosts.iter().find(|host| *host != WILDCARD && AddressRange::parse(host).is_none()) {
             Some(host) => Err(CommandError::usage(format!("`{host}` is not an IP address or a range like 10.0.0.0/8"))),
             None if hosts.is_empty() => Ok(vec![WILDCARD.to_owned()]),
             None => Ok(hosts.clone()),
@@ -277,10 +277,10 @@ impl Add {
 
 impl List {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
-        let filter = Filter { principal: self.principal.as_deref(), ..Filter::default() };
+        let filter = AclFilter { principal: self.principal.as_deref(), ..AclFilter::default() };
         let mut acls = session.client.describe_acls(filter).await?;
         let resources = self.resources.all();
-        let covering = |&(resource_type, name)| Filter {
+        let covering = |&(resource_type, name)| AclFilter {
             resource_type: Some(resource_type),
             name: Some(name),
             pattern: PatternFilter::Match,
@@ -296,7 +296,7 @@ impl Remove {
         if self.rules.principals().is_empty() && self.rules.resources.all().is_empty() {
             return Err(CommandError::usage("name a principal or a resource whose ACLs are removed"));
         }
-        let mut acls = session.client.describe_acls(Filter::default()).await?;
+        let mut acls = session.client.describe_acls(AclFilter::default()).await?;
         acls.retain(|acl| self.rules.selects(acl));
         if acls.is_empty() {
             return Err(CommandError::refused("there is no such ACL").hint("`ailurus acl list` shows all ACLs"));

@@ -1,7 +1,7 @@
 //! `ailurus config`: shows and changes the settings of topics, brokers and groups.
 
 use ailurus_client::ClientError;
-use ailurus_client::admin::{ConfigChange, ConfigEntry, ConfigSource, Resource};
+use ailurus_client::admin::{ConfigUpdate, DescribedConfig, DescribedSource, Resource};
 use ailurus_settings::{NoEffect, Setting, registry};
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
@@ -108,14 +108,14 @@ pub(crate) struct Change {
 }
 
 impl Change {
-    fn changes(&self, lookup: Lookup) -> Result<Vec<ConfigChange>, CommandError> {
-        let pairs = |pairs: &[(String, String)], make: fn(String, String) -> ConfigChange| {
+    fn changes(&self, lookup: Lookup) -> Result<Vec<ConfigUpdate>, CommandError> {
+        let pairs = |pairs: &[(String, String)], make: fn(String, String) -> ConfigUpdate| {
             pairs.iter().map(|(name, value)| make(name.clone(), value.clone())).collect::<Vec<_>>()
         };
-        let mut changes = pairs(&in_units(lookup, &self.set)?, ConfigChange::Set);
-        changes.extend(self.delete.iter().cloned().map(ConfigChange::Delete));
-        changes.extend(pairs(&self.append, ConfigChange::Append));
-        changes.extend(pairs(&self.subtract, ConfigChange::Subtract));
+        let mut changes = pairs(&in_units(lookup, &self.set)?, ConfigUpdate::Set);
+        changes.extend(self.delete.iter().cloned().map(ConfigUpdate::Delete));
+        changes.extend(pairs(&self.append, ConfigUpdate::Append));
+        changes.extend(pairs(&self.subtract, ConfigUpdate::Subtract));
         Ok(changes)
     }
 }
@@ -212,17 +212,17 @@ fn no_effect(resource: &Resource, name: &str) -> Option<NoEffect> {
 
 /// Returns whether a described setting has an effect. The broker may be Apache Kafka or another
 /// version, so its documentation must confirm that there is none.
-fn has_effect(resource: &Resource, entry: &ConfigEntry) -> bool {
+fn has_effect(resource: &Resource, entry: &DescribedConfig) -> bool {
     let is_confirmed = |(warning, text): (NoEffect, &str)| text.contains(warning.reason) || text.contains("no effect");
     !no_effect(resource, &entry.name).zip(entry.documentation.as_deref()).is_some_and(is_confirmed)
 }
 
-fn show_change(change: &ConfigChange) -> String {
+fn show_change(change: &ConfigUpdate) -> String {
     match change {
-        ConfigChange::Set(name, value) => format!("{name}={value}"),
-        ConfigChange::Delete(name) => format!("{name} has its default value again"),
-        ConfigChange::Append(name, value) => format!("{value} added to {name}"),
-        ConfigChange::Subtract(name, value) => format!("{value} removed from {name}"),
+        ConfigUpdate::Set(name, value) => format!("{name}={value}"),
+        ConfigUpdate::Delete(name) => format!("{name} has its default value again"),
+        ConfigUpdate::Append(name, value) => format!("{value} added to {name}"),
+        ConfigUpdate::Subtract(name, value) => format!("{value} removed from {name}"),
     }
 }
 
@@ -244,9 +244,10 @@ impl Describe {
             described => described,
         }?;
         let filter = self.filter.unwrap_or_default();
-        let wanted =
-            |entry: &&ConfigEntry| entry.name.contains(&filter) && (!self.set || entry.source != ConfigSource::Default);
-        let entries: Vec<ConfigEntry> = entries.iter().filter(wanted).cloned().collect();
+        let wanted = |entry: &&DescribedConfig| {
+            entry.name.contains(&filter) && (!self.set || entry.source != DescribedSource::Default)
+        };
+        let entries: Vec<DescribedConfig> = entries.iter().filter(wanted).cloned().collect();
         let (json, sections) = report(&resource, &entries, self.docs);
         session.output.show(&json, &sections)
     }
@@ -256,7 +257,7 @@ fn missing_name(kind: Kind) -> CommandError {
     CommandError::usage(format!("missing name: `ailurus config describe {} NAME`", kind.word()))
 }
 
-fn report(resource: &Resource, entries: &[ConfigEntry], docs: bool) -> (Value, Vec<Section>) {
+fn report(resource: &Resource, entries: &[DescribedConfig], docs: bool) -> (Value, Vec<Section>) {
     let json = json!({
         "resource": resource.to_string(),
         "configs": entries.iter().map(|entry| {
@@ -273,7 +274,7 @@ fn report(resource: &Resource, entries: &[ConfigEntry], docs: bool) -> (Value, V
     if entries.is_empty() {
         return (json, vec![Section::line(format!("{resource} has no such setting"))]);
     }
-    let value = |entry: &ConfigEntry| match &entry.value {
+    let value = |entry: &DescribedConfig| match &entry.value {
         _ if entry.sensitive => "(hidden)".to_owned(),
         value => value.clone().unwrap_or_default(),
     };
@@ -296,15 +297,15 @@ fn report(resource: &Resource, entries: &[ConfigEntry], docs: bool) -> (Value, V
 }
 
 /// Returns the source of a value as text for people. The JSON output has Kafka's names.
-pub(crate) fn source(source: ConfigSource) -> &'static str {
+pub(crate) fn source(source: DescribedSource) -> &'static str {
     match source {
-        ConfigSource::Topic => "topic",
-        ConfigSource::Group => "group",
-        ConfigSource::DynamicBroker => "broker, at run time",
-        ConfigSource::DynamicDefault => "all brokers, at run time",
-        ConfigSource::Static => "broker, at start",
-        ConfigSource::Default => "default",
-        ConfigSource::Other(_) => "unknown",
+        DescribedSource::Topic => "topic",
+        DescribedSource::Group => "group",
+        DescribedSource::DynamicBroker => "broker, at run time",
+        DescribedSource::DynamicDefault => "all brokers, at run time",
+        DescribedSource::Static => "broker, at start",
+        DescribedSource::Default => "default",
+        DescribedSource::Other(_) => "unknown",
     }
 }
 
@@ -315,7 +316,7 @@ mod tests {
 
     #[test]
     fn describe_is_a_table_with_sources() {
-        let entry = |name: &str, value: Option<&str>, source, read_only, sensitive| ConfigEntry {
+        let entry = |name: &str, value: Option<&str>, source, read_only, sensitive| DescribedConfig {
             name: name.into(),
             value: value.map(Into::into),
             source,
@@ -324,9 +325,9 @@ mod tests {
             documentation: None,
         };
         let entries = [
-            entry("num.partitions", Some("4"), ConfigSource::Static, true, false),
-            entry("retention.ms", Some("60000"), ConfigSource::DynamicBroker, false, false),
-            entry("ssl.key", None, ConfigSource::Default, false, true),
+            entry("num.partitions", Some("4"), DescribedSource::Static, true, false),
+            entry("retention.ms", Some("60000"), DescribedSource::DynamicBroker, false, false),
+            entry("ssl.key", None, DescribedSource::Default, false, true),
         ];
         let expected = "\
 SETTING         VALUE     SET BY               CHANGES APPLY
@@ -343,10 +344,10 @@ ssl.key         (hidden)  default              at once
     fn a_setting_has_an_effect_unless_the_broker_denies_it() {
         let ours = registry::topic("preallocate").unwrap().doc;
         for (documentation, expected) in [(Some(ours), false), (Some("What Kafka does."), true), (None, true)] {
-            let entry = ConfigEntry {
+            let entry = DescribedConfig {
                 name: "preallocate".into(),
                 value: None,
-                source: ConfigSource::Default,
+                source: DescribedSource::Default,
                 read_only: false,
                 sensitive: false,
                 documentation: documentation.map(Into::into),

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use ailurus_client::error::plain;
-use ailurus_client::{Broker, Client, ClientConfig, address};
+use ailurus_client::{BrokerMetadata, Client, ClientConfig, address};
 use ailurus_rt as rt;
 use ailurus_rt::fs::{FileSystem, Medium};
 use ailurus_settings::BrokerSettings;
@@ -443,8 +443,8 @@ async fn connects(addr: SocketAddr, timeout: Duration) -> bool {
 
 /// Returns the first of `brokers` that cannot be reached from this machine. Clients need to reach
 /// all of them. In shard-direct mode, each shard appears as a broker.
-async fn unreachable(brokers: &[Broker], timeout: Duration) -> Option<String> {
-    for Broker { id, host, port, .. } in brokers {
+async fn unreachable(brokers: &[BrokerMetadata], timeout: Duration) -> Option<String> {
+    for BrokerMetadata { id, host, port, .. } in brokers {
         let port = u16::try_from(*port).unwrap_or(0);
         let addrs = address::resolve(host, port).await.unwrap_or_default();
         let dialled = match addrs.first() {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_client::admin::groups::{Committed, DescribedGroup, GroupMember, ListedGroup};
+use ailurus_client::admin::groups::{Committed, GroupDescription, GroupListing, GroupMember};
 use ailurus_client::{ClientError, Isolation};
 use ailurus_wire::ErrorCode;
 use clap::{Args, Subcommand};
@@ -161,15 +161,15 @@ impl List {
     }
 }
 
-fn list_report(groups: &[ListedGroup]) -> (Value, Vec<Section>) {
+fn list_report(groups: &[GroupListing]) -> (Value, Vec<Section>) {
     let json = groups.iter().map(|group| {
         json!({
             "group": group.id, "state": group.state, "type": group.group_type,
             "protocol_type": group.protocol_type, "coordinator": group.coordinator,
         })
     });
-    let row = |group: &ListedGroup| {
-        let ListedGroup { id, state, group_type, protocol_type, coordinator } = group.clone();
+    let row = |group: &GroupListing| {
+        let GroupListing { id, state, group_type, protocol_type, coordinator } = group.clone();
         vec![id, state, group_type, protocol_type, coordinator.to_string()]
     };
     let rows: Vec<_> = groups.iter().map(row).collect();
@@ -207,7 +207,7 @@ impl Describe {
 async fn inspect(
     session: &Session,
     name: &str,
-) -> Result<(DescribedGroup, BTreeMap<TopicPartition, Committed>, Offsets), ClientError> {
+) -> Result<(GroupDescription, BTreeMap<TopicPartition, Committed>, Offsets), ClientError> {
     let client = &session.client;
     let missing = match client.describe_group(name).await {
         Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => error,
@@ -227,7 +227,7 @@ async fn inspect(
 
 /// Returns the partitions for which a group has committed offsets or that are assigned to its
 /// members.
-fn read_partitions(group: &DescribedGroup, committed: &BTreeMap<TopicPartition, Committed>) -> Vec<TopicPartition> {
+fn read_partitions(group: &GroupDescription, committed: &BTreeMap<TopicPartition, Committed>) -> Vec<TopicPartition> {
     let mut partitions: Vec<TopicPartition> = committed.keys().cloned().collect();
     for (topic, numbers) in group.members.iter().flat_map(|member| member.assignment.iter().flatten()) {
         partitions.extend(numbers.iter().map(|number| (topic.clone(), *number)));
@@ -251,7 +251,7 @@ async fn known_bounds(session: &Session, partitions: &[TopicPartition]) -> Resul
 }
 
 fn describe_report(
-    group: &DescribedGroup,
+    group: &GroupDescription,
     coordinator: i32,
     committed: &BTreeMap<TopicPartition, Committed>,
     known_lags: &Offsets,
@@ -580,7 +580,7 @@ mod tests {
     #[test]
     fn describe_remarks_on_an_offset_after_the_end() {
         let (id, state, protocol_type, protocol, members) = Default::default();
-        let group = DescribedGroup { id, group_type: "classic", state, protocol_type, protocol, members };
+        let group = GroupDescription { id, group_type: "classic", state, protocol_type, protocol, members };
         let place = ("t".to_owned(), 0);
         let bounds = Bounds { start: [(place.clone(), 0)].into(), end: [(place.clone(), 5)].into() };
         for (offset, has_note) in [(5, false), (6, true)] {
@@ -592,7 +592,7 @@ mod tests {
 
     #[test]
     fn describe_joins_members_offsets_and_ends() {
-        let group = DescribedGroup {
+        let group = GroupDescription {
             id: "g".into(),
             group_type: "classic",
             state: "Stable".into(),
@@ -635,7 +635,7 @@ m-1               c       /127.0.0.1  t:0,1
 
     #[test]
     fn a_partition_without_a_commit_has_no_lag() {
-        let group = DescribedGroup {
+        let group = GroupDescription {
             id: "g".into(),
             group_type: "classic",
             state: "Empty".into(),
@@ -653,7 +653,7 @@ m-1               c       /127.0.0.1  t:0,1
         let places = [0, 1].map(|partition| ("t".to_owned(), partition));
         let committed = BTreeMap::from([(places[0].clone(), committed(100)), (places[1].clone(), committed(5))]);
         let [start, end] = [0, 5].map(|offset| places.iter().map(|place| (place.clone(), offset)).collect());
-        let group = DescribedGroup {
+        let group = GroupDescription {
             id: "g".into(),
             group_type: "classic",
             state: "Empty".into(),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ailurus_client::admin::transactions::{DescribedTransaction, ListedTransaction};
+use ailurus_client::admin::transactions::{DescribedTransaction, TransactionListing};
 use ailurus_rt as rt;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -81,16 +81,16 @@ impl List {
     }
 }
 
-fn listed_json(listed: &ListedTransaction) -> Value {
-    let ListedTransaction { id, state, producer_id, coordinator } = listed;
+fn listed_json(listed: &TransactionListing) -> Value {
+    let TransactionListing { id, state, producer_id, coordinator } = listed;
     json!({ "transactional_id": id, "state": state, "producer_id": producer_id, "coordinator": coordinator })
 }
 
-fn list_section(listed: &[ListedTransaction]) -> Section {
+fn list_section(listed: &[TransactionListing]) -> Section {
     if listed.is_empty() {
         return Section::line("no transactions");
     }
-    let row = |found: &ListedTransaction| {
+    let row = |found: &TransactionListing| {
         vec![found.id.clone(), found.state.clone(), found.producer_id.to_string(), found.coordinator.to_string()]
     };
     Section::Table {
@@ -151,7 +151,7 @@ mod tests {
     fn an_open_transaction_shows_its_age_and_its_partitions_by_topic() {
         let (id, state) = ("billing-0".to_owned(), "Ongoing".to_owned());
         let described = DescribedTransaction {
-            listed: ListedTransaction { id, state, producer_id: 7, coordinator: 2 },
+            listed: TransactionListing { id, state, producer_id: 7, coordinator: 2 },
             epoch: 3,
             timeout_ms: 60_000,
             start_ms: Some(0),

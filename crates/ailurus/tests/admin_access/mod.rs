@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::path::Path;
 
 use ailurus_security::tls::rustls::{ClientConnection, StreamOwned};
-use ailurus_security::tls::{ClientOptions, Identity, Pem, certificates, client_config};
+use ailurus_security::tls::{ClientOptions, Pem, TlsIdentity, certificates, client_config};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use serde_json::{Value, json};
 
@@ -45,7 +45,7 @@ fn status(broker: &Broker, ca: &Path, holder: Option<&str>, path: &str, authoriz
     let keystore = holder.map(|holder| pem(&format!("{holder}.pem")));
     let options = ClientOptions {
         trusted: certificates(&pem("ca.pem")).unwrap(),
-        identity: keystore.map(|pem| Identity::parse(&pem, &pem).unwrap()),
+        identity: keystore.map(|pem| TlsIdentity::parse(&pem, &pem).unwrap()),
         verifies_host: true,
         protocols: Vec::new(),
         cipher_suites: Vec::new(),

@@ -5,7 +5,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use ailurus_security::tls::{Identity, Pem};
+use ailurus_security::tls::{Pem, TlsIdentity};
 
 use crate::support::{BINARY, Broker, fresh, until};
 use crate::{Site, until_health, words};
@@ -76,7 +76,7 @@ fn keys_are_private_and_only_replaced_on_request() {
     ca.run("issue-broker --renew a.example").unwrap();
     assert!(ca.text("brokers/a.example/keystore.pem") != before[1] && mode("brokers/a.example/keystore.pem") == 0);
     let renewed = Pem::new("keystore", ca.text("brokers/a.example/keystore.pem").into());
-    assert_eq!(Identity::parse(&renewed, &renewed).unwrap().certificate().hosts, ["a.example", "10.0.0.1"]);
+    assert_eq!(TlsIdentity::parse(&renewed, &renewed).unwrap().certificate().hosts, ["a.example", "10.0.0.1"]);
     ca.run("issue-broker b.example --installed-at /etc/ailurus").unwrap();
     let settings = ca.text("brokers/b.example/server.properties");
     assert!(settings.contains("=a.example:7092,[::1]:7092\n") && settings.contains("=/etc/ailurus/keystore.pem\n"));

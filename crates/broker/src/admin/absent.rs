@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_kafka::KafkaShard;
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_settings::BrokerSettings;
@@ -20,7 +20,7 @@ impl AdminServer {
         Err(StartError::settings(format!("admin.listener: {NO_HTTP}")))
     }
 
-    pub(crate) fn attach(&self, _: Sharded<Cluster>, _: Sharded<KafkaShard>, _: &Certificates) {
+    pub(crate) fn attach(&self, _: Sharded<ClusterShard>, _: Sharded<KafkaShard>, _: &Certificates) {
         match *self {}
     }
 

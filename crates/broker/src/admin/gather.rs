@@ -44,6 +44,6 @@ pub(crate) fn ask_first<S: 'static, R: Send + 'static>(
     })
 }
 
-fn silent(shard: u16, why: rt::Refused) -> Unanswered {
+fn silent(shard: u16, why: rt::CallRefused) -> Unanswered {
     Unanswered(format!("shard {shard} did not respond: {why}"))
 }

@@ -4,13 +4,13 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use ailurus_admin::{Admission, Anonymous, Credentials, Guard, Protection, Unanswered, Visit};
+use ailurus_admin::{AdminProtection, Admission, Anonymous, Credentials, Unanswered, Visit, VisitCheck};
 use ailurus_kafka::KafkaShard;
 use ailurus_kafka::sasl::verify;
 use ailurus_rt::{Outside, Sharded};
 use ailurus_security::Principal;
 use ailurus_security::acl::{CLUSTER_NAME, Caller, Operation, ResourceType};
-use ailurus_security::audit::{Action, Actor, Event, Verdict};
+use ailurus_security::audit::{AccessDecision, Actor, AuditAction, AuditEvent};
 use ailurus_security::sasl::Failure;
 use ailurus_settings::BrokerSettings;
 
@@ -25,17 +25,17 @@ const LISTENER: &str = "admin";
 pub(crate) async fn protection(
     settings: &BrokerSettings,
     certificates: &Certificates,
-) -> Result<Protection, StartError> {
+) -> Result<AdminProtection, StartError> {
     let config = settings.of_listener(LISTENER).config();
     let tls = match config.admin_tls_enable {
         true => Some(certificates.open(LISTENER, &config, &[]).await.map_err(StartError::settings)?),
         false => None,
     };
-    Ok(Protection { anonymous: Anonymous::named(&config.admin_anonymous_access), tls })
+    Ok(AdminProtection { anonymous: Anonymous::named(&config.admin_anonymous_access), tls })
 }
 
 /// Returns the guard of the admin server. Must be called on a shard.
-pub(crate) fn guard(kafka: Sharded<KafkaShard>) -> Guard {
+pub(crate) fn guard(kafka: Sharded<KafkaShard>) -> VisitCheck {
     let outside = Outside::get();
     Box::new(move |visit| {
         let visit = Arc::new(visit);
@@ -46,8 +46,8 @@ pub(crate) fn guard(kafka: Sharded<KafkaShard>) -> Guard {
 
 async fn admit(shard: &KafkaShard, visit: &Visit) -> Result<Admission, Unanswered> {
     let (principal, verdict) = match &visit.credentials {
-        Credentials::None if visit.may_be_anonymous => (Principal::ANONYMOUS, Verdict::Allowed),
-        Credentials::None => (Principal::ANONYMOUS, Verdict::Denied),
+        Credentials::None if visit.may_be_anonymous => (Principal::ANONYMOUS, AccessDecision::Allowed),
+        Credentials::None => (Principal::ANONYMOUS, AccessDecision::Denied),
         _ => {
             let principal = match authenticate(shard, visit).await {
                 Ok(principal) => principal,
@@ -59,12 +59,12 @@ async fn admit(shard: &KafkaShard, visit: &Visit) -> Result<Admission, Unanswere
             (principal, verdict)
         }
     };
-    let action = Action::Authorization(Operation::Describe, ResourceType::Cluster, CLUSTER_NAME, verdict);
+    let action = AuditAction::Authorization(Operation::Describe, ResourceType::Cluster, CLUSTER_NAME, verdict);
     record(shard, visit, &principal, action);
     Ok(match verdict {
-        Verdict::Allowed | Verdict::WouldDeny => Admission::Granted,
-        Verdict::Denied if principal.is_anonymous() => Admission::Unauthenticated,
-        Verdict::Denied => Admission::Forbidden,
+        AccessDecision::Allowed | AccessDecision::WouldDeny => Admission::Granted,
+        AccessDecision::Denied if principal.is_anonymous() => Admission::Unauthenticated,
+        AccessDecision::Denied => Admission::Forbidden,
     })
 }
 
@@ -85,27 +85,27 @@ async fn authenticate(shard: &KafkaShard, visit: &Visit) -> Result<Principal, Fa
     // The name of an unknown user may be a password that was typed into the wrong field.
     let user = claimed.filter(|_| outcome == Err(Failure::WrongPassword));
     let failure = outcome.as_ref().err().map(ToString::to_string);
-    let action = Action::Authentication { mechanism, user, failure: failure.as_deref() };
+    let action = AuditAction::Authentication { mechanism, user, failure: failure.as_deref() };
     record(shard, visit, outcome.as_ref().unwrap_or(&Principal::ANONYMOUS), action);
     outcome
 }
 
-fn authorize(shard: &KafkaShard, caller: Caller<'_>) -> Verdict {
+fn authorize(shard: &KafkaShard, caller: Caller<'_>) -> AccessDecision {
     let cluster = shard.cluster();
     let is_granted = cluster.authorizer().is_none_or(|authorizer| {
         let state = cluster.state();
         authorizer.allows(state.security().acls(), caller, Operation::Describe, ResourceType::Cluster, CLUSTER_NAME)
     });
     match (is_granted, cluster.enforces_acls()) {
-        (true, _) => Verdict::Allowed,
-        (false, true) => Verdict::Denied,
-        (false, false) => Verdict::WouldDeny,
+        (true, _) => AccessDecision::Allowed,
+        (false, true) => AccessDecision::Denied,
+        (false, false) => AccessDecision::WouldDeny,
     }
 }
 
-fn record(shard: &KafkaShard, visit: &Visit, principal: &Principal, action: Action<'_>) {
+fn record(shard: &KafkaShard, visit: &Visit, principal: &Principal, action: AuditAction<'_>) {
     let actor = Actor { principal, address: visit.address, listener: LISTENER, client_id: None, api: Some(visit.path) };
     if let Some(recorder) = shard.recorder() {
-        recorder.record(&Event { actor, action });
+        recorder.record(&AuditEvent { actor, action });
     }
 }

@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
-use ailurus_admin::{Gather, Health, Probe, Unanswered, Verdict};
-use ailurus_cluster::Cluster;
+use ailurus_admin::{Gather, HealthCheck, Probe, ProbeResult, Unanswered};
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::health::Finding;
 use ailurus_cluster::health::survey;
 use ailurus_cluster::shard::status::Presence;
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::admin::gather::{ask_first, gather};
 
 /// Returns the probe that succeeds if every shard responds.
-pub(crate) fn liveness(cluster: Sharded<Cluster>) -> Health {
+pub(crate) fn liveness(cluster: Sharded<ClusterShard>) -> HealthCheck {
     let outside = Outside::get();
     Box::new(move || gather(outside.clone(), cluster, async |_| (), |answers| answers.len() as u16))
 }
@@ -23,9 +23,9 @@ pub(crate) fn liveness(cluster: Sharded<Cluster>) -> Health {
 /// Like [`liveness`], but the probe also fails while the broker turns clients away: it stops,
 /// reaches no majority, or cannot verify tokens. The failure of a minority of the brokers does not
 /// take this one out of service.
-pub(crate) fn serving(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> Health {
+pub(crate) fn serving(cluster: Sharded<ClusterShard>, kafka: Sharded<KafkaShard>) -> HealthCheck {
     let outside = Outside::get();
-    let ask = async |local: Rc<Cluster>| match local.broker_status(local.node()) {
+    let ask = async |local: Rc<ClusterShard>| match local.broker_status(local.node()) {
         Some(status) if status.presence == Presence::Stopping => Err(stopping()),
         _ if local.is_cut_off() => Err(Unanswered("the broker reaches no majority of the brokers".to_owned())),
         _ => Ok(()),
@@ -42,9 +42,9 @@ pub(crate) fn serving(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> 
 
 /// Returns the probe that succeeds unless a later restart would interrupt less than one now. It
 /// also fails while this broker cannot verify tokens, so that a rolling restart does not continue.
-pub(crate) fn restart(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>) -> Probe {
+pub(crate) fn restart(cluster: Sharded<ClusterShard>, kafka: Sharded<KafkaShard>) -> Probe {
     let outside = Outside::get();
-    let ask = async |local: Rc<Cluster>| survey::health(&local).await.map(|health| health.against_restart());
+    let ask = async |local: Rc<ClusterShard>| survey::health(&local).await.map(|health| health.against_restart());
     Box::new(move || {
         let (findings, keys) = (ask_first(outside.clone(), cluster, ask), missing_keys(outside.clone(), kafka));
         Box::pin(async { Ok(verdict(&findings.await?.map_err(|_| stopping())?, keys.await?)) })
@@ -63,7 +63,7 @@ pub(crate) fn stopping() -> Unanswered {
     Unanswered("the broker is stopping".to_owned())
 }
 
-fn verdict(findings: &[Finding], missing_keys: Option<String>) -> Verdict {
+fn verdict(findings: &[Finding], missing_keys: Option<String>) -> ProbeResult {
     let value = |Finding { diagnosis, count, partitions, .. }: &Finding| {
         json!({
             "what": diagnosis.what, "why": diagnosis.why, "next": diagnosis.next, "count": count, "partitions": partitions,
@@ -81,5 +81,5 @@ fn verdict(findings: &[Finding], missing_keys: Option<String>) -> Verdict {
     }));
     let is_ok = against.is_empty();
     let json = json!({ "status": if is_ok { "ok" } else { "wait" }, "against": against, "unavoidable": unavoidable });
-    Verdict { is_ok, json: format!("{json}\n") }
+    ProbeResult { is_ok, json: format!("{json}\n") }
 }

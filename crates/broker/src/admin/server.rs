@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use ailurus_admin::{Admin, AdminError, Bound};
 use ailurus_client::address;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_kafka::KafkaShard;
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_settings::BrokerSettings;
@@ -30,7 +30,12 @@ impl AdminServer {
     }
 
     /// Gives the server the metrics and the probes of a broker that has started.
-    pub(crate) fn attach(&self, cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, certificates: &Certificates) {
+    pub(crate) fn attach(
+        &self,
+        cluster: Sharded<ClusterShard>,
+        kafka: Sharded<KafkaShard>,
+        certificates: &Certificates,
+    ) {
         self.0.attach(metrics::sources(cluster, kafka, certificates));
     }
 

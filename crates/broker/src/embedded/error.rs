@@ -75,9 +75,9 @@ impl EmbeddedError {
         EmbeddedError::new(kind, error.message())
     }
 
-    pub(super) fn of_runtime(error: rt::Error) -> Self {
+    pub(super) fn of_runtime(error: rt::RuntimeError) -> Self {
         match error {
-            rt::Error::Panicked(_) => EmbeddedError::new(EmbeddedErrorKind::Panicked, error),
+            rt::RuntimeError::Panicked(_) => EmbeddedError::new(EmbeddedErrorKind::Panicked, error),
             error => EmbeddedError::of_start(error.into()),
         }
     }

@@ -4,9 +4,9 @@ use std::net::{TcpListener, TcpStream};
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use ailurus_client::admin::{NewTopic, Resource};
+use ailurus_client::admin::{Resource, TopicSpec};
 use ailurus_client::{Client, ClientConfig, Fetcher, FetcherConfig, Producer, ProducerConfig, ProducerRecord};
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_rt as rt;
 use ailurus_wire::alter_balance::AlterBalanceRequest;
 
@@ -34,11 +34,11 @@ fn with_client<T: Send + 'static>(
     let main = move || async move {
         work(Client::new(ClientConfig { bootstrap, timeout: DEADLINE, ..Default::default() })).await
     };
-    rt::run(rt::Config { shards: 1, ..rt::Config::small() }, main).unwrap()
+    rt::run(rt::RuntimeConfig { shards: 1, ..rt::RuntimeConfig::small() }, main).unwrap()
 }
 
 fn create(cluster: &EmbeddedCluster, replicas: i16) {
-    let topic = NewTopic { name: "t".into(), partitions: 1, replicas, configs: Vec::new() };
+    let topic = TopicSpec { name: "t".into(), partitions: 1, replicas, configs: Vec::new() };
     with_client(cluster, async move |client| client.create_topics(&[topic], false).await.unwrap().remove(0).1.unwrap());
 }
 
@@ -69,7 +69,10 @@ fn is_listening(cluster: &EmbeddedCluster, id: usize) -> bool {
 }
 
 /// Restarts broker 1 with the task `fail` on its first shard, and returns the failure.
-fn fail_while_serving(cluster: &mut EmbeddedCluster, fail: fn(Rc<Cluster>) -> rt::LocalBoxFuture<()>) -> EmbeddedError {
+fn fail_while_serving(
+    cluster: &mut EmbeddedCluster,
+    fail: fn(Rc<ClusterShard>) -> rt::LocalBoxFuture<()>,
+) -> EmbeddedError {
     cluster.stop_broker(1).unwrap();
     cluster.options(1).companion = Some(fail);
     // The failure may come before or after the broker is ready.
@@ -81,14 +84,14 @@ fn fail_while_serving(cluster: &mut EmbeddedCluster, fail: fn(Rc<Cluster>) -> rt
     error
 }
 
-fn fail_disk(_: Rc<Cluster>) -> rt::LocalBoxFuture<()> {
+fn fail_disk(_: Rc<ClusterShard>) -> rt::LocalBoxFuture<()> {
     Box::pin(async {
         rt::sleep(Duration::from_millis(100)).await;
         rt::fatal(rt::Fatal::DiskFailed)
     })
 }
 
-fn panic_on_second_shard(cluster: Rc<Cluster>) -> rt::LocalBoxFuture<()> {
+fn panic_on_second_shard(cluster: Rc<ClusterShard>) -> rt::LocalBoxFuture<()> {
     Box::pin(async move {
         rt::sleep(Duration::from_millis(100)).await;
         cluster.sharded().on(ailurus_model::ShardId(1), rt::Lane::Kafka, |_| panic!("broken invariant")).await

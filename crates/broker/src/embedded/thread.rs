@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock, mpsc};
 use std::thread::JoinHandle;
 
 use ailurus_base::sync::race;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::shard::status::Presence;
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
@@ -81,7 +81,7 @@ impl BrokerThread {
 
 async fn serve(
     options: BrokerOptions,
-    announce: impl AsyncFnOnce(Rc<Cluster>) + 'static,
+    announce: impl AsyncFnOnce(Rc<ClusterShard>) + 'static,
     stopped: oneshot::Receiver<Departure>,
 ) -> Result<(), StartError> {
     let mut stopped = pin!(stopped.into_future());
@@ -96,7 +96,7 @@ async fn serve(
 }
 
 /// Waits until the first response to a client would name all of the `brokers`.
-async fn until_serving(cluster: Rc<Cluster>, brokers: &[i32]) {
+async fn until_serving(cluster: Rc<ClusterShard>, brokers: &[i32]) {
     let serves = |id: &i32| {
         let status = cluster.broker_status(NodeId(*id));
         cluster.state().broker(NodeId(*id)).is_some_and(|broker| !broker.endpoints.is_empty())

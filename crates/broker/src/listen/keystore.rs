@@ -6,7 +6,7 @@ use std::path::Path;
 use ailurus_client::error::plain;
 use ailurus_kafka::ClientListener;
 use ailurus_rt as rt;
-use ailurus_security::tls::{self, ClientAuth, Context, Identity, MappingRules, Peers, Pem, ServerOptions};
+use ailurus_security::tls::{self, ClientAuth, Context, MappingRules, Peers, Pem, ServerOptions, TlsIdentity};
 use ailurus_settings::{BrokerConfig, BrokerSettings, Secret};
 
 /// The place of a PEM text, with the setting that names it.
@@ -69,8 +69,8 @@ impl Keystore {
 
 impl Texts {
     /// Checks the texts, and returns the configuration of a listener with them.
-    pub(crate) fn context(&self, options: &ServerOptions) -> Result<Context, tls::Error> {
-        let identity = Identity::parse(&self.chain, &self.key)?;
+    pub(crate) fn context(&self, options: &ServerOptions) -> Result<Context, tls::TlsConfigError> {
+        let identity = TlsIdentity::parse(&self.chain, &self.key)?;
         let trusted = self.trusted.as_ref().map(tls::certificates).transpose()?;
         let mut context = Context::new(options, &identity, &trusted.unwrap_or_default(), rt::unix_ms)?;
         let left_out = self.trusted.iter().chain([&self.chain]).filter_map(Pem::left_out);
@@ -118,7 +118,7 @@ pub(crate) fn tls_settings(settings: &BrokerSettings, listener: &ClientListener)
 }
 
 /// Returns the options of a listener whose clients connect to `hosts`.
-pub(crate) fn client_options(config: &BrokerConfig, hosts: &[&str]) -> Result<ServerOptions, tls::Error> {
+pub(crate) fn client_options(config: &BrokerConfig, hosts: &[&str]) -> Result<ServerOptions, tls::TlsConfigError> {
     let auth = match &config.ssl_client_auth.to_ascii_lowercase()[..] {
         "none" => ClientAuth::None,
         "requested" => ClientAuth::Requested,
@@ -168,8 +168,8 @@ fn check_type(setting: &str, kind: &str, location: &Option<String>) -> Result<()
     let origin = location.clone().unwrap_or_else(|| "STORE".into());
     let error = match &kind.to_ascii_uppercase()[..] {
         "PEM" => return Ok(()),
-        "PKCS12" => tls::Error::Pkcs12 { origin },
-        _ => tls::Error::Jks { origin },
+        "PKCS12" => tls::TlsConfigError::Pkcs12 { origin },
+        _ => tls::TlsConfigError::Jks { origin },
     };
     Err(format!("{setting} must be PEM, not {kind}: {error}"))
 }

@@ -4,7 +4,7 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 
-use ailurus_kafka::{BoundListener, ClientListener, Endpoint};
+use ailurus_kafka::{BoundListener, ClientListener, NodeEndpoint};
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, ListenerSetting};
 
@@ -107,7 +107,11 @@ fn port_of(setting: &str, first: u16, shard: u16) -> Result<u16, StartError> {
 /// Returns the advertised address of each socket. The default is the listening address. If that
 /// stands for all addresses, it is replaced by one that clients can connect to: localhost in dev
 /// mode, otherwise the address from which this machine reaches others.
-fn advertised(setting: &ListenerSetting, mode: Mode, sockets: &[rt::Listener]) -> Result<Vec<Endpoint>, StartError> {
+fn advertised(
+    setting: &ListenerSetting,
+    mode: Mode,
+    sockets: &[rt::Listener],
+) -> Result<Vec<NodeEndpoint>, StartError> {
     let (host, first) = match &setting.advertised {
         None => (host_of(&setting.endpoint.host, mode, sockets[0].local_addr()), 0),
         Some(one) if one.host.is_empty() => {
@@ -127,7 +131,7 @@ fn advertised(setting: &ListenerSetting, mode: Mode, sockets: &[rt::Listener]) -
             0 => socket.local_addr().port(),
             port => port,
         };
-        Ok(Endpoint { host: host.clone(), port })
+        Ok(NodeEndpoint { host: host.clone(), port })
     };
     (0..).zip(sockets).map(endpoint).collect()
 }

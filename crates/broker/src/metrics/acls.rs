@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use ailurus_admin::{Family, Gather};
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_kafka::{DenialCounts, KafkaShard};
 use ailurus_rt::{Outside, Sharded};
 use ailurus_security::acl::ResourceType;
@@ -25,7 +25,7 @@ pub(crate) struct Numbers {
 
 pub(crate) fn gather_all(
     outside: Outside,
-    cluster: Sharded<Cluster>,
+    cluster: Sharded<ClusterShard>,
     kafka: Sharded<KafkaShard>,
 ) -> Gather<Vec<Family>> {
     let ask = async move |kafka: Rc<KafkaShard>| {

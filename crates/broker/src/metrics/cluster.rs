@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use ailurus_admin::{Family, Gather};
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::health::survey;
 use ailurus_cluster::health::{Health, PartitionHealth};
 use ailurus_cluster::shard::status::Presence;
@@ -13,7 +13,7 @@ use crate::admin::gather::{ask_first, gather};
 use crate::admin::probes::stopping;
 
 /// A counter that each shard has: its name, its description, and the function that reads it.
-type Counter = (&'static str, &'static str, fn(&Cluster) -> u64);
+type Counter = (&'static str, &'static str, fn(&ClusterShard) -> u64);
 
 const COUNTERS: [Counter; 10] = [
     ("ailurus_replication_copied_bytes_total", "Bytes copied from the segments of other brokers.", |c| {
@@ -44,13 +44,13 @@ const COUNTERS: [Counter; 10] = [
     }),
 ];
 
-pub(crate) fn gather_all(outside: Outside, cluster: Sharded<Cluster>) -> Gather<Vec<Family>> {
-    let judge = async |local: Rc<Cluster>| {
+pub(crate) fn gather_all(outside: Outside, cluster: Sharded<ClusterShard>) -> Gather<Vec<Family>> {
+    let judge = async |local: Rc<ClusterShard>| {
         let moves = if local.controller_id() == Some(local.node()) { local.state().plan().moves.len() } else { 0 };
         let balance = balance_families(moves, ailurus_rt::active_shards(), local.relocations());
         survey::health(&local).await.map(|health| [health_families(&health), balance].concat())
     };
-    let count = async |local: Rc<Cluster>| COUNTERS.map(|(_, _, read)| read(&local));
+    let count = async |local: Rc<ClusterShard>| COUNTERS.map(|(_, _, read)| read(&local));
     let (gauges, counters) =
         (ask_first(outside.clone(), cluster, judge), gather(outside, cluster, count, counter_families));
     Box::pin(async { Ok([gauges.await?.map_err(|_| stopping())?, counters.await?].concat()) })

@@ -1,6 +1,6 @@
 //! Converts the histograms of `rt` to those of Prometheus.
 
-use ailurus_admin::Histogram;
+use ailurus_admin::HistogramSample;
 use ailurus_rt as rt;
 
 /// The first bucket of a histogram of times, up to 2^10 ns, about a microsecond.
@@ -11,7 +11,7 @@ const BUCKET_LAST: usize = 33;
 
 /// Converts a histogram of nanoseconds with a bucket per power of two to one of seconds with a
 /// bucket per second power of two.
-pub(super) fn seconds(times: &rt::Histogram) -> Histogram {
+pub(super) fn seconds(times: &rt::Histogram) -> HistogramSample {
     let bound = |bucket: usize| (2u64 << bucket) as f64 / 1e9;
     let mut buckets = Vec::new();
     let mut from = 0;
@@ -19,7 +19,7 @@ pub(super) fn seconds(times: &rt::Histogram) -> Histogram {
         buckets.push((bound(last), times.buckets[from..=last].iter().sum()));
         from = last + 1;
     }
-    Histogram { buckets, above: times.buckets[from..].iter().sum(), sum: times.sum as f64 / 1e9 }
+    HistogramSample { buckets, above: times.buckets[from..].iter().sum(), sum: times.sum as f64 / 1e9 }
 }
 
 #[cfg(test)]

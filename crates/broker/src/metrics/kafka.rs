@@ -100,7 +100,7 @@ pub(super) fn kafka_families(shards: Vec<KafkaMetrics>) -> Vec<Family> {
 fn connection_count(count: u64) -> Family {
     let help = "Another name of `kafka_server_socket_server_metrics_connections`.";
     let gauge = Family::gauge("kafka_server_socket_server_metrics_connection_count", help).level(&[], count as f64);
-    Family { kind: ailurus_admin::Kind::Untyped, ..gauge }
+    Family { kind: ailurus_admin::MetricKind::Untyped, ..gauge }
 }
 
 fn memory_free(shards: &[KafkaMetrics]) -> Family {

@@ -11,7 +11,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use ailurus_admin::{Family, Gather};
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_coordinator::{GroupLag, Readable};
 use ailurus_kafka::KafkaShard;
 use ailurus_rt::{self as rt, Outside, Sharded};
@@ -28,7 +28,7 @@ const GROUPS_MAX: usize = 5_000;
 
 pub(crate) fn gather_lag(
     outside: Outside,
-    cluster: Sharded<Cluster>,
+    cluster: Sharded<ClusterShard>,
     kafka: Sharded<KafkaShard>,
 ) -> Gather<Vec<Family>> {
     Box::pin(async move {
@@ -43,7 +43,7 @@ pub(crate) fn gather_lag(
 type Part = BTreeMap<String, Vec<(i32, Range<i64>)>>;
 
 /// Returns the range of readable offsets of each partition that this shard leads.
-async fn readable_here(cluster: &Rc<Cluster>) -> Part {
+async fn readable_here(cluster: &Rc<ClusterShard>) -> Part {
     let mut topics = Part::new();
     for partition in cluster.partitions() {
         rt::yield_if_needed().await;
@@ -63,7 +63,7 @@ async fn readable_here(cluster: &Rc<Cluster>) -> Part {
 }
 
 /// Returns the range of readable offsets of each partition that another broker leads.
-async fn readable_elsewhere(cluster: &Rc<Cluster>) -> Part {
+async fn readable_elsewhere(cluster: &Rc<ClusterShard>) -> Part {
     let leader = |id| cluster.leader(id).map(|(broker, _)| broker).filter(|broker| *broker != cluster.node());
     let mut ids: Vec<_> = cluster.state().topics().flat_map(|topic| topic.iter()).map(|(id, _)| id).collect();
     ids.retain(|id| leader(*id).is_some());

@@ -28,7 +28,7 @@ mod tests;
 mod topics;
 
 use ailurus_admin::{Family, Source, Sources};
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_kafka::KafkaShard;
 use ailurus_rt::{Outside, Sharded};
 
@@ -43,7 +43,11 @@ use crate::admin::{guard, probes};
 use crate::listen::certificates::Certificates;
 
 /// Returns all data sources of the admin HTTP server. Must be called on a shard.
-pub(crate) fn sources(cluster: Sharded<Cluster>, kafka: Sharded<KafkaShard>, certificates: &Certificates) -> Sources {
+pub(crate) fn sources(
+    cluster: Sharded<ClusterShard>,
+    kafka: Sharded<KafkaShard>,
+    certificates: &Certificates,
+) -> Sources {
     let outside = Outside::get();
     let clients = outside.clone();
     let rights = outside.clone();

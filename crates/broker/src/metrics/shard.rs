@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use ailurus_admin::Family;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::shard::damage::LocatedDamage;
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, ShardStats};
@@ -57,7 +57,7 @@ pub(super) struct TopicCounts {
     pub(super) unstable: u64,
 }
 
-pub(super) async fn ask_shard(cluster: &Rc<Cluster>) -> ShardMetrics {
+pub(super) async fn ask_shard(cluster: &Rc<ClusterShard>) -> ShardMetrics {
     let mut topics: BTreeMap<String, TopicCounts> = BTreeMap::new();
     let (mut leaders, mut late_transactions) = (0, 0);
     let late_before_ms = rt::unix_ms() - i64::from(cluster.settings().transaction_max_timeout_ms) - LATE_AFTER_MS;
@@ -100,7 +100,7 @@ pub(super) async fn ask_shard(cluster: &Rc<Cluster>) -> ShardMetrics {
     }
 }
 
-async fn view(cluster: &Rc<Cluster>) -> ClusterCounts {
+async fn view(cluster: &Rc<ClusterShard>) -> ClusterCounts {
     let topics = cluster.state().topics().len() as u64;
     let partitions: Vec<_> =
         cluster.state().topics().flat_map(|topic| topic.iter()).map(|(partition, _)| partition).collect();

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_admin::{Family, Gather, Kind, Number, Sample};
+use ailurus_admin::{Family, Gather, MetricKind, Number, Sample};
 use ailurus_kafka::KafkaShard;
 use ailurus_kafka::telemetry::{self, Scrape};
 use ailurus_model::ShardId;
@@ -54,7 +54,7 @@ fn client_families(scrape: &Scrape) -> impl Iterator<Item = Family> {
     by_name.into_iter().map(move |(name, samples)| Family {
         name: name.to_owned().into(),
         help,
-        kind: Kind::Untyped,
+        kind: MetricKind::Untyped,
         samples,
     })
 }

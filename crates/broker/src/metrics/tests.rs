@@ -6,7 +6,7 @@ mod list;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ailurus_admin::Kind;
+use ailurus_admin::MetricKind;
 use ailurus_cluster::health::Health;
 use ailurus_coordinator::transaction::TransactionCounts;
 use ailurus_coordinator::{GroupLag, TopicLag};
@@ -136,10 +136,10 @@ fn alert_rules_and_dashboard_use_existing_metrics() {
     let families = all_families();
     let exists = |name: &str| {
         families.iter().any(|family| match family.kind {
-            Kind::Histogram => {
+            MetricKind::Histogram => {
                 ["_bucket", "_sum", "_count"].iter().any(|end| name.strip_suffix(end) == Some(&family.name))
             }
-            Kind::Counter | Kind::Gauge | Kind::Untyped => name == family.name,
+            MetricKind::Counter | MetricKind::Gauge | MetricKind::Untyped => name == family.name,
         })
     };
     let mut found = 0;

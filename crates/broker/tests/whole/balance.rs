@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_client::admin::{ConfigChange, NewTopic, Resource};
+use ailurus_client::admin::{ConfigUpdate, Resource, TopicSpec};
 use ailurus_client::{Client, ClientConfig, ClientError, Target};
 use ailurus_rt::sim::DiskFaults;
 use ailurus_rt::{self as rt, Lane};
@@ -62,7 +62,7 @@ async fn explain(topic: &str) -> PartitionBalance {
 }
 
 async fn set(name: &str, value: &str) -> Result<(), ClientError> {
-    client().alter_configs(&Resource::Topic("t".into()), &[ConfigChange::Set(name.into(), value.into())], false).await
+    client().alter_configs(&Resource::Topic("t".into()), &[ConfigUpdate::Set(name.into(), value.into())], false).await
 }
 
 /// Writes a megabyte in 50 records.
@@ -206,7 +206,8 @@ fn a_cluster_shrinks_to_one_broker_and_default_topics_grow_with_it_again() {
             until(async || try_call(broker, 12, &metadata(&[])).await.is_err()).await;
         }
         assert!(client().alter_balance(&request("decommission", 3)).await.is_err());
-        let topic = |name: &str, replicas| NewTopic { name: name.into(), partitions: 1, replicas, configs: Vec::new() };
+        let topic =
+            |name: &str, replicas| TopicSpec { name: name.into(), partitions: 1, replicas, configs: Vec::new() };
         client().create_topics(&[topic("t", -1), topic("single", 1)], false).await.unwrap();
         for broker in [1, 2] {
             trio.on_machine(broker, rt::sim::World::replace_disk);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::topics::NewTopic;
-use ailurus_cluster::metadata::brokers::{BrokerRegistration, Endpoint, Listener};
+use ailurus_cluster::metadata::brokers::{BrokerRegistration, RegisteredEndpoint, RegisteredListener};
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_wire::alter_partition_reassignments::{
@@ -20,7 +20,7 @@ use super::{Broker, on_shards};
 /// Runs `test` on broker 1 of a cluster in which broker 2 is registered, too.
 fn beside_another<F: Future<Output = ()>>(test: impl Fn(Broker) -> F + Copy + 'static) {
     on_shards(2, move |broker| async move {
-        let endpoint = Endpoint { listener: Listener::Broker, host: "two".into(), port: 9093 };
+        let endpoint = RegisteredEndpoint { listener: RegisteredListener::Broker, host: "two".into(), port: 9093 };
         let other = BrokerRegistration {
             broker: NodeId(2),
             directory: None,

@@ -4,7 +4,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_cluster::{Cluster, node};
+use ailurus_cluster::{ClusterShard, node};
 use ailurus_record::BatchBuilder;
 use ailurus_rt::sim::{DiskFaults, SimConfig};
 use ailurus_rt::{self as rt, Lane};
@@ -45,7 +45,7 @@ async fn produce_value(broker: Broker, topic: &str, acks: i16, value: &[u8]) -> 
 }
 
 async fn flushes(broker: Broker) -> u64 {
-    let flushes = |local: &Rc<Cluster>| local.storage().stats().journal.flushes;
+    let flushes = |local: &Rc<ClusterShard>| local.storage().stats().journal.flushes;
     broker.cluster.map(Lane::Kafka, flushes).await.into_iter().sum()
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ailurus_kafka::testing::MISFITS_MAX;
 use ailurus_model::Offset;
 use ailurus_partition::append::AppendOrigin;
-use ailurus_partition::{AppendOutcome, Outcome, TransactionConfirmed, TransactionMarker};
+use ailurus_partition::{AppendOutcome, TransactionConfirmed, TransactionMarker, TransactionOutcome};
 use ailurus_record::{BatchBuilder, Batches, Limits, verify};
 use ailurus_rt::{self as rt, Instant};
 use ailurus_wire::ErrorCode;
@@ -246,7 +246,7 @@ async fn abort_transaction(broker: Broker) {
         producer_id: 7,
         producer_epoch: 0,
         coordinator_epoch: 3,
-        outcome: Outcome::Abort,
+        outcome: TransactionOutcome::Abort,
         decided_at: None,
     };
     let outcome = broker.at_owner("t", 0, move |partition| partition.append_marker(&marker, rt::unix_ms())).await;

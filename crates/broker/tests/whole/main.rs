@@ -47,7 +47,7 @@ use ailurus_broker::BrokerOptions;
 use ailurus_client::ClientError;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::topics::NewTopic;
-use ailurus_cluster::{Cluster, Peering};
+use ailurus_cluster::{ClusterShard, Peering};
 use ailurus_kafka::{KafkaServices, KafkaShard};
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_record::BatchBuilder;
@@ -99,7 +99,7 @@ fn for_seeds<F: Future<Output = ()>>(
 /// A broker with its clients.
 #[derive(Clone, Copy)]
 struct Broker {
-    cluster: Sharded<Cluster>,
+    cluster: Sharded<ClusterShard>,
     services: KafkaServices,
     shards: Sharded<KafkaShard>,
     clients: Sharded<Clients>,
@@ -190,7 +190,7 @@ impl Broker {
     ) -> R {
         let target = self.target(topic, partition);
         let owner = self.cluster.local().shard_of(target).unwrap();
-        let ask = move |owner: &Rc<Cluster>| ask(&owner.partition(target).unwrap());
+        let ask = move |owner: &Rc<ClusterShard>| ask(&owner.partition(target).unwrap());
         self.cluster.on(owner, Lane::Kafka, ask).await
     }
 }

@@ -18,7 +18,7 @@ const MANY: i32 = 40;
 
 /// Returns the number of flushes of all shards' journals so far.
 async fn flushes(broker: Broker) -> u64 {
-    let flushes = |shard: &std::rc::Rc<ailurus_cluster::Cluster>| shard.storage().stats().journal.flushes;
+    let flushes = |shard: &std::rc::Rc<ailurus_cluster::ClusterShard>| shard.storage().stats().journal.flushes;
     broker.cluster.map(Lane::Kafka, flushes).await.into_iter().sum()
 }
 

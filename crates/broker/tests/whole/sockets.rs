@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ailurus_client::admin::NewTopic;
+use ailurus_client::admin::TopicSpec;
 use ailurus_client::{
     Client, ClientConfig, ClientError, Fetcher, FetcherConfig, Producer, ProducerConfig, ProducerRecord,
 };
@@ -40,7 +40,7 @@ async fn produce_and_fetch() -> Vec<i64> {
     };
     let client = Client::new(config);
     until_reachable(&client).await;
-    let topic = NewTopic { name: "t".into(), partitions: 1, replicas: 1, configs: vec![] };
+    let topic = TopicSpec { name: "t".into(), partitions: 1, replicas: 1, configs: vec![] };
     // If the first answer is lost, the topic exists when the request is repeated.
     _ = client.create_topics(&[topic], false).await.unwrap();
     let mut producer = Producer::new(client.clone(), ProducerConfig::default(), |_| ()).await.unwrap();

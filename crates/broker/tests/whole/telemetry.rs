@@ -91,8 +91,9 @@ fn decoded(data: &[u8]) -> Result<Report, Unreadable> {
 fn the_settings_of_a_group_reach_every_shard() {
     on_shards(2, |broker| async move {
         let timeouts = async || {
-            let ask =
-                |cluster: &Rc<Cluster>| ["g", "h"].map(|group| cluster.group_config(group).consumer_session_timeout_ms);
+            let ask = |cluster: &Rc<ClusterShard>| {
+                ["g", "h"].map(|group| cluster.group_config(group).consumer_session_timeout_ms)
+            };
             broker.cluster.map(Lane::Kafka, ask).await
         };
         let listed = async || {

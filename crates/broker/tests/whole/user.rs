@@ -42,11 +42,11 @@ impl User {
     }
 
     pub(super) async fn grant(&self, operation: Operation, resource_type: ResourceType, name: &str) {
-        self.submit(acl::Command::Create(self.acl(operation, resource_type, name))).await;
+        self.submit(acl::AclAlteration::Create(self.acl(operation, resource_type, name))).await;
     }
 
     pub(super) async fn revoke(&self, operation: Operation, resource_type: ResourceType, name: &str) {
-        self.submit(acl::Command::Delete(self.acl(operation, resource_type, name))).await;
+        self.submit(acl::AclAlteration::Delete(self.acl(operation, resource_type, name))).await;
     }
 
     pub(super) async fn call<R: Request>(&self, version: i16, request: &R) -> R::Response {
@@ -77,8 +77,8 @@ impl User {
         Acl { resource_type, name: name.into(), is_prefix: false, principal, host: "*".into(), operation, allows: true }
     }
 
-    async fn submit(&self, command: acl::Command) {
-        let command = Command::Security(vec![security::Command::Acl(command)]);
+    async fn submit(&self, command: acl::AclAlteration) {
+        let command = Command::Security(vec![security::SecurityCommand::Acl(command)]);
         let reply = self.broker.cluster.local().submit(command).await.unwrap();
         assert!(matches!(&reply, Reply::Security(results) if results[0].is_ok()), "{reply:?}");
     }

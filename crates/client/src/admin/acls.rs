@@ -1,6 +1,6 @@
 //! Administers ACLs and roles.
 
-use ailurus_security::acl::{Acl, Caller, Filter, Operation, ResourceType, codes};
+use ailurus_security::acl::{Acl, AclFilter, Caller, Operation, ResourceType, codes};
 use ailurus_wire::ApiKey;
 use ailurus_wire::alter_roles::AlterRolesRequest;
 use ailurus_wire::create_acls::{AclCreation, CreateAclsRequest};
@@ -17,7 +17,7 @@ const ENTRIES_MAX: usize = 1000;
 
 impl Client {
     /// Returns the ACLs that `filter` selects, in their order.
-    pub async fn describe_acls(&self, filter: Filter<'_>) -> Result<Vec<Acl>, ClientError> {
+    pub async fn describe_acls(&self, filter: AclFilter<'_>) -> Result<Vec<Acl>, ClientError> {
         let request = DescribeAclsRequest {
             resource_type_filter: filter.resource_type.map_or(codes::ANY, ResourceType::code),
             resource_name_filter: filter.name.map(Into::into),

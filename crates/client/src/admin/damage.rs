@@ -9,7 +9,7 @@ use crate::{Client, ClientError, Target};
 
 /// A range of records that cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Damage {
+pub struct ReportedDamage {
     /// The first offset that cannot be read.
     pub from: i64,
     /// The next offset that can be read.
@@ -32,7 +32,7 @@ impl Client {
         partition: i32,
         offset: Option<i64>,
         validate_only: bool,
-    ) -> Result<Vec<Damage>, ClientError> {
+    ) -> Result<Vec<ReportedDamage>, ClientError> {
         let request = SkipDamageRequest {
             topic: topic.into(),
             partition_index: partition,
@@ -52,7 +52,7 @@ impl Client {
                 Ok(response)
             })
             .await?;
-        let damage = |damage: &ailurus_wire::skip_damage::Damage| Damage {
+        let damage = |damage: &ailurus_wire::skip_damage::Damage| ReportedDamage {
             from: damage.first_offset,
             to: damage.end_offset,
             reason: damage.reason.to_string(),

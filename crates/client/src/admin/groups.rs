@@ -13,7 +13,7 @@ use ailurus_wire::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestTopic};
 use ailurus_wire::{ApiKey, ErrorCode};
 use bytes::Bytes;
 
-use crate::admin::Outcome;
+use crate::admin::NamedResult;
 use crate::client::incomplete;
 use crate::consumer::assignor::{Assignment, decode_assignment};
 use crate::consumer::offsets::TopicPartition;
@@ -22,7 +22,7 @@ use crate::{Client, ClientError, Target};
 
 /// A group as listed by [`Client::list_groups`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListedGroup {
+pub struct GroupListing {
     /// The group id.
     pub id: String,
     /// The state of the group. Empty if the broker is too old to report it.
@@ -38,7 +38,7 @@ pub struct ListedGroup {
 
 /// A group with its members.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DescribedGroup {
+pub struct GroupDescription {
     /// The group id.
     pub id: String,
     /// `classic`, `consumer` or `share`.
@@ -47,7 +47,7 @@ pub struct DescribedGroup {
     /// `CompletingRebalance` for a classic group, `Assigning` and `Reconciling` for a consumer
     /// group.
     pub state: String,
-    /// See [`ListedGroup::protocol_type`].
+    /// See [`GroupListing::protocol_type`].
     pub protocol_type: String,
     /// The assignor that the members agreed on.
     pub protocol: String,
@@ -95,7 +95,7 @@ pub const OUTSIDER: Committer<'static> = Committer { generation: -1, member_id: 
 
 impl Client {
     /// Returns all groups of all brokers, sorted by id.
-    pub async fn list_groups(&self) -> Result<Vec<ListedGroup>, ClientError> {
+    pub async fn list_groups(&self) -> Result<Vec<GroupListing>, ClientError> {
         let ask = async |broker| {
             let what = format!("the groups of broker {broker}");
             let attempt = async || {
@@ -106,7 +106,7 @@ impl Client {
         };
         let mut groups = Vec::new();
         for (coordinator, response) in self.ask_each_broker(ask).await? {
-            groups.extend(response.groups.iter().map(|group| ListedGroup {
+            groups.extend(response.groups.iter().map(|group| GroupListing {
                 id: group.group_id.to_string(),
                 state: group.group_state.to_string(),
                 protocol_type: group.protocol_type.to_string(),
@@ -120,7 +120,7 @@ impl Client {
 
     /// Returns one group with its members. If the group does not exist, older brokers report the
     /// state `Dead` and newer ones return an error.
-    pub async fn describe_group(&self, group: &str) -> Result<DescribedGroup, ClientError> {
+    pub async fn describe_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
         self.check_findable(group).await?;
         match self.describe_consumer_group(group).await {
             Err(error) if is_other_type(&error) => self.describe_classic_group(group).await,
@@ -128,14 +128,14 @@ impl Client {
         }
     }
 
-    async fn describe_consumer_group(&self, group: &str) -> Result<DescribedGroup, ClientError> {
+    async fn describe_consumer_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
         let request = ConsumerGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
         let what = format!("group {group}");
         self.retry(&what, async || {
             let response = self.call(Target::Coordinator(group), &request).await?;
             let found = response.groups.first().ok_or_else(|| incomplete(ApiKey::ConsumerGroupDescribe, &what))?;
             check(|| what.clone(), found.error_code, found.error_message.as_deref())?;
-            Ok(DescribedGroup {
+            Ok(GroupDescription {
                 id: group.to_owned(),
                 group_type: "consumer",
                 state: found.group_state.to_string(),
@@ -147,14 +147,14 @@ impl Client {
         .await
     }
 
-    async fn describe_classic_group(&self, group: &str) -> Result<DescribedGroup, ClientError> {
+    async fn describe_classic_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
         let request = DescribeGroupsRequest { groups: vec![group.into()], include_authorized_operations: false };
         let what = format!("group {group}");
         self.retry(&what, async || {
             let response = self.call(Target::Coordinator(group), &request).await?;
             let found = response.groups.first().ok_or_else(|| incomplete(ApiKey::DescribeGroups, &what))?;
             check(|| what.clone(), found.error_code, found.error_message.as_deref())?;
-            Ok(DescribedGroup {
+            Ok(GroupDescription {
                 id: group.to_owned(),
                 group_type: "classic",
                 state: found.group_state.to_string(),
@@ -173,7 +173,7 @@ impl Client {
     }
 
     /// Deletes groups. Groups with members cannot be deleted.
-    pub async fn delete_groups(&self, groups: &[String]) -> Result<Vec<Outcome<()>>, ClientError> {
+    pub async fn delete_groups(&self, groups: &[String]) -> Result<Vec<NamedResult<()>>, ClientError> {
         let mut outcomes = Vec::new();
         for group in groups {
             let request = DeleteGroupsRequest { groups_names: vec![group.into()] };

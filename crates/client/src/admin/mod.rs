@@ -34,7 +34,7 @@ use crate::{Client, ClientError, Target};
 
 /// A topic to be created. For `partitions` and `replicas`, `-1` selects the broker's default.
 #[derive(Clone, Debug)]
-pub struct NewTopic {
+pub struct TopicSpec {
     /// The name of the topic.
     pub name: String,
     /// The number of partitions.
@@ -46,7 +46,7 @@ pub struct NewTopic {
 }
 
 /// The name of an object, and the result of the operation on it.
-pub type Outcome<T> = (String, Result<T, ClientError>);
+pub type NamedResult<T> = (String, Result<T, ClientError>);
 
 /// A topic that was created, or that would have been created without `validate_only`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,7 +103,7 @@ impl std::fmt::Display for Resource {
 
 /// The source of a configuration value. Each variant corresponds to a number in Kafka's protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ConfigSource {
+pub enum DescribedSource {
     /// Set on the topic.
     Topic,
     /// Set on the group.
@@ -120,42 +120,42 @@ pub enum ConfigSource {
     Other(i8),
 }
 
-impl ConfigSource {
+impl DescribedSource {
     fn from_wire(source: i8) -> Self {
         match source {
-            1 => ConfigSource::Topic,
-            2 => ConfigSource::DynamicBroker,
-            3 => ConfigSource::DynamicDefault,
-            4 => ConfigSource::Static,
-            5 => ConfigSource::Default,
-            8 => ConfigSource::Group,
-            other => ConfigSource::Other(other),
+            1 => DescribedSource::Topic,
+            2 => DescribedSource::DynamicBroker,
+            3 => DescribedSource::DynamicDefault,
+            4 => DescribedSource::Static,
+            5 => DescribedSource::Default,
+            8 => DescribedSource::Group,
+            other => DescribedSource::Other(other),
         }
     }
 
     /// Returns the name that Kafka's tools print.
     pub fn name(self) -> &'static str {
         match self {
-            ConfigSource::Topic => "DYNAMIC_TOPIC_CONFIG",
-            ConfigSource::Group => "DYNAMIC_GROUP_CONFIG",
-            ConfigSource::DynamicBroker => "DYNAMIC_BROKER_CONFIG",
-            ConfigSource::DynamicDefault => "DYNAMIC_DEFAULT_BROKER_CONFIG",
-            ConfigSource::Static => "STATIC_BROKER_CONFIG",
-            ConfigSource::Default => "DEFAULT_CONFIG",
-            ConfigSource::Other(_) => "UNKNOWN",
+            DescribedSource::Topic => "DYNAMIC_TOPIC_CONFIG",
+            DescribedSource::Group => "DYNAMIC_GROUP_CONFIG",
+            DescribedSource::DynamicBroker => "DYNAMIC_BROKER_CONFIG",
+            DescribedSource::DynamicDefault => "DYNAMIC_DEFAULT_BROKER_CONFIG",
+            DescribedSource::Static => "STATIC_BROKER_CONFIG",
+            DescribedSource::Default => "DEFAULT_CONFIG",
+            DescribedSource::Other(_) => "UNKNOWN",
         }
     }
 }
 
 /// One configuration of a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConfigEntry {
+pub struct DescribedConfig {
     /// The name of the configuration.
     pub name: String,
     /// The value. `None` if it is sensitive or absent.
     pub value: Option<String>,
     /// The source of the value.
-    pub source: ConfigSource,
+    pub source: DescribedSource,
     /// Whether the configuration cannot be changed while the broker runs.
     pub read_only: bool,
     /// Whether the value is sensitive and therefore not returned.
@@ -166,7 +166,7 @@ pub struct ConfigEntry {
 
 /// A change of one configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ConfigChange {
+pub enum ConfigUpdate {
     /// Sets the configuration to a value.
     Set(String, String),
     /// Removes the configured value, so that the default applies.
@@ -208,9 +208,9 @@ impl Client {
     /// Creates topics. With `validate_only`, only checks whether they could be created.
     pub async fn create_topics(
         &self,
-        topics: &[NewTopic],
+        topics: &[TopicSpec],
         validate_only: bool,
-    ) -> Result<Vec<Outcome<Created>>, ClientError> {
+    ) -> Result<Vec<NamedResult<Created>>, ClientError> {
         let timeout_ms = self.config().timeout_ms();
         let topics = topics.iter().map(creatable).collect();
         let request = CreateTopicsRequest { topics, timeout_ms, validate_only };
@@ -229,7 +229,7 @@ impl Client {
     }
 
     /// Deletes topics by name.
-    pub async fn delete_topics(&self, names: &[String]) -> Result<Vec<Outcome<()>>, ClientError> {
+    pub async fn delete_topics(&self, names: &[String]) -> Result<Vec<NamedResult<()>>, ClientError> {
         let timeout_ms = self.config().timeout_ms();
         let topic_names = names.iter().map(Into::into).collect();
         let request = DeleteTopicsRequest { topic_names, timeout_ms, ..Default::default() };
@@ -250,7 +250,7 @@ impl Client {
         &self,
         totals: &[(String, i32)],
         validate_only: bool,
-    ) -> Result<Vec<Outcome<()>>, ClientError> {
+    ) -> Result<Vec<NamedResult<()>>, ClientError> {
         let timeout_ms = self.config().timeout_ms();
         let topic = |(name, count): &(String, i32)| CreatePartitionsTopic {
             name: name.into(),
@@ -293,7 +293,11 @@ impl Client {
     }
 
     /// Returns all configurations of a resource, with their documentation if requested.
-    pub async fn describe_configs(&self, of: &Resource, documentation: bool) -> Result<Vec<ConfigEntry>, ClientError> {
+    pub async fn describe_configs(
+        &self,
+        of: &Resource,
+        documentation: bool,
+    ) -> Result<Vec<DescribedConfig>, ClientError> {
         let (resource_type, name) = of.wire();
         let resource = DescribeConfigsResource { resource_type, resource_name: name.into(), configuration_keys: None };
         let request = DescribeConfigsRequest {
@@ -308,10 +312,10 @@ impl Client {
             let mut response = self.call_in(of.target(), versions.clone(), &request).await?;
             let result = response.results.pop().ok_or_else(|| incomplete(ApiKey::DescribeConfigs, &what))?;
             check(|| of.to_string(), result.error_code, result.error_message.as_deref())?;
-            let entry = |config: ailurus_wire::describe_configs::DescribeConfigsResourceResult| ConfigEntry {
+            let entry = |config: ailurus_wire::describe_configs::DescribeConfigsResourceResult| DescribedConfig {
                 name: config.name.into(),
                 value: config.value.map(String::from),
-                source: ConfigSource::from_wire(config.config_source),
+                source: DescribedSource::from_wire(config.config_source),
                 read_only: config.read_only,
                 sensitive: config.is_sensitive,
                 documentation: config.documentation.map(String::from),
@@ -325,7 +329,7 @@ impl Client {
     pub async fn alter_configs(
         &self,
         of: &Resource,
-        changes: &[ConfigChange],
+        changes: &[ConfigUpdate],
         validate_only: bool,
     ) -> Result<(), ClientError> {
         let (resource_type, name) = of.wire();
@@ -371,7 +375,7 @@ impl Client {
     }
 }
 
-fn creatable(topic: &NewTopic) -> CreatableTopic {
+fn creatable(topic: &TopicSpec) -> CreatableTopic {
     let config =
         |(name, value): &(String, String)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) };
     CreatableTopic {
@@ -383,12 +387,12 @@ fn creatable(topic: &NewTopic) -> CreatableTopic {
     }
 }
 
-fn alterable(change: &ConfigChange) -> AlterableConfig {
+fn alterable(change: &ConfigUpdate) -> AlterableConfig {
     let (name, config_operation, value) = match change {
-        ConfigChange::Set(name, value) => (name, 0, Some(value.into())),
-        ConfigChange::Delete(name) => (name, 1, None),
-        ConfigChange::Append(name, value) => (name, 2, Some(value.into())),
-        ConfigChange::Subtract(name, value) => (name, 3, Some(value.into())),
+        ConfigUpdate::Set(name, value) => (name, 0, Some(value.into())),
+        ConfigUpdate::Delete(name) => (name, 1, None),
+        ConfigUpdate::Append(name, value) => (name, 2, Some(value.into())),
+        ConfigUpdate::Subtract(name, value) => (name, 3, Some(value.into())),
     };
     AlterableConfig { name: name.into(), config_operation, value }
 }

@@ -8,7 +8,7 @@ use ailurus_wire::describe_share_group_offsets::{
 };
 use ailurus_wire::share_group_describe::{Member, ShareGroupDescribeRequest};
 
-use crate::admin::groups::{DescribedGroup, GroupMember};
+use crate::admin::groups::{GroupDescription, GroupMember};
 use crate::client::incomplete;
 use crate::consumer::offsets::TopicPartition;
 use crate::error::check;
@@ -25,7 +25,7 @@ pub struct ShareOffset {
 
 impl Client {
     /// Returns a share group with its members.
-    pub async fn describe_share_group(&self, group: &str) -> Result<DescribedGroup, ClientError> {
+    pub async fn describe_share_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
         self.check_findable(group).await?;
         let request = ShareGroupDescribeRequest { group_ids: vec![group.into()], include_authorized_operations: false };
         let what = format!("group {group}");
@@ -33,7 +33,7 @@ impl Client {
             let response = self.call(Target::Coordinator(group), &request).await?;
             let found = response.groups.first().ok_or_else(|| incomplete(ApiKey::ShareGroupDescribe, &what))?;
             check(|| what.clone(), found.error_code, found.error_message.as_deref())?;
-            Ok(DescribedGroup {
+            Ok(GroupDescription {
                 id: group.to_owned(),
                 state: found.group_state.to_string(),
                 protocol_type: "share".to_owned(),

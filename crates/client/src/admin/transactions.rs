@@ -13,7 +13,7 @@ use crate::{Client, ClientError, Target};
 
 /// A transactional id as listed by [`Client::list_transactions`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListedTransaction {
+pub struct TransactionListing {
     /// The transactional id.
     pub id: String,
     /// The state of its latest transaction, such as `Ongoing` or `CompleteCommit`.
@@ -28,7 +28,7 @@ pub struct ListedTransaction {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedTransaction {
     /// The fields that ListTransactions also returns.
-    pub listed: ListedTransaction,
+    pub listed: TransactionListing,
     /// The producer's epoch.
     pub epoch: i16,
     /// The transaction timeout in milliseconds.
@@ -42,7 +42,10 @@ pub struct DescribedTransaction {
 impl Client {
     /// Returns the transactional ids of all brokers, sorted. With `older_than`, returns only those
     /// whose latest transaction began longer ago (KIP-994).
-    pub async fn list_transactions(&self, older_than: Option<Duration>) -> Result<Vec<ListedTransaction>, ClientError> {
+    pub async fn list_transactions(
+        &self,
+        older_than: Option<Duration>,
+    ) -> Result<Vec<TransactionListing>, ClientError> {
         let duration_filter = older_than.map_or(-1, |age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX));
         let request = ListTransactionsRequest { duration_filter, ..Default::default() };
         let versions = i16::from(older_than.is_some())..=2;
@@ -56,7 +59,7 @@ impl Client {
         };
         let mut transactions = Vec::new();
         for (coordinator, response) in self.ask_each_broker(ask).await? {
-            transactions.extend(response.transaction_states.iter().map(|found| ListedTransaction {
+            transactions.extend(response.transaction_states.iter().map(|found| TransactionListing {
                 id: found.transactional_id.to_string(),
                 state: found.transaction_state.to_string(),
                 producer_id: found.producer_id,
@@ -84,7 +87,7 @@ impl Client {
             partitions.sort();
             let (id, state) = (id.to_owned(), found.transaction_state.to_string());
             Ok(DescribedTransaction {
-                listed: ListedTransaction { id, state, producer_id: found.producer_id, coordinator },
+                listed: TransactionListing { id, state, producer_id: found.producer_id, coordinator },
                 epoch: found.producer_epoch,
                 timeout_ms: found.transaction_timeout_ms,
                 start_ms: Some(found.transaction_start_time_ms).filter(|start| *start >= 0),

@@ -12,7 +12,7 @@ use ailurus_wire::describe_cluster::{DescribeClusterBroker, DescribeClusterRespo
 use ailurus_wire::describe_health::{BrokerHealth, DescribeHealthResponse};
 
 use crate::connection::Connection;
-use crate::metadata::Broker;
+use crate::metadata::BrokerMetadata;
 
 /// With `shard.direct`, a node id divided by this number is the id of its broker.
 const NODES_PER_BROKER: i32 = 1000;
@@ -21,7 +21,7 @@ const NODES_PER_BROKER: i32 = 1000;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Availability {
     /// All nodes, including the missing ones.
-    pub(crate) nodes: Vec<Broker>,
+    pub(crate) nodes: Vec<BrokerMetadata>,
     /// The nodes that serve no clients.
     pub(crate) missing: BTreeSet<i32>,
     /// The missing nodes, except those that are starting.
@@ -58,9 +58,9 @@ impl Availability {
     }
 }
 
-fn node(from: &DescribeClusterBroker) -> Broker {
+fn node(from: &DescribeClusterBroker) -> BrokerMetadata {
     let rack = from.rack.as_ref().map(ToString::to_string);
-    Broker { id: from.broker_id, host: from.host.to_string(), port: from.port, rack }
+    BrokerMetadata { id: from.broker_id, host: from.host.to_string(), port: from.port, rack }
 }
 
 fn too_few_voters(health: &DescribeHealthResponse) -> Option<String> {

@@ -23,7 +23,7 @@ use crate::ClientError;
 use crate::client::availability::Availability;
 use crate::client::obstacle::Obstacle;
 use crate::connection::Connection;
-use crate::metadata::{Broker, Metadata, PartitionMetadata};
+use crate::metadata::{BrokerMetadata, Metadata, PartitionMetadata};
 
 /// The interval of reports while an operation is under way.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -76,7 +76,7 @@ impl Client {
     }
 
     /// Returns the brokers that serve clients. [`Client::take_left_out`] returns the others.
-    pub async fn present_brokers(&self) -> Result<Vec<Broker>, ClientError> {
+    pub async fn present_brokers(&self) -> Result<Vec<BrokerMetadata>, ClientError> {
         let (brokers, seen) = (self.metadata(Some(&[]), false).await?.brokers, self.0.watch.availability());
         let absent = seen.nodes.iter().filter(|node| brokers.iter().all(|broker| broker.id != node.id));
         self.0.watch.left_out.borrow_mut().extend(absent.map(|node| node.id));
@@ -89,7 +89,7 @@ impl Client {
         ask: impl AsyncFn(i32) -> Result<T, ClientError>,
     ) -> Result<Vec<(i32, T)>, ClientError> {
         let mut answers = Vec::new();
-        for Broker { id, .. } in self.present_brokers().await? {
+        for BrokerMetadata { id, .. } in self.present_brokers().await? {
             match ask(id).await {
                 Err(error) if error.code() == Some(ErrorCode::BrokerNotAvailable) && self.0.config.watches_cluster => {
                     self.0.watch.left_out.borrow_mut().insert(id);
@@ -236,7 +236,7 @@ impl Client {
     }
 
     async fn find_majority(&self, report: &Availability) -> Option<(Rc<Connection>, Availability)> {
-        let ask = |node: &Broker| {
+        let ask = |node: &BrokerMetadata| {
             let (client, node) = (self.clone(), node.clone());
             let ask = async move {
                 let connection = client.dial(&node.host, u16::try_from(node.port).ok()?).await.ok()?;
@@ -268,8 +268,8 @@ impl Client {
         if is_enough(&gone) || seen.no_majority.is_some() {
             return Ok(());
         }
-        let dial = |node: &Broker| {
-            let (client, Broker { id, host, port, .. }) = (self.clone(), node.clone());
+        let dial = |node: &BrokerMetadata| {
+            let (client, BrokerMetadata { id, host, port, .. }) = (self.clone(), node.clone());
             let dial = async move { client.dial(&host, u16::try_from(port).ok()?).await.ok().map(|_| id) };
             rt::spawn(rt::TaskClass::Kafka, rt::timeout(self.probe_time(), dial))
         };

@@ -29,19 +29,19 @@ use crate::{Client, ClientError, Target};
 
 /// The version of the transaction protocol, as Kafka's feature `transaction.version` counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TransactionVersion {
+pub enum TransactionProtocol {
     /// The producer adds partitions to a transaction, and keeps its epoch between transactions.
     V1,
     /// Brokers add the partitions, and each transaction has an epoch of its own (KIP-890).
     V2,
 }
 
-impl TransactionVersion {
+impl TransactionProtocol {
     /// Returns the versions of an API that belong to this protocol. Version 2 uses `first_of_v2`.
     fn versions(self, oldest: i16, first_of_v2: i16) -> RangeInclusive<i16> {
         match self {
-            TransactionVersion::V1 => oldest..=first_of_v2 - 1,
-            TransactionVersion::V2 => first_of_v2..=first_of_v2,
+            TransactionProtocol::V1 => oldest..=first_of_v2 - 1,
+            TransactionProtocol::V2 => first_of_v2..=first_of_v2,
         }
     }
 }
@@ -54,7 +54,7 @@ pub struct TransactionalConfig {
     /// The time after which the coordinator aborts an open transaction.
     pub timeout: Duration,
     /// The version of the protocol.
-    pub version: TransactionVersion,
+    pub version: TransactionProtocol,
 }
 
 /// A producer that owns a transactional id until a later producer fences it.
@@ -96,7 +96,7 @@ impl TransactionalProducer {
     /// Appends a batch to a partition, and returns the offset of its first record. The offset is
     /// `None` if the broker reports the batch as a duplicate.
     pub async fn send(&mut self, to: &TopicPartition, batch: BatchBuilder) -> Result<Option<i64>, ClientError> {
-        if self.config.version == TransactionVersion::V1 && !self.added.contains(to) {
+        if self.config.version == TransactionProtocol::V1 && !self.added.contains(to) {
             self.add_partition(to).await?;
         }
         // A batch that fails may still be stored, so its sequence numbers are never used again.
@@ -118,7 +118,7 @@ impl TransactionalProducer {
         committer: &Committer<'_>,
         offsets: &BTreeMap<TopicPartition, i64>,
     ) -> Result<(), ClientError> {
-        if self.config.version == TransactionVersion::V1 {
+        if self.config.version == TransactionProtocol::V1 {
             self.add_group(group).await?;
         }
         let request = TxnOffsetCommitRequest {
@@ -157,8 +157,8 @@ impl TransactionalProducer {
         let versions = self.config.version.versions(0, 5);
         let response = self.ask(self.coordinator(), versions, &request, |response| response.error_code).await?;
         match self.config.version {
-            TransactionVersion::V1 => self.added.clear(),
-            TransactionVersion::V2 => self.begin_epoch(response.producer_id, response.producer_epoch),
+            TransactionProtocol::V1 => self.added.clear(),
+            TransactionProtocol::V2 => self.begin_epoch(response.producer_id, response.producer_epoch),
         }
         Ok(())
     }

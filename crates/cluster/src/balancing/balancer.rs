@@ -9,11 +9,11 @@ use ailurus_model::NodeId;
 use ailurus_rt::{self as rt, Lane};
 
 use super::measuring::{ANSWER_TIME_MAX, INTERVAL};
-use super::outlook::{self, Outlook};
+use super::outlook::{self, BalanceReport};
 use crate::controller::Unavailable;
 use crate::controller::orders::{self, Order};
 use crate::peers::messages::{ReplicaPosition, Request, call};
-use crate::shard::Cluster;
+use crate::shard::ClusterShard;
 
 /// The shortest time between two rounds.
 const INTERVAL_MIN: Duration = Duration::from_millis(300);
@@ -30,7 +30,7 @@ type Vacated = BTreeMap<NodeId, rt::Instant>;
 
 /// Balances the cluster whenever this broker is the controller. Runs on shard 0, until the future
 /// is dropped.
-pub(crate) async fn run(cluster: Rc<Cluster>) {
+pub(crate) async fn run(cluster: Rc<ClusterShard>) {
     let (view, mut due_at, mut vacated) = (cluster.view(), rt::Instant::ZERO, Vacated::new());
     loop {
         view.changed().until(|| (view.has_been_controller(Duration::ZERO) && view.has_peers()).then_some(())).await;
@@ -44,7 +44,7 @@ pub(crate) async fn run(cluster: Rc<Cluster>) {
     }
 }
 
-async fn round(cluster: &Cluster, vacated: &mut Vacated, age_max: Duration) -> Result<(), Unavailable> {
+async fn round(cluster: &ClusterShard, vacated: &mut Vacated, age_max: Duration) -> Result<(), Unavailable> {
     let outlook = outlook::take(cluster, age_max, false).await;
     cluster.order(about_brokers(cluster, &outlook, vacated)).await?;
     begin(cluster, &outlook).await?;
@@ -58,13 +58,13 @@ async fn round(cluster: &Cluster, vacated: &mut Vacated, age_max: Duration) -> R
 ///
 /// # Errors
 /// [`Unavailable`]. Some of the moves may have begun.
-pub async fn begin(cluster: &Cluster, outlook: &Outlook) -> Result<(), Unavailable> {
+pub async fn begin(cluster: &ClusterShard, outlook: &BalanceReport) -> Result<(), Unavailable> {
     cluster.order(outlook.proposal.steps.iter().cloned().map(Order::Begin).collect()).await.map(drop)
 }
 
 /// Returns the orders that record changed numbers of active shards, and that remove decommissioned
 /// brokers.
-fn about_brokers(cluster: &Cluster, outlook: &Outlook, vacated: &mut Vacated) -> Vec<Order> {
+fn about_brokers(cluster: &ClusterShard, outlook: &BalanceReport, vacated: &mut Vacated) -> Vec<Order> {
     let state = cluster.state();
     let counts = outlook.loads.iter().map(|(broker, load)| (*broker, load.broker.active_shards));
     let changed = counts.filter(|(broker, shards)| state.plan().shards.get(broker) != Some(shards));
@@ -79,7 +79,7 @@ fn about_brokers(cluster: &Cluster, outlook: &Outlook, vacated: &mut Vacated) ->
     changed.map(|(broker, shards)| Order::CountShards(broker, shards)).chain(gone.map(Order::Remove)).collect()
 }
 
-async fn tell_pace(cluster: &Cluster, broker: NodeId, bytes_per_second: u64) {
+async fn tell_pace(cluster: &ClusterShard, broker: NodeId, bytes_per_second: u64) {
     if broker == cluster.node() {
         set_pace(cluster, bytes_per_second).await;
     } else if let Some(peer) = cluster.reachable_peers().get(&broker) {
@@ -89,8 +89,8 @@ async fn tell_pace(cluster: &Cluster, broker: NodeId, bytes_per_second: u64) {
 }
 
 /// Sets the rate at which moves copy to this broker.
-pub(crate) async fn set_pace(cluster: &Cluster, bytes_per_second: u64) {
-    let set = move |local: &Rc<Cluster>| {
+pub(crate) async fn set_pace(cluster: &ClusterShard, bytes_per_second: u64) {
+    let set = move |local: &Rc<ClusterShard>| {
         local.balancing().pace.set(Some(bytes_per_second));
         local.balancing().share_pace(local.view(), local.host());
     };
@@ -100,7 +100,7 @@ pub(crate) async fn set_pace(cluster: &Cluster, bytes_per_second: u64) {
 /// Refounds the partitions that have lost a disk while they had learners and at most two voters, as
 /// admission does for partitions without learners. With two voters, each of them has all committed
 /// entries.
-async fn recover_pairs(cluster: &Cluster, outlook: &Outlook) -> Result<(), Unavailable> {
+async fn recover_pairs(cluster: &ClusterShard, outlook: &BalanceReport) -> Result<(), Unavailable> {
     let leaderless = outlook.facts.partitions.iter().filter(|partition| partition.in_sync.is_empty());
     let leaderless: BTreeMap<_, _> = leaderless.map(|partition| (partition.id, partition.revision)).collect();
     if leaderless.is_empty() {

@@ -12,7 +12,7 @@ use super::measuring::{self, INTERVAL};
 use super::relocation::relocate;
 use crate::planner::load::LoadReport;
 use crate::planner::shards::{self, ReplicaFacts};
-use crate::shard::Cluster;
+use crate::shard::ClusterShard;
 use crate::shard::status::Presence;
 
 /// The delay between a change and the next round. It gives the shards time to open and remove
@@ -36,7 +36,7 @@ pub(crate) async fn desired_count(settings: &BrokerSettings) -> u16 {
 }
 
 /// Adjusts the active shards and relocates replicas. Runs on shard 0, until the future is dropped.
-pub(crate) async fn run(cluster: Rc<Cluster>) {
+pub(crate) async fn run(cluster: Rc<ClusterShard>) {
     let (view, mut failed) = (cluster.view(), HashMap::default());
     view.changed().until(|| (view.own_presence() != Presence::Starting).then_some(())).await;
     loop {
@@ -56,7 +56,7 @@ pub(crate) async fn run(cluster: Rc<Cluster>) {
 
 /// Plans relocations, and performs them for one interval. Returns whether any has succeeded.
 /// `failed` has the time of the next attempt for each replica whose relocation has failed.
-async fn spread(cluster: &Cluster, failed: &mut HashMap<TopicIdPartition, rt::Instant>) -> bool {
+async fn spread(cluster: &ClusterShard, failed: &mut HashMap<TopicIdPartition, rt::Instant>) -> bool {
     failed.retain(|_, retry_at| rt::now() < *retry_at);
     let (report, settings) = (measuring::own(cluster, Duration::ZERO).await, cluster.settings());
     let is_off = !settings.balance_enable || !is_complete(cluster, &report).await;
@@ -72,7 +72,8 @@ async fn spread(cluster: &Cluster, failed: &mut HashMap<TopicIdPartition, rt::In
         }
         let (_alone, partition) = (cluster.balancing().relocating.acquire(1).await, replica.partition);
         let tried_at = rt::now();
-        let relocate = async move |owner: Rc<Cluster>| relocate(&owner, partition, ShardId(to as u16), cause).await;
+        let relocate =
+            async move |owner: Rc<ClusterShard>| relocate(&owner, partition, ShardId(to as u16), cause).await;
         match cluster.sharded().on_async(replica.shard, Lane::Cluster, relocate).await {
             Ok(()) => has_relocated = true,
             Err(reason) => {
@@ -86,14 +87,14 @@ async fn spread(cluster: &Cluster, failed: &mut HashMap<TopicIdPartition, rt::In
 
 /// Returns whether the report has all replicas. A shard that was still opening some when it was
 /// measured looks emptier than it is.
-async fn is_complete(cluster: &Cluster, report: &LoadReport) -> bool {
+async fn is_complete(cluster: &ClusterShard, report: &LoadReport) -> bool {
     let _unchanged = cluster.balancing().placing.acquire(1).await;
-    let count = |local: &Rc<Cluster>| (!local.reconciler().is_opening()).then(|| local.partitions().len());
+    let count = |local: &Rc<ClusterShard>| (!local.reconciler().is_opening()).then(|| local.partitions().len());
     let counts = cluster.sharded().map(Lane::Cluster, count).await;
     counts.into_iter().sum::<Option<usize>>() == Some(report.replicas.len())
 }
 
-fn facts(cluster: &Cluster, report: &LoadReport) -> Vec<ReplicaFacts> {
+fn facts(cluster: &ClusterShard, report: &LoadReport) -> Vec<ReplicaFacts> {
     let settings = cluster.settings();
     let rest = Duration::from_millis(settings.balance_rest_ms as u64);
     let state = cluster.state();

@@ -11,7 +11,7 @@ use ailurus_rt::{self as rt, Lane, TaskClass};
 
 use crate::peers::messages::{ITEMS_MAX, Request, call};
 use crate::planner::load::{BrokerLoad, LoadReport, ReplicaLoad, ShardLoad};
-use crate::shard::Cluster;
+use crate::shard::ClusterShard;
 
 /// The interval at which the load is measured and judged while nothing else changes.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(5);
@@ -19,7 +19,7 @@ pub(crate) const INTERVAL: Duration = Duration::from_secs(5);
 pub(super) const ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Returns the load of this broker, as measured within the last `age_max`.
-pub(crate) async fn own(cluster: &Cluster, age_max: Duration) -> Arc<LoadReport> {
+pub(crate) async fn own(cluster: &ClusterShard, age_max: Duration) -> Arc<LoadReport> {
     let latest = cluster.balancing().report.borrow().clone();
     if let Some((_, report)) = latest.filter(|(at, _)| at.elapsed() < age_max) {
         return report;
@@ -42,7 +42,7 @@ pub(crate) async fn own(cluster: &Cluster, age_max: Duration) -> Arc<LoadReport>
     report
 }
 
-async fn read_meters(local: Rc<Cluster>) -> (ShardLoad, Vec<ReplicaLoad>) {
+async fn read_meters(local: Rc<ClusterShard>) -> (ShardLoad, Vec<ReplicaLoad>) {
     let mut counts = Vec::new();
     for partition in local.partitions() {
         let has_records = partition.replica().next_offset() > partition.log_start();
@@ -54,14 +54,14 @@ async fn read_meters(local: Rc<Cluster>) -> (ShardLoad, Vec<ReplicaLoad>) {
 }
 
 /// Answers [`Request::Load`].
-pub(crate) async fn answer(cluster: &Cluster, age_max: Duration, skip: usize) -> LoadReport {
+pub(crate) async fn answer(cluster: &ClusterShard, age_max: Duration, skip: usize) -> LoadReport {
     let report = own(cluster, if skip == 0 { age_max } else { Duration::MAX }).await;
     let replicas = report.replicas.iter().filter(|replica| !replica.is_blank()).skip(skip).take(ITEMS_MAX / 2);
     LoadReport { broker: report.broker.clone(), replicas: replicas.copied().collect() }
 }
 
 /// Returns the load of all brokers that answer.
-pub(crate) async fn all(cluster: &Cluster, age_max: Duration) -> BTreeMap<NodeId, Arc<LoadReport>> {
+pub(crate) async fn all(cluster: &ClusterShard, age_max: Duration) -> BTreeMap<NodeId, Arc<LoadReport>> {
     let ask = |(broker, peer)| (broker, rt::spawn(TaskClass::Cluster, ask(peer, age_max)));
     let calls: Vec<_> = cluster.reachable_peers().into_iter().map(ask).collect();
     let mut reports = BTreeMap::from([(cluster.node(), own(cluster, age_max).await)]);

@@ -17,7 +17,7 @@ use ailurus_rt::{self as rt, TaskClass};
 
 use crate::controller::command::Command;
 use crate::controller::orders::Order;
-use crate::shard::Cluster;
+use crate::shard::ClusterShard;
 use crate::shard::leading;
 
 /// The interval at which leaders check whether the next step is possible.
@@ -27,7 +27,7 @@ const PROBE_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Changes the members and ends the moves of the partitions that [`crate::shard::leading`] has marked as
 /// pending. Runs until the future is dropped.
-pub(crate) async fn run(cluster: Rc<Cluster>) {
+pub(crate) async fn run(cluster: Rc<ClusterShard>) {
     let pending = &cluster.balancing().pending;
     loop {
         cluster.balancing().more_pending.until(|| (!pending.borrow().is_empty()).then_some(())).await;
@@ -40,7 +40,7 @@ pub(crate) async fn run(cluster: Rc<Cluster>) {
     }
 }
 
-async fn change_members(cluster: &Cluster, partitions: &[Rc<Partition>]) {
+async fn change_members(cluster: &ClusterShard, partitions: &[Rc<Partition>]) {
     let check = |partition: &Rc<Partition>| {
         let (_, next) = next_step(cluster, partition)?;
         let check = rt::spawn(TaskClass::Cluster, can_commit(partition.clone(), next, cluster.node()));
@@ -85,7 +85,7 @@ async fn can_commit(partition: Rc<Partition>, next: ReplicaSet, own: NodeId) -> 
 
 /// Returns the desired members and the next ones, if a step is possible now. An in-sync voter is
 /// removed only when all replicas that the move adds are in-sync voters.
-fn next_step(cluster: &Cluster, partition: &Partition) -> Option<(ReplicaSet, ReplicaSet)> {
+fn next_step(cluster: &ClusterShard, partition: &Partition) -> Option<(ReplicaSet, ReplicaSet)> {
     let desired = leading::desired_members(cluster.view(), partition)?;
     let (next, in_sync) = (partition.replica().next_members(&desired)?, partition.replica().in_sync_voters());
     let is_behind = |broker| in_sync.iter().all(|voter: &Voter| voter.node != broker);
@@ -94,7 +94,7 @@ fn next_step(cluster: &Cluster, partition: &Partition) -> Option<(ReplicaSet, Re
     (!weakens).then_some((desired, next))
 }
 
-async fn end_moves(cluster: &Cluster, partitions: Vec<Rc<Partition>>) {
+async fn end_moves(cluster: &ClusterShard, partitions: Vec<Rc<Partition>>) {
     let confirm = |partition: Rc<Partition>| {
         let (state, id, replica) = (cluster.state(), partition.id(), partition.replica().clone());
         let revision = state.plan().moves.get(&id).and(state.partition(id))?.revision;

@@ -16,9 +16,9 @@ use crate::metadata::state::Topic;
 use crate::planner::load::LoadReport;
 use crate::planner::pace::{self, Pace};
 use crate::planner::{
-    self, Absence, BrokerFacts, Facts, Fitness, PartitionFacts, Policy, Proposal, TopicFacts, UnderWay,
+    self, Absence, BalancePolicy, BrokerFacts, Facts, Fitness, PartitionFacts, PlannedTopic, ProposedMoves, UnderWay,
 };
-use crate::shard::Cluster;
+use crate::shard::ClusterShard;
 use crate::shard::status::Presence;
 
 /// Time for which a broker must have served before it gets replicas.
@@ -30,20 +30,20 @@ const STUCK_AFTER: Duration = Duration::from_secs(30);
 pub type Loads = BTreeMap<NodeId, Arc<LoadReport>>;
 
 /// The cluster as the planner sees it, and the planner's conclusions.
-pub struct Outlook {
+pub struct BalanceReport {
     /// The measurements behind the facts.
     pub loads: Loads,
     /// The input of the planner.
     pub facts: Facts,
     /// The output of the planner.
-    pub proposal: Proposal,
+    pub proposal: ProposedMoves,
     /// The pace of each broker that receives replicas.
     pub paces: BTreeMap<NodeId, Pace>,
 }
 
 /// Returns the present outlook. With `is_forced`, the planner ignores `balance.enable`.
-pub async fn present(cluster: &Cluster, is_forced: bool) -> Outlook {
-    let look = async move |first: Rc<Cluster>| take(&first, Duration::ZERO, is_forced).await;
+pub async fn present(cluster: &ClusterShard, is_forced: bool) -> BalanceReport {
+    let look = async move |first: Rc<ClusterShard>| take(&first, Duration::ZERO, is_forced).await;
     cluster.sharded().on_async(ShardId(0), Lane::Cluster, look).await
 }
 
@@ -52,7 +52,7 @@ pub async fn present(cluster: &Cluster, is_forced: bool) -> Outlook {
 ///
 /// # Errors
 /// The reason for which the controller would refuse the decommission.
-pub async fn without(cluster: &Cluster, leaving: NodeId) -> Result<Outlook, String> {
+pub async fn without(cluster: &ClusterShard, leaving: NodeId) -> Result<BalanceReport, String> {
     orders::set_mode(&cluster.state(), leaving, Some(BrokerMode::Decommissioning))?;
     let mut outlook = present(cluster, false).await;
     for broker in &mut outlook.facts.brokers {
@@ -63,19 +63,19 @@ pub async fn without(cluster: &Cluster, leaving: NodeId) -> Result<Outlook, Stri
             _ => {}
         }
     }
-    Ok(rt::run_blocking(move || Outlook { proposal: planner::forecast(&outlook.facts), ..outlook }).await)
+    Ok(rt::run_blocking(move || BalanceReport { proposal: planner::forecast(&outlook.facts), ..outlook }).await)
 }
 
 /// Returns the present load without planning.
-pub async fn loads(cluster: &Cluster) -> Loads {
-    let measure = async |first: Rc<Cluster>| measuring::all(&first, Duration::ZERO).await;
+pub async fn loads(cluster: &ClusterShard) -> Loads {
+    let measure = async |first: Rc<ClusterShard>| measuring::all(&first, Duration::ZERO).await;
     cluster.sharded().on_async(ShardId(0), Lane::Cluster, measure).await
 }
 
 /// Like [`present`], but on shard 0 and with loads that are at most `age_max` old.
-pub(super) async fn take(cluster: &Cluster, age_max: Duration, is_forced: bool) -> Outlook {
+pub(super) async fn take(cluster: &ClusterShard, age_max: Duration, is_forced: bool) -> BalanceReport {
     let (loads, settings) = (measuring::all(cluster, age_max).await, cluster.settings());
-    let policy = Policy {
+    let policy = BalancePolicy {
         is_off: !settings.balance_enable && !is_forced,
         rest: Duration::from_millis(settings.balance_rest_ms as u64),
         disk_percent_max: settings.balance_disk_max_percent as u64,
@@ -83,7 +83,7 @@ pub(super) async fn take(cluster: &Cluster, age_max: Duration, is_forced: bool) 
     let facts = gather(cluster, &loads, policy).await;
     let deadline = Duration::from_millis(settings.balance_move_deadline_ms as u64);
     let rate_max = settings.raft_catch_up_bytes_per_second as u64;
-    let plan = move || Outlook {
+    let plan = move || BalanceReport {
         proposal: planner::propose(&facts),
         paces: pace::paces(&facts, deadline, rate_max),
         facts,
@@ -97,12 +97,12 @@ pub(super) async fn take(cluster: &Cluster, age_max: Duration, is_forced: bool) 
 }
 
 /// Returns the rate to which an operator has throttled the moves to a broker.
-fn throttle(cluster: &Cluster, broker: NodeId) -> Option<u64> {
+fn throttle(cluster: &ClusterShard, broker: NodeId) -> Option<u64> {
     let rate = |of| cluster.state().broker_configs(of).get("follower.replication.throttled.rate")?.parse().ok();
     rate(Some(broker)).or_else(|| rate(None)).map(|rate| THROTTLE_MIN.max(rate))
 }
 
-async fn gather(cluster: &Cluster, loads: &Loads, policy: Policy) -> Facts {
+async fn gather(cluster: &ClusterShard, loads: &Loads, policy: BalancePolicy) -> Facts {
     // The state must not change while this task yields.
     let _unchanged = cluster.balancing().placing.acquire(1).await;
     let brokers = cluster.state().nodes().map(|id| broker(cluster, id, loads.get(&id).map(|it| &**it))).collect();
@@ -118,7 +118,7 @@ async fn gather(cluster: &Cluster, loads: &Loads, policy: Policy) -> Facts {
     facts
 }
 
-fn broker(cluster: &Cluster, id: NodeId, load: Option<&LoadReport>) -> BrokerFacts {
+fn broker(cluster: &ClusterShard, id: NodeId, load: Option<&LoadReport>) -> BrokerFacts {
     let (state, view, load) = (cluster.state(), cluster.view(), load.map(|load| &load.broker));
     let dead_after = Duration::from_millis(cluster.settings().balance_dead_broker_ms as u64);
     let is_full = view.has_been(id, Presence::DiskFull, Duration::ZERO);
@@ -149,11 +149,11 @@ fn broker(cluster: &Cluster, id: NodeId, load: Option<&LoadReport>) -> BrokerFac
     }
 }
 
-fn topic(cluster: &Cluster, topic: &Topic, policy: Policy) -> TopicFacts {
+fn topic(cluster: &ClusterShard, topic: &Topic, policy: BalancePolicy) -> PlannedTopic {
     let is_factor_set = topic.factor_setting().is_some();
     let follows_default = cluster.state().plan().default_factor.contains(&topic.id) && !is_factor_set && !policy.is_off;
     let default = u16::try_from(cluster.settings().default_replication_factor).ok().filter(|_| follows_default);
-    TopicFacts {
+    PlannedTopic {
         factor: topic.factor().max(default.unwrap_or(0)),
         is_factor_set,
         is_internal: topic.is_internal(),
@@ -161,7 +161,7 @@ fn topic(cluster: &Cluster, topic: &Topic, policy: Policy) -> TopicFacts {
     }
 }
 
-fn partition(cluster: &Cluster, loads: &Loads, id: TopicIdPartition, topic: usize) -> PartitionFacts {
+fn partition(cluster: &ClusterShard, loads: &Loads, id: TopicIdPartition, topic: usize) -> PartitionFacts {
     let (state, shard_bytes) = (cluster.state(), cluster.settings().balance_shard_bytes_per_second as u64);
     let (placed, plan) = (state.partition(id).expect("the state is unchanged"), state.plan());
     let in_sync = cluster.status(id).map(|status| status.in_sync().to_vec()).unwrap_or_default();
@@ -185,7 +185,7 @@ fn partition(cluster: &Cluster, loads: &Loads, id: TopicIdPartition, topic: usiz
     }
 }
 
-fn progress(cluster: &Cluster, loads: &Loads, id: TopicIdPartition, begun: &Move, bytes: u64) -> UnderWay {
+fn progress(cluster: &ClusterShard, loads: &Loads, id: TopicIdPartition, begun: &Move, bytes: u64) -> UnderWay {
     let (status, view, age) = (cluster.status(id), cluster.view(), age(begun.begun_ms));
     let copying = || begun.added().filter(|broker| status.as_ref().is_none_or(|it| !it.in_sync().contains(broker)));
     let copied = |broker| loads.get(&broker).and_then(|load| load.replica(id)).map_or(0, |replica| replica.bytes);

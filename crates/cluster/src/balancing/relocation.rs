@@ -13,8 +13,8 @@ use ailurus_rt::{self as rt, Foreign, Lane};
 use ailurus_storage::{Arrival, Departed, Departure, StorageError};
 
 use crate::planner::load::Meter;
-use crate::planner::shards::Cause;
-use crate::shard::Cluster;
+use crate::planner::shards::RelocationCause;
+use crate::shard::ClusterShard;
 
 /// A relocation is given up if the earlier appends are not acknowledged within this time.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
@@ -31,22 +31,27 @@ pub(super) enum Stayed {
 }
 
 /// Relocates a replica of this shard to the shard `to`. The future must not be dropped.
-pub(super) async fn relocate(cluster: &Cluster, id: TopicIdPartition, to: ShardId, cause: Cause) -> Result<(), Stayed> {
+pub(super) async fn relocate(
+    cluster: &ClusterShard,
+    id: TopicIdPartition,
+    to: ShardId,
+    cause: RelocationCause,
+) -> Result<(), Stayed> {
     let (partition, all) = (cluster.partition(id).ok_or(Stayed::Closed)?, cluster.sharded());
     let log = partition.replica().log().clone();
-    let is_unready = move |next: &Rc<Cluster>| next.reconciler().is_occupied(id) || next.storage().is_full();
+    let is_unready = move |next: &Rc<ClusterShard>| next.reconciler().is_occupied(id) || next.storage().is_full();
     if log.is_stalled() || cluster.storage().is_full() || all.on(to, Lane::Cluster, is_unready).await {
         return Err(Stayed::Busy);
     }
     let _no_copies = cluster.host().forbid_copies(log.id().replica).ok_or(Stayed::Busy)?;
     let departure = Departure::begin(cluster.storage(), log).await?;
     let segments = departure.segments();
-    let prepare = async move |next: Rc<Cluster>| {
+    let prepare = async move |next: Rc<ClusterShard>| {
         Arrival::prepare(next.storage(), segments).await.map(|arrival| next.balancing().arrival.set(Some(arrival)))
     };
     all.on_async(to, Lane::Cluster, prepare).await?;
 
-    let lock = async |first: Rc<Cluster>| Foreign::new(first.balancing().placing.acquire(1).await);
+    let lock = async |first: Rc<ClusterShard>| Foreign::new(first.balancing().placing.acquire(1).await);
     let (no_deltas, paused_at) = (all.on_async(ShardId(0), Lane::Cluster, lock).await, rt::now());
     pause(cluster, id).await;
     let departed = hand_over(cluster, &partition, departure, to, cause).await;
@@ -56,7 +61,7 @@ pub(super) async fn relocate(cluster: &Cluster, id: TopicIdPartition, to: ShardI
     let (from, pause_us) = (rt::this_shard(), paused_at.elapsed().as_micros() as u64);
     tracing::debug!(partition = %id, %from, %to, pause_us, %cause, "replica relocated");
 
-    let confirm = async move |next: Rc<Cluster>| {
+    let confirm = async move |next: Rc<ClusterShard>| {
         next.reconciler().report_again(id);
         if !rt::planted!("release a relocated log before its new journal is flushed") {
             next.storage().flush_all().await;
@@ -68,9 +73,9 @@ pub(super) async fn relocate(cluster: &Cluster, id: TopicIdPartition, to: ShardI
 }
 
 /// Lets new requests for the partition wait, and returns when all earlier ones have arrived here.
-async fn pause(cluster: &Cluster, id: TopicIdPartition) {
+async fn pause(cluster: &ClusterShard, id: TopicIdPartition) {
     let owner = rt::this_shard();
-    let pause = move |local: Rc<Cluster>| {
+    let pause = move |local: Rc<ClusterShard>| {
         local.balancing().paused.set(Some(id));
         // This call arrives behind the requests that the shard has sent.
         local.sharded().on(owner, Lane::Kafka, |_| ())
@@ -79,8 +84,8 @@ async fn pause(cluster: &Cluster, id: TopicIdPartition) {
 }
 
 /// Lets requests continue, to the new owner if there is one.
-async fn resume(cluster: &Cluster, id: TopicIdPartition, owner: Option<ShardId>) {
-    let resume = move |local: &Rc<Cluster>| {
+async fn resume(cluster: &ClusterShard, id: TopicIdPartition, owner: Option<ShardId>) {
+    let resume = move |local: &Rc<ClusterShard>| {
         if let Some(owner) = owner {
             local.balancing().relocations.update(|count| count + 1);
             local.view().note_relocation(id, owner);
@@ -92,11 +97,11 @@ async fn resume(cluster: &Cluster, id: TopicIdPartition, owner: Option<ShardId>)
 }
 
 async fn hand_over(
-    cluster: &Cluster,
+    cluster: &ClusterShard,
     partition: &Partition,
     departure: Departure,
     to: ShardId,
-    cause: Cause,
+    cause: RelocationCause,
 ) -> Result<Departed, Stayed> {
     let leave = async {
         // Appends that wait for memory come first.
@@ -108,7 +113,7 @@ async fn hand_over(
     cluster.reconciler().forget_relocated(id);
     let mut meter: Meter = cluster.balancing().meters.borrow_mut().replicas.remove(&id).unwrap_or_default();
     meter.relocated = Some((cause, rt::now()));
-    let take_over = move |next: &Rc<Cluster>| {
+    let take_over = move |next: &Rc<ClusterShard>| {
         let log = next.balancing().arrival.take().expect("the segments were opened").complete(next.storage(), log);
         next.balancing().meters.borrow_mut().replicas.insert(id, meter);
         next.view().note_relocation(id, to);

@@ -53,7 +53,7 @@ pub enum Command {
     /// before.
     CatchUp,
     /// Change ACLs, roles, users or quotas. Each command succeeds or fails on its own.
-    Security(Vec<security::Command>),
+    Security(Vec<security::SecurityCommand>),
 }
 
 impl Command {
@@ -145,7 +145,7 @@ pub enum Reply {
     /// Reply to `Orders`.
     Orders(Vec<Result<(), TopicRefusal>>),
     /// Reply to `Security`: the changes that each command has caused.
-    Security(Vec<Result<Vec<security::Change>, security::Refusal>>),
+    Security(Vec<Result<Vec<security::SecurityChange>, security::SecurityRefusal>>),
 }
 
 /// The reason why settings were not altered.
@@ -259,9 +259,9 @@ impl Decision<'_> {
 
     fn secure(
         &mut self,
-        command: security::Command,
+        command: security::SecurityCommand,
         capacity: &security::Capacity,
-    ) -> Result<Vec<security::Change>, security::Refusal> {
+    ) -> Result<Vec<security::SecurityChange>, security::SecurityRefusal> {
         let changes = self.head.security().decide(command, capacity)?;
         self.stage(changes.iter().cloned().map(Change::Security).collect());
         Ok(changes)
@@ -406,7 +406,7 @@ fn differences<'a>(now: &'a Texts, then: &'a Texts) -> impl Iterator<Item = (Str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ailurus_settings::Operation;
+    use ailurus_settings::AlterOperation;
 
     fn decided(head: &mut ClusterState, command: Command) -> (Reply, usize) {
         let mut next = head.topics().len() as u128;
@@ -473,10 +473,10 @@ mod tests {
             }])
         };
         let ok = Reply::Configs(vec![Ok(())]);
-        assert_eq!(decided(&mut head, alter(Operation::Set, Some("5"))), (ok.clone(), 1));
-        assert_eq!(decided(&mut head, alter(Operation::Set, Some("5"))), (ok.clone(), 0));
-        assert_eq!(decided(&mut head, alter(Operation::Delete, None)), (ok, 1));
-        let (reply, count) = decided(&mut head, alter(Operation::Set, Some("soon")));
+        assert_eq!(decided(&mut head, alter(AlterOperation::Set, Some("5"))), (ok.clone(), 1));
+        assert_eq!(decided(&mut head, alter(AlterOperation::Set, Some("5"))), (ok.clone(), 0));
+        assert_eq!(decided(&mut head, alter(AlterOperation::Delete, None)), (ok, 1));
+        let (reply, count) = decided(&mut head, alter(AlterOperation::Set, Some("soon")));
         assert!(matches!(reply, Reply::Configs(results) if matches!(results[0], Err(ConfigRefusal::Refused(_)))));
         assert_eq!(count, 0);
     }

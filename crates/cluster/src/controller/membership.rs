@@ -8,7 +8,7 @@ use crate::controller::topics::{self, TopicRefusal};
 use crate::metadata::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::metadata::change::{CONTROLLER_REPLICA, Change, RegisteredBroker, StoredReplica};
 use crate::metadata::replica_ids::ReplicaIds;
-use crate::metadata::state::{ClusterState, PartitionState, Replica, Topic};
+use crate::metadata::state::{ClusterState, PartitionState, PlacedReplica, Topic};
 use crate::planner::replica_assignment::Spread;
 
 /// Takes the place of a data directory that must not be used any more. No directory has this id.
@@ -166,10 +166,11 @@ fn replace(
     is_lost: impl Fn(NodeId) -> bool,
     ids: &mut ReplicaIds,
 ) -> Vec<Change> {
-    let renewed =
-        |replica: &Replica| if is_lost(replica.broker) { Replica { id: ids.take(), ..*replica } } else { *replica };
-    let replicas: Vec<Replica> = placed.replicas.iter().map(renewed).collect();
-    let survivors: Vec<Replica> = replicas.iter().copied().filter(|replica| !is_lost(replica.broker)).collect();
+    let renewed = |replica: &PlacedReplica| {
+        if is_lost(replica.broker) { PlacedReplica { id: ids.take(), ..*replica } } else { *replica }
+    };
+    let replicas: Vec<PlacedReplica> = placed.replicas.iter().map(renewed).collect();
+    let survivors: Vec<PlacedReplica> = replicas.iter().copied().filter(|replica| !is_lost(replica.broker)).collect();
     let (topic, partition) = (at.topic.0, at.partition.0);
     let founder = StoredReplica::from(*survivors.first().unwrap_or(&replicas[0]));
     let mut changes =

@@ -7,16 +7,16 @@ use serde::{Deserialize, Serialize};
 use crate::controller::membership;
 use crate::controller::topics::{self, Defaults, TopicRefusal};
 use crate::metadata::change::Change;
-use crate::metadata::moves::{BrokerMode, Move, PastMove, PlanChange, Reason};
+use crate::metadata::moves::{BrokerMode, Move, MoveReason, PastMove, PlanChange};
 use crate::metadata::replica_ids::ReplicaIds;
 use crate::metadata::state::{ClusterState, PartitionState};
-use crate::planner::Step;
+use crate::planner::PlannedMove;
 
 /// A request to change the plan. New variants are only added at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Order {
     /// Begin a move of the planner, unless the partition has changed since.
-    Begin(Step),
+    Begin(PlannedMove),
     /// Move a partition to these brokers, and pin it there.
     Place(TopicIdPartition, Vec<NodeId>),
     /// Move a partition back to the brokers that it had before its present move.
@@ -46,18 +46,18 @@ pub(crate) fn decide(
 ) -> Result<Vec<Change>, TopicRefusal> {
     let under_way = |partition| state.plan().moves.get(&partition).ok_or(TopicRefusal::NotMoving);
     match order {
-        Order::Begin(Step { partition, revision, target, reason }) => {
+        Order::Begin(PlannedMove { partition, revision, target, reason }) => {
             check_revision(state, partition, revision)?;
             begin(state, partition, target, (reason, now_ms), ids)
         }
         Order::Place(partition, target) => {
             check_memory(state, partition, &target, defaults)?;
-            let changes = begin(state, partition, target, (Reason::ByHand, now_ms), ids)?;
+            let changes = begin(state, partition, target, (MoveReason::ByHand, now_ms), ids)?;
             Ok([changes, vec![Change::Plan(PlanChange::Pinned(partition, true))]].concat())
         }
         Order::Cancel(partition) => {
             let cancelled = under_way(partition)?;
-            let changes = begin(state, partition, cancelled.origin.clone(), (Reason::Cancelled, now_ms), ids)?;
+            let changes = begin(state, partition, cancelled.origin.clone(), (MoveReason::Cancelled, now_ms), ids)?;
             Ok(changes.into_iter().chain(release(state, partition).filter(|_| !cancelled.was_pinned)).collect())
         }
         Order::Release(partition) => Ok(release(state, partition).into_iter().collect()),
@@ -117,7 +117,7 @@ fn begin(
     state: &ClusterState,
     partition: TopicIdPartition,
     target: Vec<NodeId>,
-    (reason, now_ms): (Reason, i64),
+    (reason, now_ms): (MoveReason, i64),
     ids: &mut ReplicaIds,
 ) -> Result<Vec<Change>, TopicRefusal> {
     let placed = state.partition(partition).ok_or(TopicRefusal::UnknownTopicId)?;

@@ -10,14 +10,14 @@ use crate::controller::Unavailable;
 use crate::health::{Condition, Health, PartitionHealth};
 use crate::metadata::moves::Move;
 use crate::metadata::state::Topic;
-use crate::shard::Cluster;
+use crate::shard::ClusterShard;
 use crate::shard::status::{PartitionStatus, Presence};
 
 /// Returns the cluster as this broker sees it. The partitions of users' topics come first.
 ///
 /// # Errors
 /// [`Unavailable`] if the broker is being stopped.
-pub async fn health(cluster: &Cluster) -> Result<Health, Unavailable> {
+pub async fn health(cluster: &ClusterShard) -> Result<Health, Unavailable> {
     let quorum = cluster.quorum().await?;
     let ids: Vec<TopicIdPartition> = {
         let state = cluster.state();
@@ -29,7 +29,7 @@ pub async fn health(cluster: &Cluster) -> Result<Health, Unavailable> {
         partitions.extend(partition(cluster, id));
         rt::yield_if_needed().await;
     }
-    let recent = |first: &Rc<Cluster>| Some(first.controller()?.emptied().recent(rt::unix_ms()));
+    let recent = |first: &Rc<ClusterShard>| Some(first.controller()?.emptied().recent(rt::unix_ms()));
     let emptied = cluster.sharded().on(ShardId(0), Lane::Cluster, recent).await.ok_or(Unavailable)?;
     let brokers = cluster.state().nodes().map(|broker| (broker, presence(cluster, broker))).collect();
     Ok(Health {
@@ -45,7 +45,7 @@ pub async fn health(cluster: &Cluster) -> Result<Health, Unavailable> {
 }
 
 /// Returns one partition as this broker sees it, or `None` if it does not exist.
-pub fn partition(cluster: &Cluster, id: TopicIdPartition) -> Option<PartitionHealth> {
+pub fn partition(cluster: &ClusterShard, id: TopicIdPartition) -> Option<PartitionHealth> {
     let (state, status) = (cluster.state(), cluster.status(id));
     let (topic, status) = (state.topic_by_id(id.topic)?, status.as_deref());
     let replica = |broker| (broker, condition(broker, presence(cluster, broker).0, status));
@@ -66,7 +66,7 @@ pub fn partition(cluster: &Cluster, id: TopicIdPartition) -> Option<PartitionHea
 }
 
 /// Returns what a broker is doing, and for how long. It is unreachable until it first answers.
-fn presence(cluster: &Cluster, broker: NodeId) -> (Presence, Duration) {
+fn presence(cluster: &ClusterShard, broker: NodeId) -> (Presence, Duration) {
     let status = cluster.broker_status(broker);
     status.map_or((Presence::Unreachable, Duration::ZERO), |status| (status.presence, status.since.elapsed()))
 }

@@ -16,7 +16,7 @@ pub struct BrokerRegistration {
     /// directory ids.
     pub directory: Option<DirectoryId>,
     /// The addresses at which clients reach the broker. Empty until its first start is complete.
-    pub endpoints: Vec<Endpoint>,
+    pub endpoints: Vec<RegisteredEndpoint>,
     /// The broker's rack (`broker.rack`).
     pub rack: Option<String>,
     /// The address to which other brokers connect, if the broker listens for them.
@@ -116,9 +116,9 @@ pub(crate) struct KnownBroker {
 
 /// A network address of a broker. Its encoding is part of the format of the controller's log.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Endpoint {
+pub struct RegisteredEndpoint {
     /// The listener that has this address.
-    pub listener: Listener,
+    pub listener: RegisteredListener,
     /// A host name or address.
     pub host: String,
     /// The port.
@@ -128,9 +128,9 @@ pub struct Endpoint {
 /// The name of the listener that a broker has by default.
 const DEFAULT_LISTENER: &str = "PLAINTEXT";
 
-/// The listener to which an [`Endpoint`] belongs. New variants are only added at the end.
+/// The listener to which an [`RegisteredEndpoint`] belongs. New variants are only added at the end.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Listener {
+pub enum RegisteredListener {
     /// The default listener of a broker that is one node to clients.
     Broker,
     /// The default listener of this shard, which is a node of its own to clients (`shard.direct`).
@@ -139,29 +139,29 @@ pub enum Listener {
     Named(String, Option<u16>),
 }
 
-impl Listener {
+impl RegisteredListener {
     /// Returns the listener with this name, in the oldest form that can represent it.
-    pub fn new(name: &str, shard: Option<u16>) -> Listener {
+    pub fn new(name: &str, shard: Option<u16>) -> RegisteredListener {
         match name {
-            DEFAULT_LISTENER => shard.map_or(Listener::Broker, Listener::Shard),
-            name => Listener::Named(name.to_owned(), shard),
+            DEFAULT_LISTENER => shard.map_or(RegisteredListener::Broker, RegisteredListener::Shard),
+            name => RegisteredListener::Named(name.to_owned(), shard),
         }
     }
 
     /// Returns the listener's name in `listeners`.
     pub fn name(&self) -> &str {
         match self {
-            Listener::Broker | Listener::Shard(_) => DEFAULT_LISTENER,
-            Listener::Named(name, _) => name,
+            RegisteredListener::Broker | RegisteredListener::Shard(_) => DEFAULT_LISTENER,
+            RegisteredListener::Named(name, _) => name,
         }
     }
 
     /// Returns the shard that the listener belongs to, if each shard is a node.
     pub fn shard(&self) -> Option<u16> {
         match *self {
-            Listener::Broker => None,
-            Listener::Shard(shard) => Some(shard),
-            Listener::Named(_, shard) => shard,
+            RegisteredListener::Broker => None,
+            RegisteredListener::Shard(shard) => Some(shard),
+            RegisteredListener::Named(_, shard) => shard,
         }
     }
 }

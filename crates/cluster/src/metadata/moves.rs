@@ -37,7 +37,7 @@ pub struct Move {
     /// The brokers after the move. The first one is the preferred leader.
     pub target: Vec<NodeId>,
     /// The reason for the move.
-    pub reason: Reason,
+    pub reason: MoveReason,
     /// The beginning of the move, in milliseconds since 1970.
     pub begun_ms: i64,
     /// Whether the partition was pinned before the move, and so stays pinned if it is cancelled.
@@ -48,7 +48,7 @@ pub struct Move {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct PastMove {
     /// The reason for the move.
-    pub reason: Reason,
+    pub reason: MoveReason,
     /// The end of the move, in milliseconds since 1970.
     pub ended_ms: i64,
 }
@@ -65,7 +65,7 @@ pub enum BrokerMode {
 /// The reason for a move. A `NodeId` names the broker that gives up a replica or a leadership.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "`Display` describes each variant")]
-pub enum Reason {
+pub enum MoveReason {
     ByHand,
     Cancelled,
     Stuck,
@@ -150,23 +150,23 @@ impl fmt::Display for BrokerMode {
     }
 }
 
-impl fmt::Display for Reason {
+impl fmt::Display for MoveReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Reason::ByHand => write!(f, "an operator has placed the partition"),
-            Reason::Cancelled => write!(f, "an operator has cancelled a move"),
-            Reason::Stuck => write!(f, "a move was given up, because a new replica could not be stored"),
-            Reason::Dead(broker) => {
+            MoveReason::ByHand => write!(f, "an operator has placed the partition"),
+            MoveReason::Cancelled => write!(f, "an operator has cancelled a move"),
+            MoveReason::Stuck => write!(f, "a move was given up, because a new replica could not be stored"),
+            MoveReason::Dead(broker) => {
                 write!(f, "broker {broker} has been unreachable for longer than balance.dead.broker.ms")
             }
-            Reason::Decommission(broker) => write!(f, "broker {broker} is being decommissioned"),
-            Reason::Factor(factor) => write!(f, "the topic has the replication factor {factor}"),
-            Reason::Rack(broker) => write!(f, "the rack of broker {broker} has too many of the replicas"),
-            Reason::Disk(broker) => write!(f, "the disk of broker {broker} is above balance.disk.max.percent"),
-            Reason::LeaderRack(broker) => write!(f, "broker {broker} is not in preferred.leader.racks"),
-            Reason::Load(broker) => write!(f, "broker {broker} has more than its share of the load"),
-            Reason::Replicas(broker) => write!(f, "broker {broker} has more than its share of the replicas"),
-            Reason::Leaders(broker) => write!(f, "broker {broker} has more than its share of the leaders"),
+            MoveReason::Decommission(broker) => write!(f, "broker {broker} is being decommissioned"),
+            MoveReason::Factor(factor) => write!(f, "the topic has the replication factor {factor}"),
+            MoveReason::Rack(broker) => write!(f, "the rack of broker {broker} has too many of the replicas"),
+            MoveReason::Disk(broker) => write!(f, "the disk of broker {broker} is above balance.disk.max.percent"),
+            MoveReason::LeaderRack(broker) => write!(f, "broker {broker} is not in preferred.leader.racks"),
+            MoveReason::Load(broker) => write!(f, "broker {broker} has more than its share of the load"),
+            MoveReason::Replicas(broker) => write!(f, "broker {broker} has more than its share of the replicas"),
+            MoveReason::Leaders(broker) => write!(f, "broker {broker} has more than its share of the leaders"),
         }
     }
 }

@@ -49,11 +49,11 @@ pub struct Topic {
 pub struct PartitionState {
     /// The partition's replicas, each on another broker. The first one is the preferred leader.
     /// During a move, these are the old replicas followed by the new ones.
-    pub replicas: Vec<Replica>,
+    pub replicas: Vec<PlacedReplica>,
     /// Revision of the state that created the partition or changed it last.
     pub revision: Revision,
     /// See [`PartitionState::founders`]. Empty while these are `replicas`.
-    founders: Vec<Replica>,
+    founders: Vec<PlacedReplica>,
     /// Number of times that the partition has continued with one replica after it had lost its
     /// majority.
     pub refoundings: u16,
@@ -61,14 +61,14 @@ pub struct PartitionState {
 
 /// A replica: one placement of a partition on a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Replica {
+pub struct PlacedReplica {
     /// The broker that holds the replica.
     pub broker: NodeId,
     /// The replica id. A replica that is removed and added again on the same broker has another id.
     pub id: ReplicaId,
 }
 
-impl Replica {
+impl PlacedReplica {
     /// Returns the replica as a member of its log.
     pub fn voter(self) -> Voter {
         Voter { node: self.broker, replica: self.id }
@@ -78,7 +78,7 @@ impl Replica {
 impl PartitionState {
     /// Returns the voters with which the partition's log began, or was last refounded. All other
     /// replicas become members through a leader.
-    pub fn founders(&self) -> &[Replica] {
+    pub fn founders(&self) -> &[PlacedReplica] {
         if self.founders.is_empty() { &self.replicas } else { &self.founders }
     }
 
@@ -212,8 +212,9 @@ impl ClusterState {
     }
 
     /// Returns the replicas that a partition has once its move, if any, has ended.
-    pub fn target<'a>(&self, partition: TopicIdPartition, placed: &'a PartitionState) -> Cow<'a, [Replica]> {
-        let on = |&broker: &NodeId| Replica { broker, id: placed.replica_on(broker).expect("the move has placed it") };
+    pub fn target<'a>(&self, partition: TopicIdPartition, placed: &'a PartitionState) -> Cow<'a, [PlacedReplica]> {
+        let on =
+            |&broker: &NodeId| PlacedReplica { broker, id: placed.replica_on(broker).expect("the move has placed it") };
         match self.plan.moves.get(&partition) {
             Some(under_way) => under_way.target.iter().map(on).collect(),
             None => Cow::Borrowed(&placed.replicas),
@@ -515,7 +516,7 @@ impl ClusterState {
     }
 
     /// Checks that a partition whose replicas were `old` gets no replica id that was used before.
-    fn place(&mut self, old: &[Replica], new: &[StoredReplica]) {
+    fn place(&mut self, old: &[PlacedReplica], new: &[StoredReplica]) {
         for replica in replicas(new).into_iter().filter(|replica| !old.contains(replica)) {
             assert!(replica.id > self.last_replica, "replica id {} was used before", replica.id);
             self.last_replica = replica.id;
@@ -523,7 +524,7 @@ impl ClusterState {
         self.count_replicas(old, new);
     }
 
-    fn count_replicas(&mut self, removed: &[Replica], added: &[StoredReplica]) {
+    fn count_replicas(&mut self, removed: &[PlacedReplica], added: &[StoredReplica]) {
         added.iter().for_each(|replica| *self.replica_counts.entry(NodeId(replica.broker)).or_default() += 1);
         removed.iter().for_each(|replica| *self.replica_counts.entry(replica.broker).or_default() -= 1);
         self.replica_counts.retain(|_, count| *count > 0);
@@ -549,14 +550,14 @@ impl ClusterState {
     }
 }
 
-impl From<Replica> for StoredReplica {
-    fn from(replica: Replica) -> Self {
+impl From<PlacedReplica> for StoredReplica {
+    fn from(replica: PlacedReplica) -> Self {
         StoredReplica { broker: replica.broker.0, id: replica.id.0 }
     }
 }
 
-fn replicas(stored: &[StoredReplica]) -> Vec<Replica> {
-    stored.iter().map(|replica| Replica { broker: NodeId(replica.broker), id: ReplicaId(replica.id) }).collect()
+fn replicas(stored: &[StoredReplica]) -> Vec<PlacedReplica> {
+    stored.iter().map(|replica| PlacedReplica { broker: NodeId(replica.broker), id: ReplicaId(replica.id) }).collect()
 }
 
 fn by_id(stored: RegisteredBroker) -> (NodeId, (BrokerRegistration, ReplicaId)) {

@@ -22,7 +22,7 @@ use crate::node::housekeeping;
 use crate::node::identity::{self, Identity, IdentityError, PartialIdentity};
 use crate::node::options::{ClusterOptions, Rescue};
 use crate::peers::gateway::{Services, Stage};
-use crate::peers::joining::{self, Contacts, Refused};
+use crate::peers::joining::{self, Contacts, JoinRefused};
 use crate::peers::transport::Transport;
 
 /// Value of `segment.bytes` for the controller's log.
@@ -31,7 +31,7 @@ const CONTROLLER_SEGMENT_BYTES: u64 = 4 << 20;
 const ELECTION_TIMEOUTS_MAX: u32 = 5;
 
 /// A broker that is registered with the controller.
-pub(super) struct Entered {
+pub(super) struct Bootstrapped {
     pub(super) stores: Stores,
     pub(super) identity: Identity,
     pub(super) hosts: Sharded<ReplicaHost>,
@@ -39,14 +39,14 @@ pub(super) struct Entered {
 }
 
 /// The inputs of a start.
-pub(super) struct Entry<'a> {
+pub(super) struct Bootstrap<'a> {
     pub(super) options: &'a ClusterOptions,
     pub(super) transport: &'a Transport,
 }
 
-impl Entry<'_> {
+impl Bootstrap<'_> {
     /// Opens the data directory and enters the cluster.
-    pub(super) async fn enter(&self) -> Result<Entered, NodeStartError> {
+    pub(super) async fn enter(&self) -> Result<Bootstrapped, NodeStartError> {
         let (stores, dir) = (self.open_stores().await?, &self.options.storage.dir);
         let stored = match PartialIdentity::load(dir, self.wanted()).await? {
             None => self.found_or_join(&stores).await?.map(Into::into),
@@ -80,7 +80,7 @@ impl Entry<'_> {
         let (host, storage) = (hosts.local(), stores.storage());
         let _repairing = rt::spawn(rt::TaskClass::Recovery, async move { host.repair_damage(&storage).await });
         self.register(&identity, &controller, is_new).await?;
-        Ok(Entered { stores, identity, hosts, controller })
+        Ok(Bootstrapped { stores, identity, hosts, controller })
     }
 
     /// Returns the broker id in the settings, if there is one.
@@ -162,7 +162,7 @@ impl Entry<'_> {
 
     /// Learns where the other brokers were when this broker last ran, and opens a reserved port if
     /// there are any.
-    fn learn_addresses(&self, identity: &Identity, latest: &ClusterState) -> Result<(), Refused> {
+    fn learn_addresses(&self, identity: &Identity, latest: &ClusterState) -> Result<(), JoinRefused> {
         let others =
             identity.known_founders().chain(latest.known_brokers()).filter(|known| known.broker != identity.node);
         let others: Vec<_> = others.collect();
@@ -174,7 +174,7 @@ impl Entry<'_> {
             None => has_peers,
         };
         if is_unreachable {
-            return Err(Refused(
+            return Err(JoinRefused(
                 "this data directory belongs to a cluster of several brokers: set --cluster-addr".to_owned(),
             ));
         }
@@ -197,7 +197,7 @@ impl Entry<'_> {
         let others = latest.known_brokers().filter(|known| known.broker != own.node).map(|known| known.address);
         if self.cluster_works(others.collect(), &own.cluster_id, own.node).await {
             return Err(
-                Refused("the other brokers have a controller, so the cluster needs no rescue".to_owned()).into()
+                JoinRefused("the other brokers have a controller, so the cluster needs no rescue".to_owned()).into()
             );
         }
         if self.rescue() == Rescue::Plan {
@@ -266,7 +266,7 @@ impl Entry<'_> {
             address: self.transport.open_address(),
         });
         let decide_here = async |command| match controller.submit(command, &self.options.settings, &[]).await {
-            Ok(Reply::Refused(reason)) => Err(NodeStartError::Refused(Refused(reason))),
+            Ok(Reply::Refused(reason)) => Err(NodeStartError::Refused(JoinRefused(reason))),
             reply => reply.map(drop).map_err(|_| NodeStartError::Unavailable),
         };
         if self.rescue() == Rescue::Perform {

@@ -8,7 +8,7 @@ use ailurus_storage::StorageError;
 
 use crate::controller::ReplayError;
 use crate::node::identity::IdentityError;
-use crate::peers::joining::Refused;
+use crate::peers::joining::JoinRefused;
 
 /// The reason why a broker did not start.
 #[derive(Debug, thiserror::Error)]
@@ -42,7 +42,7 @@ pub enum NodeStartError {
     Listen(SocketAddr, io::Error),
     /// The cluster does not accept this broker.
     #[error(transparent)]
-    Refused(#[from] Refused),
+    Refused(#[from] JoinRefused),
     /// The start was only to show what a rescue would do. Nothing was changed.
     #[error("the rescue of the cluster was planned and not performed")]
     RescuePlanned(RescuePlan),

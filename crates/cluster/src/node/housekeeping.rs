@@ -12,11 +12,11 @@ use crate::balancing::{balancer, cores, members};
 use crate::metadata::change::CONTROLLER;
 use crate::metadata::state::ClusterState;
 use crate::peers::{gossip, invitations};
-use crate::shard::Cluster;
+use crate::shard::ClusterShard;
 use crate::shard::{damage, leading};
 
 /// Starts the tasks of this shard. Shard 0 also has those of the broker as a whole.
-pub(crate) fn start(cluster: &Rc<Cluster>) -> Vec<rt::Task<()>> {
+pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
     let mut tasks = vec![
         rt::spawn(rt::TaskClass::Admin, forget_producers(cluster.clone())),
         rt::spawn(rt::TaskClass::Admin, report_offline(cluster.clone())),
@@ -39,12 +39,12 @@ pub(crate) fn start(cluster: &Rc<Cluster>) -> Vec<rt::Task<()>> {
     tasks
 }
 
-async fn repair_damage(cluster: Rc<Cluster>) {
+async fn repair_damage(cluster: Rc<ClusterShard>) {
     cluster.host().repair_damage(cluster.storage()).await;
 }
 
 /// Logs partitions as they go offline.
-async fn report_offline(cluster: Rc<Cluster>) {
+async fn report_offline(cluster: Rc<ClusterShard>) {
     loop {
         cluster.storage().until_offline().await;
         log_offline(cluster.storage(), &cluster.state());
@@ -65,7 +65,7 @@ pub(crate) fn log_offline(storage: &Storage, state: &ClusterState) {
 }
 
 /// Forgets idempotent producers that have been inactive for `producer.id.expiration.ms`.
-async fn forget_producers(cluster: Rc<Cluster>) {
+async fn forget_producers(cluster: Rc<ClusterShard>) {
     loop {
         let expiration_ms = i64::from(cluster.settings().producer_id_expiration_ms);
         // Check every ten minutes, as Kafka does, or more often if the expiration time is shorter.

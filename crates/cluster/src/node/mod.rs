@@ -40,14 +40,14 @@ use crate::metadata::change::{Change, Delta};
 use crate::metadata::state::ClusterState;
 use crate::node::options::ClusterOptions;
 use crate::peers::gateway::{ReplicaService, Services, Stage};
-pub use crate::peers::joining::Refused;
+pub use crate::peers::joining::JoinRefused;
 use crate::peers::messages::{Request, encode};
 use crate::peers::transport::Transport;
 use crate::shard::leading;
 use crate::shard::status::Presence;
 use crate::shard::view::View;
-use crate::shard::{Cluster, Parts};
-use bootstrap::{Entered, Entry};
+use crate::shard::{ClusterShard, Parts};
+use bootstrap::{Bootstrap, Bootstrapped};
 
 /// Limit for the time that a start waits for partitions. A partition that cannot be opened is
 /// retried forever.
@@ -69,12 +69,12 @@ const HAND_OVER_INTERVAL: Duration = Duration::from_millis(20);
 ///
 /// # Errors
 /// [`NodeStartError`].
-pub async fn start(options: ClusterOptions) -> Result<Sharded<Cluster>, NodeStartError> {
+pub async fn start(options: ClusterOptions) -> Result<Sharded<ClusterShard>, NodeStartError> {
     assert_eq!(rt::this_shard(), ShardId(0), "the controller runs on shard 0");
     let peering = options.peering.as_ref();
     let cannot_listen = |error| NodeStartError::Listen(peering.expect("only listening can fail").listen, error);
     let transport = Transport::start(peering).await.map_err(cannot_listen)?;
-    match Box::pin(Entry { options: &options, transport: &transport }.enter()).await {
+    match Box::pin(Bootstrap { options: &options, transport: &transport }.enter()).await {
         Ok(entered) => Ok(Box::pin(run(options, transport, entered)).await),
         Err(error) => {
             transport.stop().await;
@@ -84,8 +84,8 @@ pub async fn start(options: ClusterOptions) -> Result<Sharded<Cluster>, NodeStar
 }
 
 /// The second half of a start: all shards take up the current state.
-async fn run(options: ClusterOptions, transport: Transport, entered: Entered) -> Sharded<Cluster> {
-    let Entered { stores, identity, hosts, controller } = entered;
+async fn run(options: ClusterOptions, transport: Transport, entered: Bootstrapped) -> Sharded<ClusterShard> {
+    let Bootstrapped { stores, identity, hosts, controller } = entered;
     let state = controller.pause();
     if state.broker(identity.node).is_none() {
         exit_as_decommissioned(identity.node);
@@ -105,7 +105,7 @@ async fn run(options: ClusterOptions, transport: Transport, entered: Entered) ->
     let views = Sharded::start(move |_| View::new(node, settings.clone())).await;
     let (parts, slots, own) = (Parts { views, hosts, rpcs: transport.rpcs }, stores.shards, identity.clone());
     let storage = move || slots.local().take().expect("the storage was opened");
-    let cluster = Sharded::start(move |_| Cluster::new(own.clone(), options.clone(), parts, storage())).await;
+    let cluster = Sharded::start(move |_| ClusterShard::new(own.clone(), options.clone(), parts, storage())).await;
     slots.stop().await;
     let (local, gateway) = (cluster.local(), transport.gateway.clone());
     local.attach(transport, stores.data_dir);
@@ -132,9 +132,11 @@ async fn activate_shards(options: &ClusterOptions, state: &ClusterState, node: N
 }
 
 /// Answers a request of another broker about the replicas of this one.
-async fn serve(cluster: Rc<Cluster>, request: Request) -> Option<Content> {
+async fn serve(cluster: Rc<ClusterShard>, request: Request) -> Option<Content> {
     match request {
-        Request::Positions(partitions) => Some(encode(&Cluster::own_positions(cluster.sharded(), partitions).await)),
+        Request::Positions(partitions) => {
+            Some(encode(&ClusterShard::own_positions(cluster.sharded(), partitions).await))
+        }
         Request::Load { age_max, skip } => Some(encode(&measuring::answer(&cluster, age_max, skip).await)),
         Request::Pace(bytes_per_second) => {
             balancer::set_pace(&cluster, bytes_per_second).await;
@@ -145,20 +147,25 @@ async fn serve(cluster: Rc<Cluster>, request: Request) -> Option<Content> {
 }
 
 /// Applies the current state to one shard, and begins to open the replicas that the shard owns.
-fn take_up(local: &Rc<Cluster>, cluster: Sharded<Cluster>, snapshot: &Delta, placed: &[(TopicIdPartition, ShardId)]) {
+fn take_up(
+    local: &Rc<ClusterShard>,
+    cluster: Sharded<ClusterShard>,
+    snapshot: &Delta,
+    placed: &[(TopicIdPartition, ShardId)],
+) {
     local.connect(cluster);
     local.apply(snapshot, placed);
     local.run_in_background(housekeeping::start(local));
 }
 
-async fn finish_opening(local: Rc<Cluster>) {
+async fn finish_opening(local: Rc<ClusterShard>) {
     local.reconciler().until_opened(OPENED_MAX).await;
     local.reconciler().remove_orphans().await;
 }
 
 /// Sends a committed delta to all shards, with the shards of the replicas that it places on this
 /// broker.
-async fn publish(cluster: Rc<Cluster>, delta: Arc<Delta>) {
+async fn publish(cluster: Rc<ClusterShard>, delta: Arc<Delta>) {
     exit_if_superseded(&cluster, &delta);
     let _placing = cluster.balancing().placing.acquire(1).await;
     let gateway = cluster.gateway().expect("this is shard 0");
@@ -171,7 +178,7 @@ async fn publish(cluster: Rc<Cluster>, delta: Arc<Delta>) {
     }
     let placed = Arc::new(cluster.view().place(&delta));
     let events = events(&cluster.state(), &cluster.layers(), cluster.node(), &delta);
-    let take_in = move |local: &Rc<Cluster>| local.apply(&delta, &placed);
+    let take_in = move |local: &Rc<ClusterShard>| local.apply(&delta, &placed);
     cluster.sharded().map(Lane::Cluster, take_in).await;
     events.iter().for_each(Event::log);
 }
@@ -187,7 +194,7 @@ fn is_removed_by(delta: &Delta, broker: NodeId) -> bool {
 }
 
 /// Exits if another process has registered this broker's id at another address.
-fn exit_if_superseded(cluster: &Cluster, delta: &Delta) {
+fn exit_if_superseded(cluster: &ClusterShard, delta: &Delta) {
     let own = cluster.state().broker(cluster.node()).and_then(|own| own.address.clone());
     let mut registered = delta.known_brokers().filter(|known| known.broker == cluster.node());
     if let Some(copy) = registered.find(|known| Some(&known.address) != own.as_ref()) {
@@ -198,9 +205,9 @@ fn exit_if_superseded(cluster: &Cluster, delta: &Delta) {
 
 /// Hands all leaderships to other brokers, as far as they can take them. This is the first step of
 /// a stop: clients must still be served, so that they learn of the new leaders.
-pub async fn hand_over(cluster: Sharded<Cluster>) {
+pub async fn hand_over(cluster: Sharded<ClusterShard>) {
     cluster.local().set_presence(Presence::Stopping).await;
-    let until_done = async |local: Rc<Cluster>| {
+    let until_done = async |local: Rc<ClusterShard>| {
         let logs = || {
             let partitions = local.partitions().into_iter().map(|partition| partition.replica().clone());
             partitions.chain(local.controller().map(|controller| controller.replica().clone()))
@@ -222,8 +229,8 @@ pub async fn hand_over(cluster: Sharded<Cluster>) {
 
 /// Asks all shards to flush all appended entries as soon as possible, ahead of the first steps of
 /// [`stop`]. Does not wait for the flushes, because on a full disk they may never complete.
-pub fn flush_now(cluster: Sharded<Cluster>) {
-    let flush = |local: Rc<Cluster>| {
+pub fn flush_now(cluster: Sharded<ClusterShard>) {
+    let flush = |local: Rc<ClusterShard>| {
         // Hold only the storage, because the service may be dropped before the flush completes.
         let storage = local.storage().clone();
         async move { storage.flush_all().await }
@@ -235,7 +242,7 @@ pub fn flush_now(cluster: Sharded<Cluster>) {
 
 /// Stops the service: first the partitions, then the controller and the connections, then the
 /// storage, which flushes its journals and marks them as cleanly closed.
-pub async fn stop(cluster: Sharded<Cluster>) {
+pub async fn stop(cluster: Sharded<ClusterShard>) {
     let views = cluster.local().views();
     // A relocation waits for flushes, which may never complete on a full disk.
     let Ok(_no_relocations) = rt::timeout(RELOCATION_MAX, cluster.local().balancing().relocating.acquire(1)).await
@@ -243,9 +250,9 @@ pub async fn stop(cluster: Sharded<Cluster>) {
         tracing::error!("the broker cannot stop cleanly, because the disk does not complete its writes");
         rt::fatal(rt::Fatal::DiskFailed)
     };
-    cluster.map_async(Lane::Cluster, |local: Rc<Cluster>| async move { local.close_partitions().await }).await;
+    cluster.map_async(Lane::Cluster, |local: Rc<ClusterShard>| async move { local.close_partitions().await }).await;
     cluster.local().close_transport().await;
-    let shut = |local: Rc<Cluster>| async move { local.storage().shutdown().await };
+    let shut = |local: Rc<ClusterShard>| async move { local.storage().shutdown().await };
     cluster.map_async(Lane::Cluster, shut).await;
     cluster.stop().await;
     views.stop().await;

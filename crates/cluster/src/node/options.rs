@@ -7,7 +7,7 @@ use std::time::Duration;
 use ailurus_settings::BrokerSettings;
 use ailurus_storage::StorageConfig;
 
-use crate::metadata::brokers::{Address, Endpoint};
+use crate::metadata::brokers::{Address, RegisteredEndpoint};
 use crate::shard::limits::ClientLimits;
 
 /// The usual value of [`Peering::retry_pause`].
@@ -23,7 +23,7 @@ pub struct ClusterOptions {
     /// Memory limits of each shard for the state it keeps about clients.
     pub limits: ClientLimits,
     /// The addresses at which clients reach the broker.
-    pub endpoints: Vec<Endpoint>,
+    pub endpoints: Vec<RegisteredEndpoint>,
     /// How the broker meets other brokers. Without this, it is a cluster of one that no broker can
     /// join.
     pub peering: Option<Peering>,

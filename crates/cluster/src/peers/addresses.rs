@@ -72,7 +72,7 @@ impl Addresses {
     fn tell_shards(&self, broker: &KnownBroker, registration: Option<rpc::Registration>) {
         let id = broker.broker;
         for shard in 0..rt::shard_count() {
-            let told = rpc::Broker { address: to_rpc(&broker.address), registration };
+            let told = rpc::RemoteBroker { address: to_rpc(&broker.address), registration };
             drop(self.rpcs.on(ShardId(shard), Lane::Cluster, move |rpc| rpc.set_broker(id, told)));
         }
     }
@@ -85,11 +85,11 @@ pub(crate) fn registration(directory: DirectoryId, controller_replica: ReplicaId
 }
 
 /// Returns the identity of a broker that belongs to no cluster. Every broker accepts it.
-pub(crate) fn anonymous() -> rpc::Identity {
+pub(crate) fn anonymous() -> rpc::PeerIdentity {
     let registration = rpc::Registration { directory: DirectoryId(rt::random_u128()), revision: Revision(0) };
-    rpc::Identity { cluster: None, node: None, registration }
+    rpc::PeerIdentity { cluster: None, node: None, registration }
 }
 
-pub(crate) fn to_rpc(address: &Address) -> rpc::Address {
-    rpc::Address { host: address.host.clone(), port: address.port }
+pub(crate) fn to_rpc(address: &Address) -> rpc::PeerAddress {
+    rpc::PeerAddress { host: address.host.clone(), port: address.port }
 }

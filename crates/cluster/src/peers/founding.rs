@@ -12,7 +12,7 @@ use crate::metadata::brokers::{Address, Candidate, Founder};
 
 /// The result of a look at the seeds.
 #[derive(PartialEq, Eq, Debug)]
-pub(super) enum Verdict {
+pub(super) enum FoundingDecision {
     /// This broker founds the cluster with these founders. It is the first of them.
     Found(Vec<Founder>),
     /// The broker must look again later, for this reason.
@@ -23,17 +23,17 @@ pub(super) enum Verdict {
 
 /// Decides for the broker `process`. `seeds` are in ascending order, and `answers` has the profile
 /// of each, or the reason why there is none.
-pub(super) fn decide(process: u64, seeds: &[Address], answers: &[Result<Profile, String>]) -> Verdict {
+pub(super) fn decide(process: u64, seeds: &[Address], answers: &[Result<Profile, String>]) -> FoundingDecision {
     let mut candidates: Vec<(u64, &Candidate)> = Vec::new();
     for (seed, answer) in seeds.iter().zip(answers) {
         match answer {
-            Err(problem) => return Verdict::Wait(format!("the seed {seed} does not answer: {problem}")),
+            Err(problem) => return FoundingDecision::Wait(format!("the seed {seed} does not answer: {problem}")),
             Ok(Profile { standing: Standing::Member(_), .. }) => {
                 let hint = "if the data of its voters is lost for good, see `ailurus start --rescue`";
-                return Verdict::Wait(format!("the cluster of the seed {seed} has no controller; {hint}"));
+                return FoundingDecision::Wait(format!("the cluster of the seed {seed} has no controller; {hint}"));
             }
             Ok(Profile { standing: Standing::Seeking { seeds: theirs, .. }, .. }) if theirs != seeds => {
-                return Verdict::Wait(format!(
+                return FoundingDecision::Wait(format!(
                     "the seed {seed} has other seeds; brokers that found a cluster need the same"
                 ));
             }
@@ -46,12 +46,12 @@ pub(super) fn decide(process: u64, seeds: &[Address], answers: &[Result<Profile,
     }
     for (place, (of, candidate)) in candidates.iter().enumerate() {
         if let Some(reason) = candidates[..place].iter().find_map(|(_, earlier)| conflict(earlier, candidate)) {
-            return if *of == process { Verdict::Refuse(reason) } else { Verdict::Wait(reason) };
+            return if *of == process { FoundingDecision::Refuse(reason) } else { FoundingDecision::Wait(reason) };
         }
     }
     match candidates[0].0 == process {
-        true => Verdict::Found(founders(candidates.into_iter().map(|(_, candidate)| candidate).collect())),
-        false => Verdict::Wait(format!("the seed {} has not founded the cluster yet", seeds[0])),
+        true => FoundingDecision::Found(founders(candidates.into_iter().map(|(_, candidate)| candidate).collect())),
+        false => FoundingDecision::Wait(format!("the seed {} has not founded the cluster yet", seeds[0])),
     }
 }
 
@@ -103,18 +103,20 @@ mod tests {
     #[test]
     fn only_the_first_seed_founds_and_only_when_all_answer() {
         let mut answers = answers([None, Some(1), None]);
-        let Verdict::Found(founders) = decide(0, &seeds(), &answers) else { panic!("all seeds answer") };
+        let FoundingDecision::Found(founders) = decide(0, &seeds(), &answers) else { panic!("all seeds answer") };
         assert_eq!(founders.iter().map(|founder| founder.broker.0).collect::<Vec<_>>(), [2, 1, 3]);
-        assert!(matches!(decide(1, &seeds(), &answers), Verdict::Wait(_)));
-        assert!(matches!(decide(0, &seeds()[..2], &answers), Verdict::Wait(why) if why.contains("other seeds")));
+        assert!(matches!(decide(1, &seeds(), &answers), FoundingDecision::Wait(_)));
+        assert!(
+            matches!(decide(0, &seeds()[..2], &answers), FoundingDecision::Wait(why) if why.contains("other seeds"))
+        );
         answers[2] = Err("refused".into());
-        assert!(matches!(decide(0, &seeds(), &answers), Verdict::Wait(_)));
+        assert!(matches!(decide(0, &seeds(), &answers), FoundingDecision::Wait(_)));
     }
 
     #[test]
     fn the_later_of_two_seeds_with_one_id_is_refused() {
         let answers = answers([Some(1), Some(2), Some(1)]);
-        assert!(matches!(decide(0, &seeds(), &answers), Verdict::Wait(_)));
-        assert!(matches!(decide(2, &seeds(), &answers), Verdict::Refuse(_)));
+        assert!(matches!(decide(0, &seeds(), &answers), FoundingDecision::Wait(_)));
+        assert!(matches!(decide(2, &seeds(), &answers), FoundingDecision::Refuse(_)));
     }
 }

@@ -74,7 +74,7 @@ pub(crate) struct Services {
 impl Gateway {
     /// Creates the gateway, and lets it serve the requests that arrive on this shard. `config` is
     /// for the connections that it opens itself.
-    pub(crate) fn start(rpcs: Sharded<Rpc>, config: rpc::Config, retry_pause: Duration) -> Rc<Gateway> {
+    pub(crate) fn start(rpcs: Sharded<Rpc>, config: rpc::RpcConfig, retry_pause: Duration) -> Rc<Gateway> {
         let gateway = Rc::new(Gateway {
             process: rt::random_u64(),
             addresses: Rc::new(Addresses::new(rpcs)),

@@ -12,7 +12,7 @@ use ailurus_model::{NodeId, ReplicaId};
 use ailurus_rpc::Peer;
 use ailurus_rt::{self as rt, TaskClass};
 
-use super::founding::{self, Verdict};
+use super::founding::{self, FoundingDecision};
 use super::gateway::{Gateway, PROBE_TIME_MAX, Services, Stage, send_command};
 use super::messages::{Member, Outcome, Profile, Request, Standing, call};
 use crate::controller::command::{Command, Reply};
@@ -25,7 +25,7 @@ const LOG_AFTER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_
 /// The cluster does not accept this broker. The text says why, and what to do.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub struct Refused(pub String);
+pub struct JoinRefused(pub String);
 
 /// Probes some addresses again and again, until this value is dropped.
 pub(crate) struct Contacts {
@@ -105,7 +105,7 @@ pub(crate) async fn found_or_join(
     gateway: &Gateway,
     candidate: Candidate,
     seeds: &[Address],
-) -> Result<Identity, Refused> {
+) -> Result<Identity, JoinRefused> {
     let mut contacts = Contacts::new(gateway, seeds.iter().cloned());
     let seeds: Vec<Address> = contacts.contacts.keys().cloned().collect();
     gateway.enter(Stage::Seeking(candidate.clone(), seeds.clone()));
@@ -114,15 +114,15 @@ pub(crate) async fn found_or_join(
             break identity;
         }
         match contacts.answers().map(|answers| founding::decide(gateway.process, &seeds, &answers)) {
-            Some(Verdict::Found(founders)) => {
+            Some(FoundingDecision::Found(founders)) => {
                 match founders.len() {
                     1 => tracing::warn!("the seeds name only this broker, so it founds a cluster of its own"),
                     brokers => tracing::info!(brokers, "no seed belongs to a cluster, so the seeds found a new one"),
                 }
                 break as_founder(&new_cluster_id(), &founders, &candidate).expect("this broker is the first founder");
             }
-            Some(Verdict::Refuse(reason)) => return Err(Refused(reason)),
-            Some(Verdict::Wait(reason)) => contacts.pause(&reason).await,
+            Some(FoundingDecision::Refuse(reason)) => return Err(JoinRefused(reason)),
+            Some(FoundingDecision::Wait(reason)) => contacts.pause(&reason).await,
             None => contacts.pause("the seeds have not answered yet").await,
         }
     };
@@ -131,10 +131,12 @@ pub(crate) async fn found_or_join(
 }
 
 /// Asks the brokers of a cluster to admit `candidate`. Returns `None` if none of them can decide.
-async fn join(members: &[(&Address, &Peer, Member)], candidate: &Candidate) -> Result<Option<Identity>, Refused> {
+async fn join(members: &[(&Address, &Peer, Member)], candidate: &Candidate) -> Result<Option<Identity>, JoinRefused> {
     if let Some([(one, ..), (other, ..)]) = members.windows(2).find(|pair| pair[0].2.cluster_id != pair[1].2.cluster_id)
     {
-        return Err(Refused(format!("the seeds {one} and {other} belong to different clusters: remove one of them")));
+        return Err(JoinRefused(format!(
+            "the seeds {one} and {other} belong to different clusters: remove one of them"
+        )));
     }
     for (_, peer, Member { cluster_id, founders, .. }) in members {
         if let Some(identity) = as_founder(cluster_id, founders, candidate) {
@@ -145,7 +147,7 @@ async fn join(members: &[(&Address, &Peer, Member)], candidate: &Candidate) -> R
                 let (cluster_id, directory) = (cluster_id.clone(), candidate.directory);
                 return Ok(Some(Identity { cluster_id, node, directory, controller_replica, founders: Vec::new() }));
             }
-            Outcome::Decided(Reply::Refused(reason), _) => return Err(Refused(reason)),
+            Outcome::Decided(Reply::Refused(reason), _) => return Err(JoinRefused(reason)),
             _ => {}
         }
     }
@@ -171,11 +173,11 @@ pub(crate) async fn register(
     services: &Services,
     registration: &Command,
     seeds: &[Address],
-) -> Result<(), Refused> {
+) -> Result<(), JoinRefused> {
     let mut contacts = Contacts::new(gateway, gateway.addresses.guessed().into_iter().chain(seeds.iter().cloned()));
     let revision = loop {
         match try_register(gateway, services, registration, &contacts).await? {
-            Outcome::Decided(Reply::Refused(reason), _) => return Err(Refused(reason)),
+            Outcome::Decided(Reply::Refused(reason), _) => return Err(JoinRefused(reason)),
             Outcome::Decided(_, revision) => break revision,
             _ => contacts.pause("the cluster has no controller; a majority of its voters must run").await,
         }
@@ -192,7 +194,7 @@ async fn try_register(
     services: &Services,
     registration: &Command,
     contacts: &Contacts,
-) -> Result<Outcome, Refused> {
+) -> Result<Outcome, JoinRefused> {
     let fellows = fellows(gateway, &services.identity, contacts)?;
     if fellows.is_empty() && contacts.answers().is_none() {
         // A pending probe may still show that this broker must not start.
@@ -212,7 +214,7 @@ async fn try_register(
 ///
 /// # Errors
 /// Their answers show that this broker must not start.
-fn fellows<'a>(gateway: &Gateway, own: &Identity, contacts: &'a Contacts) -> Result<Vec<&'a Peer>, Refused> {
+fn fellows<'a>(gateway: &Gateway, own: &Identity, contacts: &'a Contacts) -> Result<Vec<&'a Peer>, JoinRefused> {
     let (fellows, strangers): (Vec<_>, Vec<_>) =
         contacts.members(gateway.process).into_iter().partition(|(_, _, member)| member.cluster_id == own.cluster_id);
     // One broker of another cluster does not prove that the seeds are wrong while other addresses
@@ -221,7 +223,7 @@ fn fellows<'a>(gateway: &Gateway, own: &Identity, contacts: &'a Contacts) -> Res
     let is_certain =
         fellows.is_empty() && (all_answer || gateway.addresses.guessed().is_empty() || strangers.len() > 1);
     if let Some((address, _, stranger)) = strangers.first().filter(|_| is_certain) {
-        return Err(Refused(format!(
+        return Err(JoinRefused(format!(
             "this data directory belongs to cluster {}, but the broker at {address} to cluster {}: correct the seeds, or \
              start with an empty data directory to join that cluster",
             own.cluster_id, stranger.cluster_id
@@ -229,7 +231,7 @@ fn fellows<'a>(gateway: &Gateway, own: &Identity, contacts: &'a Contacts) -> Res
     }
     for (_, _, member) in &fellows {
         if let Some(reason) = member.objection(own) {
-            return Err(Refused(reason));
+            return Err(JoinRefused(reason));
         }
         for known in &member.known {
             if known.broker != own.node

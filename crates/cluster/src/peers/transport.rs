@@ -52,8 +52,8 @@ impl Transport {
             address => address,
         });
         let protection = peering.map(|peering| peering.protection.clone()).unwrap_or_default();
-        let of_visitor = rpc::Config { pause_max: CONNECT_PAUSE_MAX, protection, ..rpc::Config::default() };
-        let config = rpc::Config { queue_bytes_max: QUEUE_BYTES_MAX, ..of_visitor.clone() };
+        let of_visitor = rpc::RpcConfig { pause_max: CONNECT_PAUSE_MAX, protection, ..rpc::RpcConfig::default() };
+        let config = rpc::RpcConfig { queue_bytes_max: QUEUE_BYTES_MAX, ..of_visitor.clone() };
         let identity = anonymous();
         let rpcs = Sharded::start(move |_| Rpc::new(config.clone(), identity.clone())).await;
         let is_reserved = peering.is_some_and(|peering| peering.is_closed_if_alone);
@@ -89,7 +89,7 @@ impl Transport {
     /// Earlier connections are closed, because their cluster id was not checked.
     pub(crate) async fn start_hosts(&self, identity: &Identity) -> Sharded<ReplicaHost> {
         let Identity { cluster_id, node, directory, controller_replica: replica, .. } = identity.clone();
-        let told = rpc::Identity {
+        let told = rpc::PeerIdentity {
             cluster: Some(cluster_id),
             node: Some(node),
             registration: registration(directory, replica),

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use ailurus_model::NodeId;
 
-use super::facts::{Facts, Fitness, PartitionFacts, Proposal, Restraint, Step};
+use super::facts::{BlockedReason, Facts, Fitness, PartitionFacts, PlannedMove, ProposedMoves};
 use super::leveling::Freedom;
-use crate::metadata::moves::Reason;
+use crate::metadata::moves::MoveReason;
 
 /// Maximum number of moves of replicas at a time. Each one takes the memory of one more replica.
 const MOVES_MAX: usize = 2000;
@@ -30,10 +30,10 @@ pub(super) struct Draft<'a> {
 struct Row {
     brokers: Vec<usize>,
     /// The reason for the most expensive change.
-    reason: Option<Reason>,
+    reason: Option<MoveReason>,
     /// Whether a move of replicas is under way or decided.
     is_moving: bool,
-    restraint: Option<Restraint>,
+    restraint: Option<BlockedReason>,
 }
 
 impl<'a> Draft<'a> {
@@ -72,7 +72,7 @@ impl<'a> Draft<'a> {
                 self.used_bytes[*removed] -= partition.bytes as i64;
             }
             // Moves that cannot end must not keep others from beginning.
-            self.moves += usize::from(!partition.in_sync.is_empty() && under_way.reason != Reason::ByHand);
+            self.moves += usize::from(!partition.in_sync.is_empty() && under_way.reason != MoveReason::ByHand);
         }
         self.rows.push(Row { brokers, reason: None, is_moving: partition.under_way.is_some(), restraint: None });
     }
@@ -92,7 +92,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Gives a partition other brokers, or another order of them.
-    pub(super) fn set(&mut self, partition: usize, brokers: Vec<usize>, reason: Reason) {
+    pub(super) fn set(&mut self, partition: usize, brokers: Vec<usize>, reason: MoveReason) {
         let (facts, row) = (&self.facts.partitions[partition], &mut self.rows[partition]);
         for (brokers, sign) in [(&row.brokers, -1), (&brokers, 1)] {
             for broker in brokers {
@@ -111,7 +111,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Puts `to` in the place of `from`. If both have a replica, they exchange their places.
-    pub(super) fn exchange(&mut self, partition: usize, from: usize, to: usize, reason: Reason) {
+    pub(super) fn exchange(&mut self, partition: usize, from: usize, to: usize, reason: MoveReason) {
         let other = |broker: &usize| match *broker {
             broker if broker == from => to,
             broker if broker == to => from,
@@ -121,7 +121,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Records why a partition cannot make a necessary move.
-    pub(super) fn restrain(&mut self, partition: usize, restraint: Restraint) {
+    pub(super) fn restrain(&mut self, partition: usize, restraint: BlockedReason) {
         self.rows[partition].restraint.get_or_insert(restraint);
     }
 
@@ -178,13 +178,13 @@ impl<'a> Draft<'a> {
 
     /// Returns the reason why moves for evenness are paused, if they are. They wait for a broker
     /// that is away, because its return would undo them.
-    pub(super) fn pause(&self) -> Option<Restraint> {
+    pub(super) fn pause(&self) -> Option<BlockedReason> {
         let away = self.facts.brokers.iter().filter_map(|broker| match broker.fitness {
             Fitness::Away(absence) => Some((absence, broker.id)),
             _ => None,
         });
-        let away = away.min().map(|(absence, broker)| Restraint::Waiting(broker, absence));
-        self.facts.policy.is_off.then_some(Restraint::Off).or(away)
+        let away = away.min().map(|(absence, broker)| BlockedReason::Waiting(broker, absence));
+        self.facts.policy.is_off.then_some(BlockedReason::Off).or(away)
     }
 
     /// Returns the goals of evenness for which a partition may move.
@@ -194,7 +194,9 @@ impl<'a> Draft<'a> {
             _ if facts.is_pinned || facts.under_way.is_some() || !self.is_in_sync(partition) => Freedom::Fixed,
             // A move that evens out counts could undo these moves. After other moves it is allowed,
             // because counts change only when an operator acts.
-            Some((Reason::Load(_) | Reason::Disk(_) | Reason::Cancelled | Reason::Stuck, _)) => Freedom::Fixed,
+            Some((MoveReason::Load(_) | MoveReason::Disk(_) | MoveReason::Cancelled | MoveReason::Stuck, _)) => {
+                Freedom::Fixed
+            }
             Some(_) => Freedom::ForCount,
             None => Freedom::Free,
         }
@@ -208,7 +210,7 @@ impl<'a> Draft<'a> {
 
     /// Returns whether a partition rests after a move that was cancelled or given up.
     pub(super) fn was_stopped(&self, partition: usize) -> bool {
-        matches!(self.facts.partitions[partition].last_move, Some((Reason::Stuck | Reason::Cancelled, _)))
+        matches!(self.facts.partitions[partition].last_move, Some((MoveReason::Stuck | MoveReason::Cancelled, _)))
             && self.rest_left(partition).is_some()
     }
 
@@ -219,31 +221,31 @@ impl<'a> Draft<'a> {
         !facts.in_sync.is_empty() && facts.target.iter().all(|id| facts.in_sync.contains(id) || !is_fit(id))
     }
 
-    pub(super) fn finish(self) -> Proposal {
+    pub(super) fn finish(self) -> ProposedMoves {
         let step = |(row, facts): (&Row, &PartitionFacts)| {
             let (reason, target) = (row.reason?, row.brokers.iter().map(|broker| self.id(*broker)).collect());
-            Some(Step { partition: facts.id, revision: facts.revision, target, reason })
+            Some(PlannedMove { partition: facts.id, revision: facts.revision, target, reason })
         };
         let pause = self.pause();
         let restraint = |(partition, row): (usize, &Row)| {
             row.restraint
                 .or_else(|| (!row.is_moving && row.reason.is_none()).then(|| self.why_unmoved(partition, pause)))
         };
-        Proposal {
+        ProposedMoves {
             steps: self.rows.iter().zip(&self.facts.partitions).filter_map(step).collect(),
             restraints: self.rows.iter().enumerate().map(restraint).collect(),
             pause,
         }
     }
 
-    fn why_unmoved(&self, partition: usize, pause: Option<Restraint>) -> Restraint {
+    fn why_unmoved(&self, partition: usize, pause: Option<BlockedReason>) -> BlockedReason {
         match (pause, self.rest_left(partition)) {
-            _ if self.facts.partitions[partition].is_pinned => Restraint::Pinned,
+            _ if self.facts.partitions[partition].is_pinned => BlockedReason::Pinned,
             (Some(pause), _) => pause,
-            _ if !self.is_in_sync(partition) => Restraint::OutOfSync,
-            (_, Some(left)) => Restraint::Resting(left),
-            _ if self.is_busy() => Restraint::Queued,
-            _ => Restraint::Even,
+            _ if !self.is_in_sync(partition) => BlockedReason::OutOfSync,
+            (_, Some(left)) => BlockedReason::Resting(left),
+            _ if self.is_busy() => BlockedReason::Queued,
+            _ => BlockedReason::Even,
         }
     }
 }

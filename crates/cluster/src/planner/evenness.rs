@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::draft::Draft;
 use super::facts::Fitness;
 use super::leveling::{Bin, Freedom, Goal, Item, Leveling, Rules};
-use crate::metadata::moves::Reason;
+use crate::metadata::moves::MoveReason;
 
 /// Time after which the smoothed load of a partition that has moved is accurate again.
 const MEASURING_TIME: Duration = Duration::from_secs(45);
@@ -87,7 +87,7 @@ fn prefer_racks(draft: &mut Draft<'_>, partition: usize) {
         let mut brokers = draft.brokers(partition).to_vec();
         let demoted = brokers.iter().copied().find(is_other).expect("the order is wrong");
         brokers.sort_by_key(is_other);
-        draft.set(partition, brokers, Reason::LeaderRack(draft.id(demoted)));
+        draft.set(partition, brokers, MoveReason::LeaderRack(draft.id(demoted)));
     }
 }
 
@@ -115,9 +115,9 @@ impl Rules for BetweenBrokers<'_, '_> {
 
     fn shift(&mut self, item: &Item, to: usize, goal: Goal) {
         let reason = match (goal, self.kind) {
-            (Goal::Load, _) => Reason::Load,
-            (Goal::Count, Kind::Leaders) => Reason::Leaders,
-            (Goal::Count, Kind::Replicas) => Reason::Replicas,
+            (Goal::Load, _) => MoveReason::Load,
+            (Goal::Count, Kind::Leaders) => MoveReason::Leaders,
+            (Goal::Count, Kind::Replicas) => MoveReason::Replicas,
         };
         self.draft.exchange(item.partition, item.bin, to, reason(self.draft.id(item.bin)));
     }

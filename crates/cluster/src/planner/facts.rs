@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_model::{NodeId, Revision, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 
-use crate::metadata::moves::Reason;
+use crate::metadata::moves::MoveReason;
 
 /// The load of one shard that is fully used.
 pub const FULL_LOAD: u64 = 1_000_000;
@@ -17,16 +17,16 @@ pub struct Facts {
     /// The brokers, ordered by id.
     pub brokers: Vec<BrokerFacts>,
     /// The topics.
-    pub topics: Vec<TopicFacts>,
+    pub topics: Vec<PlannedTopic>,
     /// The partitions, ordered by topic.
     pub partitions: Vec<PartitionFacts>,
     /// The settings.
-    pub policy: Policy,
+    pub policy: BalancePolicy,
 }
 
 /// The settings of the planner.
 #[derive(Clone, Copy, Default, Debug)]
-pub struct Policy {
+pub struct BalancePolicy {
     /// Whether only the commands of operators cause moves.
     pub is_off: bool,
     /// `balance.rest.ms`.
@@ -86,7 +86,7 @@ pub enum Absence {
 
 /// One topic.
 #[derive(Clone, Default, Debug)]
-pub struct TopicFacts {
+pub struct PlannedTopic {
     /// The replication factor. Partitions with fewer replicas get more.
     pub factor: u16,
     /// Whether an operator has set `factor`. Partitions with more replicas then lose some.
@@ -113,7 +113,7 @@ pub struct PartitionFacts {
     /// The move that is under way.
     pub under_way: Option<UnderWay>,
     /// The reason for the last move, and the time since its end.
-    pub last_move: Option<(Reason, Duration)>,
+    pub last_move: Option<(MoveReason, Duration)>,
     /// Whether an operator has placed the partition.
     pub is_pinned: bool,
     /// The size of one replica.
@@ -135,7 +135,7 @@ pub struct UnderWay {
     /// end.
     pub abandoned: Vec<NodeId>,
     /// The reason for the move.
-    pub reason: Reason,
+    pub reason: MoveReason,
     /// The time since the move began.
     pub age: Duration,
     /// The bytes that the slowest new replica still lacks.
@@ -146,18 +146,18 @@ pub struct UnderWay {
 
 /// The result of planning.
 #[derive(Clone, Debug)]
-pub struct Proposal {
+pub struct ProposedMoves {
     /// The moves that should begin.
-    pub steps: Vec<Step>,
+    pub steps: Vec<PlannedMove>,
     /// For each of [`Facts::partitions`], the reason why it does not move, or not any further.
-    pub restraints: Vec<Option<Restraint>>,
+    pub restraints: Vec<Option<BlockedReason>>,
     /// The reason why nothing is evened out at present.
-    pub pause: Option<Restraint>,
+    pub pause: Option<BlockedReason>,
 }
 
 /// A move that should begin.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Step {
+pub struct PlannedMove {
     /// The partition.
     pub partition: TopicIdPartition,
     /// The step applies only to this revision of the partition's placement.
@@ -165,16 +165,16 @@ pub struct Step {
     /// The brokers after the move. The first one is the preferred leader.
     pub target: Vec<NodeId>,
     /// The reason for the move.
-    pub reason: Reason,
+    pub reason: MoveReason,
 }
 
-/// The reason why a partition does not move. A [`Reason`] says why it should.
+/// The reason why a partition does not move. A [`MoveReason`] says why it should.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[expect(missing_docs, reason = "`Display` describes each variant")]
-pub enum Restraint {
-    NoLeader(Reason),
-    NoBroker(Reason),
-    NoRoom(Reason),
+pub enum BlockedReason {
+    NoLeader(MoveReason),
+    NoBroker(MoveReason),
+    NoRoom(MoveReason),
     Queued,
     Pinned,
     Off,
@@ -210,11 +210,13 @@ impl PartitionFacts {
     }
 }
 
-impl Restraint {
+impl BlockedReason {
     /// Returns why the partition should move, if it is unable to.
-    pub fn unmet(self) -> Option<Reason> {
+    pub fn unmet(self) -> Option<MoveReason> {
         match self {
-            Restraint::NoLeader(reason) | Restraint::NoBroker(reason) | Restraint::NoRoom(reason) => Some(reason),
+            BlockedReason::NoLeader(reason) | BlockedReason::NoBroker(reason) | BlockedReason::NoRoom(reason) => {
+                Some(reason)
+            }
             _ => None,
         }
     }
@@ -233,31 +235,31 @@ impl fmt::Display for Absence {
     }
 }
 
-impl fmt::Display for Restraint {
+impl fmt::Display for BlockedReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Restraint::NoLeader(reason) => write!(
+            BlockedReason::NoLeader(reason) => write!(
                 f,
                 "{reason}, but the partition has no leader: start its brokers, recover it, or delete its topic"
             ),
-            Restraint::NoBroker(reason) => write!(
+            BlockedReason::NoBroker(reason) => write!(
                 f,
                 "{reason}, but each available broker has a replica: add or resume a broker, or lower replication.factor"
             ),
-            Restraint::NoRoom(reason) => {
+            BlockedReason::NoRoom(reason) => {
                 write!(f, "{reason}, but the other brokers lack room, are in the wrong racks, or failed to store it")
             }
-            Restraint::Queued => write!(f, "too many other moves are under way"),
-            Restraint::Pinned => {
+            BlockedReason::Queued => write!(f, "too many other moves are under way"),
+            BlockedReason::Pinned => {
                 write!(f, "an operator has placed the partition; `ailurus partition release` ends this")
             }
-            Restraint::Off => write!(f, "balance.enable is false"),
-            Restraint::Waiting(broker, absence) => write!(f, "broker {broker} {absence}"),
-            Restraint::OutOfSync => write!(f, "a replica is not in sync"),
-            Restraint::Resting(left) => {
+            BlockedReason::Off => write!(f, "balance.enable is false"),
+            BlockedReason::Waiting(broker, absence) => write!(f, "broker {broker} {absence}"),
+            BlockedReason::OutOfSync => write!(f, "a replica is not in sync"),
+            BlockedReason::Resting(left) => {
                 write!(f, "the partition rests for another {} s after its last move", left.as_secs())
             }
-            Restraint::Even => write!(f, "no move of the partition makes the brokers noticeably more even"),
+            BlockedReason::Even => write!(f, "no move of the partition makes the brokers noticeably more even"),
         }
     }
 }

@@ -13,7 +13,7 @@ use ailurus_rt::Instant;
 use serde::{Deserialize, Serialize};
 
 use crate::planner::FULL_LOAD;
-use crate::planner::shards::Cause;
+use crate::planner::shards::RelocationCause;
 
 /// The time constant with which rates follow a change.
 const SMOOTHING: Duration = Duration::from_secs(15);
@@ -63,7 +63,7 @@ pub struct ReplicaLoad {
     /// The size of the log. 0 if it has no records.
     pub bytes: u64,
     /// The cause of the last relocation, and the time since then.
-    pub relocated: Option<(Cause, Duration)>,
+    pub relocated: Option<(RelocationCause, Duration)>,
 }
 
 /// Smoothed traffic per second.
@@ -91,7 +91,7 @@ pub struct LoadReport {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Meter {
     rates: Rates,
-    pub(crate) relocated: Option<(Cause, Instant)>,
+    pub(crate) relocated: Option<(RelocationCause, Instant)>,
 }
 
 /// The meters of one shard. An idle replica has a meter only if it was relocated.

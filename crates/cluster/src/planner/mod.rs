@@ -19,12 +19,12 @@ mod safety;
 pub mod shards;
 
 pub use facts::{
-    Absence, BrokerFacts, FULL_LOAD, Facts, Fitness, PartitionFacts, Policy, Proposal, Restraint, Step, TopicFacts,
-    UnderWay,
+    Absence, BalancePolicy, BlockedReason, BrokerFacts, FULL_LOAD, Facts, Fitness, PartitionFacts, PlannedMove,
+    PlannedTopic, ProposedMoves, UnderWay,
 };
 
 /// Returns the moves that should begin now.
-pub fn propose(facts: &Facts) -> Proposal {
+pub fn propose(facts: &Facts) -> ProposedMoves {
     let mut draft = draft::Draft::new(facts);
     safety::repair(&mut draft);
     if draft.pause().is_none() {
@@ -34,7 +34,7 @@ pub fn propose(facts: &Facts) -> Proposal {
 }
 
 /// Returns the necessary moves, including those that would have to wait for others to end.
-pub fn forecast(facts: &Facts) -> Proposal {
+pub fn forecast(facts: &Facts) -> ProposedMoves {
     let mut draft = draft::Draft::new(facts).without_queue();
     safety::repair(&mut draft);
     draft.finish()

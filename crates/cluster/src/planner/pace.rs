@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_model::NodeId;
 
 use super::facts::{FULL_LOAD, Facts};
-use crate::metadata::moves::Reason;
+use crate::metadata::moves::MoveReason;
 
 /// While clients are active, moves copy at least at the maximum rate divided by this number.
 pub(crate) const SLOW_PART: u64 = 10;
@@ -38,7 +38,8 @@ pub fn paces(facts: &Facts, deadline: Duration, bytes_per_second_max: u64) -> BT
     let mut paces: BTreeMap<NodeId, Pace> = BTreeMap::new();
     for partition in &facts.partitions {
         let Some(under_way) = &partition.under_way else { continue };
-        let is_urgent = matches!(under_way.reason, Reason::Disk(_)) || partition.in_sync.len() < under_way.origin.len();
+        let is_urgent =
+            matches!(under_way.reason, MoveReason::Disk(_)) || partition.in_sync.len() < under_way.origin.len();
         let seconds = if is_urgent { 1 } else { deadline.saturating_sub(under_way.age).as_secs().max(1) };
         for broker in partition.added() {
             let pace = paces.entry(broker).or_default();

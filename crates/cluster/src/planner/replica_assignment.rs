@@ -8,7 +8,7 @@ use ailurus_model::{NodeId, PartitionId, TopicId, TopicIdPartition};
 
 use crate::metadata::moves::BrokerMode;
 use crate::metadata::state::{ClusterState, Topic};
-use crate::planner::{self, Absence, BrokerFacts, Facts, Fitness, PartitionFacts, Policy, TopicFacts};
+use crate::planner::{self, Absence, BalancePolicy, BrokerFacts, Facts, Fitness, PartitionFacts, PlannedTopic};
 
 /// The brokers among which replicas are spread.
 pub(crate) struct Spread<'a> {
@@ -81,9 +81,9 @@ pub(crate) fn even_out(state: &ClusterState, topic: Option<&Topic>, new: &mut [V
     let free = (0..).zip(&*new).map(|(number, brokers)| PartitionFacts::new(id(number), 0, brokers.clone()));
     let facts = Facts {
         brokers: state.nodes().map(broker).collect(),
-        topics: vec![TopicFacts::default()],
+        topics: vec![PlannedTopic::default()],
         partitions: fixed.chain(free).collect(),
-        policy: Policy { disk_percent_max: 100, ..Policy::default() },
+        policy: BalancePolicy { disk_percent_max: 100, ..BalancePolicy::default() },
     };
     for step in planner::propose(&facts).steps.into_iter().filter(|step| step.partition.topic == TopicId::NONE) {
         new[step.partition.partition.0 as usize] = step.target;

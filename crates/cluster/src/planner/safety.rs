@@ -4,8 +4,8 @@
 use std::cmp::Reverse;
 
 use super::draft::Draft;
-use super::facts::{Fitness, Restraint};
-use crate::metadata::moves::Reason;
+use super::facts::{BlockedReason, Fitness};
+use crate::metadata::moves::MoveReason;
 
 /// Adds the necessary moves, the most urgent ones first.
 pub(super) fn repair(draft: &mut Draft<'_>) {
@@ -39,8 +39,8 @@ fn is_unbound(draft: &Draft<'_>, partition: usize) -> bool {
 
 fn give_up_if_stuck(draft: &mut Draft<'_>, partition: usize) {
     let under_way = draft.facts.partitions[partition].under_way.as_ref();
-    if let Some(stuck) = under_way.filter(|it| it.is_stuck && it.reason != Reason::ByHand) {
-        draft.set(partition, draft.places(&stuck.origin), Reason::Stuck);
+    if let Some(stuck) = under_way.filter(|it| it.is_stuck && it.reason != MoveReason::ByHand) {
+        draft.set(partition, draft.places(&stuck.origin), MoveReason::Stuck);
     }
 }
 
@@ -49,10 +49,10 @@ fn turn_back_if_resumed(draft: &mut Draft<'_>, partition: usize) {
     let facts = &draft.facts.partitions[partition];
     let Some(under_way) = facts.under_way.as_ref().filter(|it| it.bytes_left > 0) else { return };
     let origin = draft.places(&under_way.origin);
-    if matches!(under_way.reason, Reason::Decommission(broker) if under_way.origin.contains(&broker))
+    if matches!(under_way.reason, MoveReason::Decommission(broker) if under_way.origin.contains(&broker))
         && origin.iter().all(|broker| draft.facts.brokers[*broker].fitness == Fitness::Fit)
     {
-        draft.set(partition, origin, Reason::Cancelled);
+        draft.set(partition, origin, MoveReason::Cancelled);
     }
 }
 
@@ -64,16 +64,19 @@ fn leave_gone_brokers(draft: &mut Draft<'_>, partition: usize, internal_min: Opt
     for place in (0..draft.brokers(partition).len()).rev() {
         let (from, count) = (draft.brokers(partition)[place], draft.brokers(partition).len());
         let (reason, may_shrink) = match draft.facts.brokers[from].fitness {
-            Fitness::Leaving => {
-                (Reason::Decommission(draft.id(from)), topic.is_internal && internal_min.is_some_and(|min| count > min))
-            }
-            Fitness::Dead if !draft.facts.policy.is_off => (Reason::Dead(draft.id(from)), false),
+            Fitness::Leaving => (
+                MoveReason::Decommission(draft.id(from)),
+                topic.is_internal && internal_min.is_some_and(|min| count > min),
+            ),
+            Fitness::Dead if !draft.facts.policy.is_off => (MoveReason::Dead(draft.id(from)), false),
             _ => continue,
         };
         let is_surplus = topic.is_factor_set && !facts.is_pinned && count > usize::from(topic.factor);
         let is_growth = facts.under_way.as_ref().is_some_and(|it| count > it.origin.len());
         match destination(draft, partition, Some(from), reason, |_| true) {
-            Err(restraint @ (Restraint::NoLeader(_) | Restraint::Queued)) => draft.restrain(partition, restraint),
+            Err(restraint @ (BlockedReason::NoLeader(_) | BlockedReason::Queued)) => {
+                draft.restrain(partition, restraint)
+            }
             Ok(to) if !is_surplus => draft.exchange(partition, from, to, reason),
             Err(restraint) if !(may_shrink || is_surplus || is_growth) => draft.restrain(partition, restraint),
             _ => remove(draft, partition, from, reason),
@@ -84,7 +87,7 @@ fn leave_gone_brokers(draft: &mut Draft<'_>, partition: usize, internal_min: Opt
 fn meet_factor(draft: &mut Draft<'_>, partition: usize, staying: usize) {
     let facts = &draft.facts.partitions[partition];
     let topic = &draft.facts.topics[facts.topic];
-    let (factor, reason) = (usize::from(topic.factor), Reason::Factor(topic.factor));
+    let (factor, reason) = (usize::from(topic.factor), MoveReason::Factor(topic.factor));
     let least = if topic.is_factor_set { factor } else { factor.min(staying) };
     while draft.brokers(partition).len() < least {
         match destination(draft, partition, None, reason, |_| true) {
@@ -112,7 +115,7 @@ fn meet_factor(draft: &mut Draft<'_>, partition: usize, staying: usize) {
 fn spread_over_racks(draft: &mut Draft<'_>, partition: usize) {
     for place in (0..draft.brokers(partition).len()).rev() {
         let from = draft.brokers(partition)[place];
-        let (mates, reason) = (draft.rack_mates(partition, from, Some(from)), Reason::Rack(draft.id(from)));
+        let (mates, reason) = (draft.rack_mates(partition, from, Some(from)), MoveReason::Rack(draft.id(from)));
         let is_emptier = |to| draft.rack_mates(partition, to, Some(from)) < mates;
         if mates > 0 && candidates(draft, partition).any(is_emptier) {
             match destination(draft, partition, Some(from), reason, is_emptier) {
@@ -125,7 +128,7 @@ fn spread_over_racks(draft: &mut Draft<'_>, partition: usize) {
 
 /// Moves `partitions` in their order away from a broker, until its disk is well below the limit.
 fn relieve_disk(draft: &mut Draft<'_>, from: usize, partitions: &[usize]) {
-    let reason = Reason::Disk(draft.id(from));
+    let reason = MoveReason::Disk(draft.id(from));
     for &partition in partitions {
         if !draft.is_disk_tight(from, 0) || draft.facts.partitions[partition].bytes == 0 {
             return;
@@ -142,16 +145,16 @@ fn relieve_disk(draft: &mut Draft<'_>, from: usize, partitions: &[usize]) {
     }
 }
 
-fn remove(draft: &mut Draft<'_>, partition: usize, from: usize, reason: Reason) {
+fn remove(draft: &mut Draft<'_>, partition: usize, from: usize, reason: MoveReason) {
     draft.set(partition, draft.brokers(partition).iter().copied().filter(|broker| *broker != from).collect(), reason);
 }
 
-fn check_movable(draft: &Draft<'_>, partition: usize, reason: Reason) -> Result<(), Restraint> {
+fn check_movable(draft: &Draft<'_>, partition: usize, reason: MoveReason) -> Result<(), BlockedReason> {
     let facts = &draft.facts.partitions[partition];
     if facts.in_sync.is_empty() {
-        return Err(Restraint::NoLeader(reason));
+        return Err(BlockedReason::NoLeader(reason));
     }
-    if draft.is_exhausted() && facts.under_way.is_none() { Err(Restraint::Queued) } else { Ok(()) }
+    if draft.is_exhausted() && facts.under_way.is_none() { Err(BlockedReason::Queued) } else { Ok(()) }
 }
 
 /// Iterates over the fit brokers that have no replica of a partition.
@@ -166,15 +169,15 @@ fn destination(
     draft: &Draft<'_>,
     partition: usize,
     from: Option<usize>,
-    reason: Reason,
+    reason: MoveReason,
     suits: impl Fn(usize) -> bool,
-) -> Result<usize, Restraint> {
+) -> Result<usize, BlockedReason> {
     check_movable(draft, partition, reason)?;
-    candidates(draft, partition).next().ok_or(Restraint::NoBroker(reason))?;
+    candidates(draft, partition).next().ok_or(BlockedReason::NoBroker(reason))?;
     let facts = &draft.facts.partitions[partition];
     let has_failed = |to| match &facts.under_way {
         Some(it) => it.is_stuck && facts.target.contains(&draft.id(to)) || it.abandoned.contains(&draft.id(to)),
-        None => matches!(facts.last_move, Some((Reason::Stuck, _))) && draft.was_stopped(partition),
+        None => matches!(facts.last_move, Some((MoveReason::Stuck, _))) && draft.was_stopped(partition),
     };
     let cost = |to: &usize| {
         let must_copy = !facts.in_sync.contains(&draft.id(*to));
@@ -182,5 +185,5 @@ fn destination(
     };
     let suitable =
         candidates(draft, partition).filter(|to| draft.has_room(partition, *to) && suits(*to) && !has_failed(*to));
-    suitable.min_by_key(cost).ok_or(Restraint::NoRoom(reason))
+    suitable.min_by_key(cost).ok_or(BlockedReason::NoRoom(reason))
 }

@@ -24,13 +24,13 @@ pub struct ReplicaFacts {
     /// The replica's load; see [`FULL_LOAD`].
     pub load: u64,
     /// The cause of the last relocation, while the replica rests after it.
-    pub resting: Option<Cause>,
+    pub resting: Option<RelocationCause>,
 }
 
 /// The reason for a relocation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "`Display` describes each variant")]
-pub enum Cause {
+pub enum RelocationCause {
     Spare,
     HotNeighbour,
     Load,
@@ -40,7 +40,7 @@ pub enum Cause {
 /// The result of planning.
 pub struct ShardPlan {
     /// For each replica, its next shard and the cause, unless it stays.
-    pub relocations: Vec<Option<(usize, Cause)>>,
+    pub relocations: Vec<Option<(usize, RelocationCause)>>,
     /// The shards that take further replicas. Never empty.
     pub open: Vec<usize>,
 }
@@ -61,8 +61,8 @@ pub fn propose(replicas: &[ReplicaFacts], active: usize, is_off: bool) -> ShardP
             let burden = |to: &usize| (if load > 0 { bins[*to].load } else { 0 }, bins[*to].count);
             (item.bin, item.bytes) = (plan.open.iter().copied().min_by_key(burden).expect("a shard is open"), 0);
             plan.relocations[partition] =
-                Some((item.bin, if shard < active { Cause::HotNeighbour } else { Cause::Spare }));
-        } else if is_off || matches!(resting, Some(Cause::Load | Cause::HotNeighbour)) {
+                Some((item.bin, if shard < active { RelocationCause::HotNeighbour } else { RelocationCause::Spare }));
+        } else if is_off || matches!(resting, Some(RelocationCause::Load | RelocationCause::HotNeighbour)) {
             item.freedom = Freedom::Fixed;
         } else if resting.is_some() {
             item.freedom = Freedom::ForCount;
@@ -110,7 +110,10 @@ impl Rules for WithinBroker<'_> {
 
     fn shift(&mut self, item: &Item, to: usize, goal: Goal) {
         let relocation = &mut self.plan.relocations[item.partition];
-        let cause = relocation.map_or(if goal == Goal::Load { Cause::Load } else { Cause::Count }, |(_, first)| first);
+        let cause = relocation
+            .map_or(if goal == Goal::Load { RelocationCause::Load } else { RelocationCause::Count }, |(_, first)| {
+                first
+            });
         *relocation = (to != self.replicas[item.partition].shard).then_some((to, cause));
     }
 
@@ -119,13 +122,13 @@ impl Rules for WithinBroker<'_> {
     }
 }
 
-impl fmt::Display for Cause {
+impl fmt::Display for RelocationCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Cause::Spare => "its shard was no longer active",
-            Cause::HotNeighbour => "a hot partition needed its shard",
-            Cause::Load => "its shard had more than its share of the load",
-            Cause::Count => "its shard had more than its share of the replicas",
+            RelocationCause::Spare => "its shard was no longer active",
+            RelocationCause::HotNeighbour => "a hot partition needed its shard",
+            RelocationCause::Load => "its shard had more than its share of the load",
+            RelocationCause::Count => "its shard had more than its share of the replicas",
         })
     }
 }

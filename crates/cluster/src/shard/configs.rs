@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use ailurus_base::HashMap;
 use ailurus_model::{NodeId, TopicId};
-use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Layer, Subscription, Texts, TopicConfig};
+use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Layer, TelemetrySubscription, Texts, TopicConfig};
 
 use crate::metadata::change::{Change, Delta};
 use crate::metadata::moves::PlanChange;
@@ -33,7 +33,7 @@ pub(crate) struct Configs {
     /// The settings of groups that have some of their own. Computed when first requested.
     groups: HashMap<String, Rc<GroupConfig>>,
     /// All telemetry subscriptions. Computed when first requested.
-    subscriptions: Option<Rc<[Subscription]>>,
+    subscriptions: Option<Rc<[TelemetrySubscription]>>,
 }
 
 impl Configs {
@@ -88,10 +88,10 @@ impl Configs {
     }
 
     /// Returns all telemetry subscriptions.
-    pub(crate) fn subscriptions(&mut self, state: &ClusterState) -> Rc<[Subscription]> {
+    pub(crate) fn subscriptions(&mut self, state: &ClusterState) -> Rc<[TelemetrySubscription]> {
         let compile = |(name, texts): (&str, &Texts)| {
             let warn = |invalid: &_| tracing::warn!(?name, %invalid, "a stored subscription is invalid and ignored");
-            Subscription::new(texts).inspect_err(warn).ok()
+            TelemetrySubscription::new(texts).inspect_err(warn).ok()
         };
         let all = state.named_configs(NamedKind::Subscription);
         self.subscriptions.get_or_insert_with(|| all.iter().filter_map(compile).collect()).clone()

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use ailurus_model::{Offset, TopicIdPartition};
-use ailurus_storage::Damage;
+use ailurus_storage::DamagedRange;
 
-use crate::shard::Cluster;
+use crate::shard::ClusterShard;
 
 /// A range of damaged records and the partition that contains it.
 #[derive(Clone, Debug)]
@@ -16,15 +16,15 @@ pub struct LocatedDamage {
     /// The partition that contains the records.
     pub partition: TopicIdPartition,
     /// The range of offsets, and its position in a file.
-    pub damage: Damage,
+    pub damage: DamagedRange,
 }
 
-impl Cluster {
+impl ClusterShard {
     /// Returns the damage that readers on this shard have found and that still exists.
     pub fn damages(&self) -> Vec<LocatedDamage> {
         let state = self.state();
         let name = |partition: TopicIdPartition| Some(state.topic_by_id(partition.topic)?.name.clone());
-        let located = |(partition, damage): (TopicIdPartition, Damage)| LocatedDamage {
+        let located = |(partition, damage): (TopicIdPartition, DamagedRange)| LocatedDamage {
             topic: name(partition),
             partition,
             damage,
@@ -34,7 +34,7 @@ impl Cluster {
 }
 
 /// Logs each damaged range once, however often it is read. Runs until the future is dropped.
-pub(crate) async fn report(cluster: Rc<Cluster>) {
+pub(crate) async fn report(cluster: Rc<ClusterShard>) {
     let mut told: BTreeSet<(TopicIdPartition, Offset)> = BTreeSet::new();
     loop {
         let noted = cluster.storage().damage_noted().notified();

@@ -16,7 +16,7 @@ use crate::controller::Controller;
 use crate::controller::command::Command;
 use crate::controller::{orders, voters};
 use crate::metadata::state::ClusterState;
-use crate::shard::Cluster;
+use crate::shard::ClusterShard;
 use crate::shard::status::Presence;
 use crate::shard::view::View;
 
@@ -36,7 +36,7 @@ const VOTER_ABSENCE_MAX: Duration = Duration::from_secs(30);
 const RENEW_INTERVAL: Duration = Duration::from_secs(6);
 
 /// Performs the duties of this shard's leaders. Runs until the future is dropped.
-pub(crate) async fn run(cluster: Rc<Cluster>) {
+pub(crate) async fn run(cluster: Rc<ClusterShard>) {
     until_several_brokers(cluster.view()).await;
     let (mut checked_at, mut relay_due_at) = (rt::Instant::ZERO, rt::Instant::ZERO);
     loop {
@@ -69,7 +69,7 @@ pub(crate) async fn run(cluster: Rc<Cluster>) {
 }
 
 /// Returns all partitions after a recent change of the view, and otherwise only the active ones.
-fn partitions_to_check(cluster: &Cluster, checked_at: rt::Instant) -> Vec<Rc<Partition>> {
+fn partitions_to_check(cluster: &ClusterShard, checked_at: rt::Instant) -> Vec<Rc<Partition>> {
     let active = cluster.host().take_active();
     match checked_at <= cluster.view().changed_at() + PROBATION {
         true => cluster.partitions(),
@@ -79,7 +79,7 @@ fn partitions_to_check(cluster: &Cluster, checked_at: rt::Instant) -> Vec<Rc<Par
 
 /// Ends a broker whose replica of the controller's log has failed. It would otherwise count as a
 /// healthy voter, and serve clients from a state that never changes again.
-fn exit_if_failed(cluster: &Cluster, controller: &Controller) {
+fn exit_if_failed(cluster: &ClusterShard, controller: &Controller) {
     if controller.replica().log().failed() {
         tracing::error!(dir = %cluster.data_dir().display(), "the controller's log cannot be written");
         rt::fatal(rt::Fatal::DiskFailed);
@@ -111,7 +111,7 @@ pub(crate) fn needs_steps(view: &View, partition: &Partition) -> bool {
 }
 
 /// Performs the duties of one leader. Returns false if it should be checked again soon.
-fn lead_partition(cluster: &Cluster, partition: &Partition) -> bool {
+fn lead_partition(cluster: &ClusterShard, partition: &Partition) -> bool {
     let (view, replica) = (cluster.view(), partition.replica());
     let Some(ReplicaSet { voters: mut preferred, .. }) = desired_members(view, partition) else { return true };
     let is_new = needs_steps(view, partition) && cluster.balancing().pending.borrow_mut().insert(partition.id());
@@ -201,7 +201,7 @@ pub(crate) fn successor(view: &View, leader: &Replica, preferred: &[Voter]) -> O
 
 /// Asks the controller to replace this shard's offline replicas, where a majority of the
 /// partition's replicas is in sync without them. Runs until the future is dropped.
-pub(crate) async fn renew_offline(cluster: Rc<Cluster>) {
+pub(crate) async fn renew_offline(cluster: Rc<ClusterShard>) {
     until_several_brokers(cluster.view()).await;
     loop {
         // The status must be newer than the failure. Otherwise two replicas that fail together each

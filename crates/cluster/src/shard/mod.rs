@@ -1,7 +1,7 @@
 //! One shard's part of the cluster service: its view of the metadata, the partitions that are open
 //! on the shard, and the way to the controller.
 //!
-//! Reads use the shard's own view and need no other shard. Changes go through [`Cluster::submit`],
+//! Reads use the shard's own view and need no other shard. Changes go through [`ClusterShard::submit`],
 //! which sends a command through shard 0 to the controller, on whichever broker it is, and returns
 //! when this shard's view contains the result.
 //!
@@ -34,7 +34,7 @@ use ailurus_replica::{Replica, ReplicaHost, ReplicaRole};
 use ailurus_rpc::{Peer, Rpc};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_security::acl::{Authorizer, Caller, Operation, ResourceType};
-use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Subscription, TopicConfig};
+use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, TelemetrySubscription, TopicConfig};
 use ailurus_storage::{DataDir, Storage};
 
 use crate::balancing::shard_state::Balancing;
@@ -60,18 +60,18 @@ use crate::shard::view::View;
 const POSITIONS_TIME_MAX: Duration = Duration::from_secs(2);
 /// Time after which a broker that has just started again is known to be reachable.
 const RECONNECT_TIME: Duration = Duration::from_secs(2);
-/// Time limit of [`Cluster::catch_up`]. It is short, because clients wait meanwhile.
+/// Time limit of [`ClusterShard::catch_up`]. It is short, because clients wait meanwhile.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// Maximum number of orders in one command, so that its delta stays small.
 const ORDERS_MAX: usize = 1000;
 
 /// One shard's part of the cluster service.
-pub struct Cluster {
+pub struct ClusterShard {
     identity: Identity,
     options: ClusterOptions,
     /// This service on all shards.
-    handle: OnceCell<Sharded<Cluster>>,
+    handle: OnceCell<Sharded<ClusterShard>>,
     views: Sharded<View>,
     view: Rc<View>,
     storage: Rc<Storage>,
@@ -100,14 +100,14 @@ pub(crate) struct Parts {
     pub(crate) rpcs: Sharded<Rpc>,
 }
 
-impl Cluster {
+impl ClusterShard {
     /// Creates this shard's part of the service.
     pub(crate) fn new(identity: Identity, options: ClusterOptions, parts: Parts, storage: Rc<Storage>) -> Self {
         let Parts { views, hosts, rpcs } = parts;
         let found = storage.logs().into_iter().filter(|log| log.id().replica != identity.controller_replica).collect();
         let settings = views.local().settings();
         let authorizer = || Authorizer::new(&settings.super_users, settings.allow_everyone_if_no_acl_found);
-        Cluster {
+        ClusterShard {
             authorizer: (!settings.authorizer_class_name.is_empty()).then(authorizer),
             reconciler: Reconciler::new(views, hosts.local(), storage.clone(), found, options.limits.producer_bytes),
             identity,
@@ -134,7 +134,7 @@ impl Cluster {
 
     /// Sets the handle to this service on all shards. Must be called once, before the service is
     /// used.
-    pub(crate) fn connect(&self, handle: Sharded<Cluster>) {
+    pub(crate) fn connect(&self, handle: Sharded<ClusterShard>) {
         assert!(self.handle.set(handle).is_ok(), "a service starts once");
     }
 
@@ -154,7 +154,7 @@ impl Cluster {
     }
 
     /// Returns the handle to this service on all shards.
-    pub fn sharded(&self) -> Sharded<Cluster> {
+    pub fn sharded(&self) -> Sharded<ClusterShard> {
         *self.handle.get().expect("the handle was set when the service started")
     }
 
@@ -216,7 +216,7 @@ impl Cluster {
     }
 
     /// Returns the current telemetry subscriptions.
-    pub fn subscriptions(&self) -> Rc<[Subscription]> {
+    pub fn subscriptions(&self) -> Rc<[TelemetrySubscription]> {
         self.view.subscriptions()
     }
 
@@ -226,7 +226,7 @@ impl Cluster {
     }
 
     /// Returns the partition that is between two shards. Requests for it must not be sent to its
-    /// owner before [`Cluster::until_relocated`].
+    /// owner before [`ClusterShard::until_relocated`].
     pub fn paused_partition(&self) -> Option<TopicIdPartition> {
         self.balancing.paused.get()
     }
@@ -266,8 +266,8 @@ impl Cluster {
     /// Returns the positions of the open replicas of `partitions` on all brokers that answer. The
     /// partition [`CONTROLLER`] stands for the controller's log.
     pub async fn positions(&self, partitions: Vec<TopicIdPartition>) -> Vec<ReplicaPosition> {
-        let ask_all = async move |cluster: Rc<Cluster>| {
-            let mut positions = Cluster::own_positions(cluster.sharded(), partitions.clone()).await;
+        let ask_all = async move |cluster: Rc<ClusterShard>| {
+            let mut positions = ClusterShard::own_positions(cluster.sharded(), partitions.clone()).await;
             for peer in cluster.reachable_peers().into_values() {
                 for part in partitions.chunks(ITEMS_MAX) {
                     let Ok(told) = call(&peer, &Request::Positions(part.to_vec()), POSITIONS_TIME_MAX).await else {
@@ -295,10 +295,10 @@ impl Cluster {
 
     /// Returns the positions of this broker's open replicas of `partitions`.
     pub(crate) async fn own_positions(
-        cluster: Sharded<Cluster>,
+        cluster: Sharded<ClusterShard>,
         partitions: Vec<TopicIdPartition>,
     ) -> Vec<ReplicaPosition> {
-        let of_shard = move |local: &Rc<Cluster>| {
+        let of_shard = move |local: &Rc<ClusterShard>| {
             let replica = |partition: &TopicIdPartition| match *partition {
                 CONTROLLER => Some(local.controller()?.replica().clone()),
                 partition => Some(local.partition(partition)?.replica().clone()),
@@ -352,7 +352,7 @@ impl Cluster {
     /// # Errors
     /// [`Unavailable`].
     pub async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
-        let decide = async move |cluster: Rc<Cluster>| cluster.gateway().ok_or(Unavailable)?.submit(command).await;
+        let decide = async move |cluster: Rc<ClusterShard>| cluster.gateway().ok_or(Unavailable)?.submit(command).await;
         self.sharded().on_async(ShardId(0), Lane::Cluster, decide).await
     }
 
@@ -400,7 +400,7 @@ impl Cluster {
     /// # Errors
     /// [`Unavailable`] if the controller is being stopped.
     pub async fn quorum(&self) -> Result<QuorumView, Unavailable> {
-        let view = |cluster: &Rc<Cluster>| Some(cluster.controller()?.quorum());
+        let view = |cluster: &Rc<ClusterShard>| Some(cluster.controller()?.quorum());
         self.sharded().on(ShardId(0), Lane::Cluster, view).await.ok_or(Unavailable)
     }
 
@@ -576,7 +576,7 @@ fn position(state: &ClusterState, replica: &Replica) -> ReplicaPosition {
     }
 }
 
-/// Like [`Cluster::order`], but each command is sent by `submit`.
+/// Like [`ClusterShard::order`], but each command is sent by `submit`.
 ///
 /// # Errors
 /// [`Unavailable`]. Some of the orders may have been carried out.

@@ -12,7 +12,7 @@ use std::time::Duration;
 use ailurus_base::sync::Notify;
 use ailurus_model::{NodeId, PartitionId, ReplicaId, ShardId, Term, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
-use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Subscription, TopicConfig};
+use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, TelemetrySubscription, TopicConfig};
 
 use crate::metadata::change::{Change, Delta, StoredReplica};
 use crate::metadata::state::{ClusterState, Topic};
@@ -84,7 +84,7 @@ impl View {
     }
 
     /// Returns the current telemetry subscriptions.
-    pub(crate) fn subscriptions(&self) -> Rc<[Subscription]> {
+    pub(crate) fn subscriptions(&self) -> Rc<[TelemetrySubscription]> {
         self.configs.borrow_mut().subscriptions(&self.state())
     }
 

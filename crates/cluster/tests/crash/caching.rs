@@ -9,7 +9,7 @@ use std::cell::Cell;
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_cluster::controller::command::{ConfigChange, ConfigResource, HowToAlter, Reply};
 use ailurus_partition::AppendRefusal;
-use ailurus_settings::{Alteration, Operation};
+use ailurus_settings::{AlterOperation, Alteration};
 
 use super::*;
 
@@ -24,7 +24,7 @@ const BYTES_MAX: u64 = 6 << 10;
 /// the number of values.
 type Acked = BTreeMap<(&'static str, i32), BTreeMap<i64, (i64, i32, i32)>>;
 
-async fn boot(flush_ms: &str) -> Sharded<Cluster> {
+async fn boot(flush_ms: &str) -> Sharded<ClusterShard> {
     rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
     let mut settings = BrokerSettings::default();
     for (name, value) in
@@ -67,7 +67,7 @@ fn plain_batch(writer: i64, first: i32, count: i32) -> Bytes {
     builder.build()
 }
 
-async fn writer(cluster: Sharded<Cluster>, acked: Rc<RefCell<Acked>>, id: i64, batches: i32) {
+async fn writer(cluster: Sharded<ClusterShard>, acked: Rc<RefCell<Acked>>, id: i64, batches: i32) {
     for number in 0..batches {
         let (topic, _) = TOPICS[rt::random_below(3) as usize];
         let partition = rt::random_below(EACH as u64) as i32;
@@ -82,7 +82,7 @@ async fn writer(cluster: Sharded<Cluster>, acked: Rc<RefCell<Acked>>, id: i64, b
 
 /// Compares the partitions with the acknowledged batches, and forgets batches that were lost from
 /// the topic with write caching. Returns the number of lost bytes.
-async fn check_cached(cluster: Sharded<Cluster>, acked: &Rc<RefCell<Acked>>) -> u64 {
+async fn check_cached(cluster: Sharded<ClusterShard>, acked: &Rc<RefCell<Acked>>) -> u64 {
     let mut lost = 0;
     for (topic, partition) in TOPICS.iter().flat_map(|(topic, _)| (0..EACH).map(move |partition| (*topic, partition))) {
         let found = read_all(cluster, topic, partition).await;
@@ -166,20 +166,21 @@ fn a_crash_loses_only_the_end_of_cached_logs() {
     assert!(lost > 0, "nothing was ever acknowledged from memory");
 }
 
-async fn set_caching(cluster: Sharded<Cluster>, caching: bool) {
+async fn set_caching(cluster: Sharded<ClusterShard>, caching: bool) {
     set_caching_of(cluster, "plain", caching).await;
 }
 
-async fn set_caching_of(cluster: Sharded<Cluster>, topic: &str, caching: bool) {
-    let set = Alteration { name: "write.caching".into(), operation: Operation::Set, value: Some(caching.to_string()) };
+async fn set_caching_of(cluster: Sharded<ClusterShard>, topic: &str, caching: bool) {
+    let set =
+        Alteration { name: "write.caching".into(), operation: AlterOperation::Set, value: Some(caching.to_string()) };
     let how = HowToAlter::Incremental(vec![set]);
     let change = ConfigChange { resource: ConfigResource::Topic(topic.into()), how };
     let reply = cluster.local().submit(Command::AlterConfigs(vec![change])).await.unwrap();
     assert_eq!(reply, Reply::Configs(vec![Ok(())]));
 }
 
-async fn flushes(cluster: Sharded<Cluster>) -> u64 {
-    let flushes = |local: &Rc<Cluster>| local.storage().stats().journal.flushes;
+async fn flushes(cluster: Sharded<ClusterShard>) -> u64 {
+    let flushes = |local: &Rc<ClusterShard>| local.storage().stats().journal.flushes;
     cluster.map(Lane::Kafka, flushes).await.into_iter().sum()
 }
 
@@ -255,7 +256,7 @@ struct Pipeline {
 
 const IN_FLIGHT: usize = 5;
 
-async fn pipelined(cluster: Sharded<Cluster>, pipeline: Rc<RefCell<Pipeline>>, id: i64, rounds: u32) {
+async fn pipelined(cluster: Sharded<ClusterShard>, pipeline: Rc<RefCell<Pipeline>>, id: i64, rounds: u32) {
     let local = cluster.local();
     let target = target(&local, "cached", 0);
     let owner = local.shard_of(target).unwrap();
@@ -276,7 +277,7 @@ async fn pipelined(cluster: Sharded<Cluster>, pipeline: Rc<RefCell<Pipeline>>, i
         for sequence in sent {
             is_open |= rt::random_below(4) == 0;
             let bytes = batch(id, sequence, 1);
-            let append = move |owner: Rc<Cluster>| async move {
+            let append = move |owner: Rc<ClusterShard>| async move {
                 let partition = owner.partition(target).unwrap();
                 let batch = verify(bytes, &Limits::PRODUCE).unwrap();
                 match partition.append(&batch, AppendOrigin::Client, rt::unix_ms()) {
@@ -309,7 +310,7 @@ async fn pipelined(cluster: Sharded<Cluster>, pipeline: Rc<RefCell<Pipeline>>, i
 }
 
 /// Checks that each producer's remaining batches are in order and without duplicates.
-async fn check_pipelines(cluster: Sharded<Cluster>) -> usize {
+async fn check_pipelines(cluster: Sharded<ClusterShard>) -> usize {
     let mut last: BTreeMap<i64, i32> = BTreeMap::new();
     let found = read_all(cluster, "cached", 0).await;
     for (offset, bytes) in &found {

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use ailurus_cluster::controller::command::Command;
 use ailurus_cluster::controller::topics::NewTopic;
-use ailurus_cluster::{Cluster, ClusterOptions, node};
+use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{Acks, Offset, PartitionId, TopicIdPartition};
 use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{AppendOutcome, Partition};
@@ -66,7 +66,7 @@ fn batch(producer: i64, first: i32, count: i32) -> Bytes {
     builder.build()
 }
 
-async fn boot() -> Sharded<Cluster> {
+async fn boot() -> Sharded<ClusterShard> {
     rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
     let mut settings = BrokerSettings::default();
     settings.set(Layer::Flags, "log.segment.bytes", "20000").unwrap();
@@ -91,13 +91,13 @@ async fn boot() -> Sharded<Cluster> {
     cluster
 }
 
-fn target(cluster: &Cluster, topic: &str, partition: i32) -> TopicIdPartition {
+fn target(cluster: &ClusterShard, topic: &str, partition: i32) -> TopicIdPartition {
     cluster.state().topic(topic).unwrap().partition(PartitionId(partition))
 }
 
 /// Runs `ask` on the shard that owns the partition.
 async fn at_owner<R: Send + 'static, F: Future<Output = R> + 'static>(
-    cluster: Sharded<Cluster>,
+    cluster: Sharded<ClusterShard>,
     topic: &str,
     partition: i32,
     ask: impl FnOnce(Rc<Partition>) -> F + Send + 'static,
@@ -105,12 +105,12 @@ async fn at_owner<R: Send + 'static, F: Future<Output = R> + 'static>(
     let local = cluster.local();
     let target = target(&local, topic, partition);
     let owner = local.shard_of(target).unwrap();
-    let ask = move |owner: Rc<Cluster>| async move { ask(owner.partition(target).unwrap()).await };
+    let ask = move |owner: Rc<ClusterShard>| async move { ask(owner.partition(target).unwrap()).await };
     cluster.on_async(owner, Lane::Kafka, ask).await
 }
 
 /// Sends one batch. Returns the offset of its first record, or `None` if it was not acknowledged.
-async fn produce(cluster: Sharded<Cluster>, topic: &str, partition: i32, bytes: Bytes) -> Option<i64> {
+async fn produce(cluster: Sharded<ClusterShard>, topic: &str, partition: i32, bytes: Bytes) -> Option<i64> {
     at_owner(cluster, topic, partition, move |partition| async move {
         let batch = verify(bytes, &Limits::PRODUCE).unwrap();
         match partition.append(&batch, AppendOrigin::Client, rt::unix_ms()) {
@@ -124,7 +124,7 @@ async fn produce(cluster: Sharded<Cluster>, topic: &str, partition: i32, bytes: 
     .await
 }
 
-async fn producer(cluster: Sharded<Cluster>, world: Shared, id: i64, batches: u32) {
+async fn producer(cluster: Sharded<ClusterShard>, world: Shared, id: i64, batches: u32) {
     for _ in 0..batches {
         let partition = rt::random_below(PARTITIONS as u64) as i32;
         let key = (id, partition);
@@ -142,7 +142,7 @@ async fn producer(cluster: Sharded<Cluster>, world: Shared, id: i64, batches: u3
 }
 
 /// Returns the offset and value of each record in a partition.
-async fn read_all(cluster: Sharded<Cluster>, topic: &str, partition: i32) -> Vec<(i64, Bytes)> {
+async fn read_all(cluster: Sharded<ClusterShard>, topic: &str, partition: i32) -> Vec<(i64, Bytes)> {
     at_owner(cluster, topic, partition, |partition| async move {
         let mut found = Vec::new();
         let mut next = partition.log_start();
@@ -163,7 +163,7 @@ async fn read_all(cluster: Sharded<Cluster>, topic: &str, partition: i32) -> Vec
 }
 
 /// Compares the contents of the partitions with the clients' knowledge.
-async fn check(cluster: Sharded<Cluster>, world: &Shared) {
+async fn check(cluster: Sharded<ClusterShard>, world: &Shared) {
     for partition in 0..PARTITIONS {
         let found = read_all(cluster, "t", partition).await;
         let gapless = found.iter().enumerate().all(|(place, (offset, _))| *offset == place as i64);

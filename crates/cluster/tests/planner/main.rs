@@ -20,13 +20,14 @@ mod random;
 
 use std::time::Duration;
 
-use ailurus_cluster::metadata::moves::Reason;
+use ailurus_cluster::metadata::moves::MoveReason;
 use ailurus_cluster::planner::{
-    self, Absence, BrokerFacts, FULL_LOAD, Facts, Fitness, PartitionFacts, Policy, Step, UnderWay, pace, shards,
+    self, Absence, BalancePolicy, BrokerFacts, FULL_LOAD, Facts, Fitness, PartitionFacts, PlannedMove, UnderWay, pace,
+    shards,
 };
 use ailurus_model::{NodeId, PartitionId, TopicId, TopicIdPartition};
 
-const POLICY: Policy = Policy { is_off: false, rest: Duration::from_secs(300), disk_percent_max: 80 };
+const POLICY: BalancePolicy = BalancePolicy { is_off: false, rest: Duration::from_secs(300), disk_percent_max: 80 };
 /// One percent of each disk.
 const PERCENT: u64 = 10 << 30;
 
@@ -59,7 +60,7 @@ fn add_topic(facts: &mut Facts, sets: impl Iterator<Item = Vec<NodeId>>) {
     facts.topics.push(Default::default());
 }
 
-fn complete(facts: &mut Facts, step: &Step) {
+fn complete(facts: &mut Facts, step: &PlannedMove) {
     let partition = facts.partitions.iter_mut().find(|partition| partition.id == step.partition).unwrap();
     for broker in &mut facts.brokers {
         let bytes = |brokers: &[NodeId]| partition.bytes * u64::from(brokers.contains(&broker.id));
@@ -144,7 +145,7 @@ impl Stage {
                 ("pinned", _) => partition.is_pinned = true,
                 ("from", brokers) => {
                     partition.in_sync = ids(brokers);
-                    let (origin, reason, bytes_left) = (ids(brokers), Reason::Replicas(NodeId(1)), partition.bytes);
+                    let (origin, reason, bytes_left) = (ids(brokers), MoveReason::Replicas(NodeId(1)), partition.bytes);
                     partition.under_way = Some(UnderWay {
                         origin,
                         abandoned: Vec::new(),
@@ -155,7 +156,7 @@ impl Stage {
                     });
                 }
                 ("leaves", broker) => {
-                    partition.under_way.as_mut().unwrap().reason = Reason::Decommission(ids(broker)[0])
+                    partition.under_way.as_mut().unwrap().reason = MoveReason::Decommission(ids(broker)[0])
                 }
                 ("stuck", _) => partition.under_way.as_mut().unwrap().is_stuck = true,
                 _ => panic!("unknown option {option:?}"),

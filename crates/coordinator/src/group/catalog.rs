@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::rc::Rc;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::state::Topic;
 use ailurus_model::{PartitionId, Revision, TopicId, TopicIdPartition};
 use ailurus_security::acl::{Caller, Operation, ResourceType};
@@ -59,7 +59,7 @@ pub trait Catalog {
     fn group_config(&self, group_id: &str) -> Rc<GroupConfig>;
 }
 
-impl Catalog for Cluster {
+impl Catalog for ClusterShard {
     fn revision(&self) -> Revision {
         self.state().revision()
     }
@@ -81,7 +81,7 @@ impl Catalog for Cluster {
     }
 
     fn group_config(&self, group_id: &str) -> Rc<GroupConfig> {
-        Cluster::group_config(self, group_id)
+        ClusterShard::group_config(self, group_id)
     }
 }
 

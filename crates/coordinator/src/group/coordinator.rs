@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_cluster::{Cluster, OFFSETS_TOPIC};
+use ailurus_cluster::{ClusterShard, OFFSETS_TOPIC};
 use ailurus_model::{PartitionId, Revision, TopicId, TopicIdPartition};
 use ailurus_partition::Partition;
 use ailurus_rt as rt;
@@ -29,7 +29,7 @@ const REVISION_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The coordinator on one shard. Used through [`crate::Groups`].
 pub struct GroupCoordinator {
-    cluster: Rc<Cluster>,
+    cluster: Rc<ClusterShard>,
     runtimes: Runtimes<GroupStm>,
     /// Memory used by all groups of this shard, in bytes.
     held: Rc<Cell<u64>>,
@@ -39,7 +39,7 @@ pub struct GroupCoordinator {
 }
 
 impl GroupCoordinator {
-    pub(crate) fn new(cluster: Rc<Cluster>) -> Self {
+    pub(crate) fn new(cluster: Rc<ClusterShard>) -> Self {
         GroupCoordinator {
             runtimes: Runtimes::new(cluster.clone(), OFFSETS_TOPIC),
             cluster,
@@ -62,7 +62,7 @@ impl GroupCoordinator {
         self.gate.close().await;
     }
 
-    pub(crate) fn cluster(&self) -> &Rc<Cluster> {
+    pub(crate) fn cluster(&self) -> &Rc<ClusterShard> {
         &self.cluster
     }
 

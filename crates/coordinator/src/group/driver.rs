@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use ailurus_base::HashMap;
 use ailurus_base::sync::{Notify, oneshot};
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::TopicId;
-use ailurus_partition::{Outcome, Partition};
+use ailurus_partition::{Partition, TransactionOutcome};
 use ailurus_replica::Receipt;
 use ailurus_rt as rt;
 use ailurus_stm::{Loaded, LogRecord, Now, Refuse, Runtime, Stm, Tick};
@@ -141,7 +141,7 @@ pub(crate) fn start(
     held: Rc<Cell<u64>>,
     events: Rc<GroupEventLog>,
     attention: Rc<Notify>,
-    cluster: Rc<Cluster>,
+    cluster: Rc<ClusterShard>,
 ) -> Rc<GroupRuntime> {
     let sink = GroupEffectSink {
         config,
@@ -156,7 +156,7 @@ pub(crate) fn start(
     runtime
 }
 
-async fn load(runtime: Rc<GroupRuntime>, held: Rc<Cell<u64>>, cluster: Rc<Cluster>) {
+async fn load(runtime: Rc<GroupRuntime>, held: Rc<Cell<u64>>, cluster: Rc<ClusterShard>) {
     let empty = || GroupStm::with_held(runtime.sink.config.clone(), held.clone()).with_catalog(cluster.clone());
     let Some(mut stm) = runtime.read_log(empty).await else { return };
     abort_orphans(&runtime, &mut stm);
@@ -189,7 +189,7 @@ fn abort_orphans(runtime: &GroupRuntime, stm: &mut GroupStm) {
     for producer_id in orphans {
         let partition = runtime.log().partition().id();
         tracing::error!(%partition, producer_id, "the marker of a transaction is missing: its offsets are dropped");
-        stm.end_transaction(producer_id, Outcome::Abort);
+        stm.end_transaction(producer_id, TransactionOutcome::Abort);
     }
 }
 
@@ -250,7 +250,7 @@ pub(crate) async fn forget_topics(runtime: &GroupRuntime, gone: impl Fn(&str, To
 }
 
 /// Returns whether the topic `name` exists and has this id. [`TopicId::NONE`] matches any id.
-pub(crate) fn is_there(cluster: &Cluster, name: &str, id: TopicId) -> bool {
+pub(crate) fn is_there(cluster: &ClusterShard, name: &str, id: TopicId) -> bool {
     cluster.state().topic(name).is_some_and(|topic| id == TopicId::NONE || id == topic.id)
 }
 

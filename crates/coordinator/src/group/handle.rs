@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::{PartitionId, Revision, ShardId, TopicIdPartition};
 use ailurus_rt::{Lane, Sharded};
 use ailurus_stm::routing;
@@ -47,7 +47,7 @@ pub struct ListReply {
 impl Groups {
     /// Starts the coordinator on every shard. Each shard loads the partitions that it leads, as
     /// soon as it leads them.
-    pub async fn start(cluster: Sharded<Cluster>) -> Self {
+    pub async fn start(cluster: Sharded<ClusterShard>) -> Self {
         let parts = Sharded::start(move |_| GroupCoordinator::new(cluster.local())).await;
         parts.map(Lane::Cluster, |part: &Rc<GroupCoordinator>| part.start()).await;
         parts.map(Lane::Cluster, move |_| routing::listen(parts)).await;

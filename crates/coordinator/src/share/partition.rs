@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use ailurus_base::HashMap;
 use ailurus_base::sync::{Notify, Semaphore};
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::{Offset, Term};
 use ailurus_partition::{Partition, Waiter};
 use ailurus_rt::{self as rt, Instant};
@@ -65,7 +65,7 @@ enum SharePartitionPhase {
 
 /// A share-partition, as described in the [module documentation](self).
 pub struct SharePartition {
-    cluster: Rc<Cluster>,
+    cluster: Rc<ClusterShard>,
     group_id: Rc<str>,
     /// Not kept alive from here, so that a deleted partition frees its memory at once.
     partition: Weak<Partition>,
@@ -93,7 +93,7 @@ pub struct SharePartition {
 
 impl SharePartition {
     /// Creates a share-partition for the term in which `partition` leads now.
-    pub(super) fn new(cluster: Rc<Cluster>, group_id: Rc<str>, partition: &Rc<Partition>, charge: Charge) -> Self {
+    pub(super) fn new(cluster: Rc<ClusterShard>, group_id: Rc<str>, partition: &Rc<Partition>, charge: Charge) -> Self {
         SharePartition {
             cluster,
             group_id,

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::TopicIdPartition;
 use ailurus_partition::Partition;
 use ailurus_rt::{self as rt, Sharded};
@@ -36,7 +36,7 @@ impl Drop for SharePartitionEntry {
 
 /// The share-partitions of one shard. They must be dropped before the coordinators are stopped.
 pub struct SharePartitions {
-    cluster: Rc<Cluster>,
+    cluster: Rc<ClusterShard>,
     coordinators: Sharded<GroupCoordinator>,
     budget: GroupBudget,
     groups: Rc<ByGroup>,

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::{Revision, TopicIdPartition};
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture};
@@ -25,7 +25,7 @@ impl LeaderService for GroupCoordinator {
     /// `Some` if the request is a claim.
     type Response = Result<Option<Claimed>, CoordinatorError>;
 
-    fn cluster(&self) -> &Rc<Cluster> {
+    fn cluster(&self) -> &Rc<ClusterShard> {
         GroupCoordinator::cluster(self)
     }
 

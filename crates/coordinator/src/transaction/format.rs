@@ -1,7 +1,7 @@
 //! The records of `__transaction_state`, encoded as by Apache Kafka, so that tools which read the
 //! topic work. `docs/formats/transaction-state.md` has the layout.
 
-use ailurus_partition::Outcome;
+use ailurus_partition::TransactionOutcome;
 use bytes::{BufMut, Bytes};
 
 use super::state::{
@@ -24,10 +24,10 @@ const PREVIOUS_TAG: u32 = 10_000;
 const STATES: [TransactionState; 6] = [
     TransactionState::Empty,
     TransactionState::Ongoing,
-    TransactionState::Prepare(Outcome::Commit),
-    TransactionState::Prepare(Outcome::Abort),
-    TransactionState::Complete(Outcome::Commit),
-    TransactionState::Complete(Outcome::Abort),
+    TransactionState::Prepare(TransactionOutcome::Commit),
+    TransactionState::Prepare(TransactionOutcome::Abort),
+    TransactionState::Complete(TransactionOutcome::Commit),
+    TransactionState::Complete(TransactionOutcome::Abort),
 ];
 
 /// A record of `__transaction_state`.

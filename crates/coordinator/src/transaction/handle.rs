@@ -6,7 +6,7 @@
 use std::rc::Rc;
 
 use ailurus_model::{Offset, TopicIdPartition};
-use ailurus_partition::Outcome;
+use ailurus_partition::TransactionOutcome;
 use ailurus_rt::{self as rt, Instant, Lane, Sharded};
 use ailurus_stm::routing;
 use ailurus_stm::tick_of;
@@ -32,7 +32,7 @@ pub struct Transactions {
 }
 
 /// A transactional id in the reply to ListTransactions, with its producer id and its state.
-pub type TransactionListing = (String, i64, TransactionState);
+pub type TransactionOverview = (String, i64, TransactionState);
 
 impl Transactions {
     /// Starts the coordinator on every shard.
@@ -109,7 +109,7 @@ impl Transactions {
         &self,
         id: String,
         producer: ProducerIdAndEpoch,
-        outcome: Outcome,
+        outcome: TransactionOutcome,
         version: TransactionVersion,
         connected_at: Instant,
     ) -> Result<ProducerIdAndEpoch, TransactionError> {
@@ -141,11 +141,12 @@ impl Transactions {
     pub async fn write_markers(
         &self,
         producer: ProducerIdAndEpoch,
-        outcome: Outcome,
+        outcome: TransactionOutcome,
         coordinator_epoch: i32,
         partitions: Vec<TopicIdPartition>,
     ) -> Vec<Result<(), MarkerError>> {
-        let marker = MarkerRequest { producer, commits: outcome == Outcome::Commit, coordinator_epoch, origin: None };
+        let marker =
+            MarkerRequest { producer, commits: outcome == TransactionOutcome::Commit, coordinator_epoch, origin: None };
         let requests = partitions.into_iter().map(|partition| (partition, TransactionRequest::Mark(marker))).collect();
         let result = |response| match response {
             Some(TransactionResponse::Mark(result)) => result,
@@ -171,7 +172,7 @@ impl Transactions {
     ///
     /// # Errors
     /// A partition is still loading.
-    pub async fn list(&self, filter: TransactionFilter) -> Result<Vec<TransactionListing>, CoordinatorError> {
+    pub async fn list(&self, filter: TransactionFilter) -> Result<Vec<TransactionOverview>, CoordinatorError> {
         let this = *self;
         let list = move |_| {
             let filter = filter.clone();
@@ -185,7 +186,7 @@ impl Transactions {
     ///
     /// # Errors
     /// A partition is still loading.
-    pub async fn list_here(&self, filter: &TransactionFilter) -> Result<Vec<TransactionListing>, CoordinatorError> {
+    pub async fn list_here(&self, filter: &TransactionFilter) -> Result<Vec<TransactionOverview>, CoordinatorError> {
         let mut listed = Vec::new();
         for runtime in self.parts.local().shard.runtimes.all() {
             match list_ids(&runtime, filter, &mut listed).await {
@@ -229,7 +230,7 @@ impl Transactions {
 async fn list_ids(
     runtime: &TransactionRuntime,
     filter: &TransactionFilter,
-    listed: &mut Vec<TransactionListing>,
+    listed: &mut Vec<TransactionOverview>,
 ) -> Result<(), CoordinatorError> {
     let mut last: Rc<str> = Rc::from("");
     loop {

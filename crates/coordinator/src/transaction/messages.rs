@@ -1,7 +1,7 @@
 //! The requests between transaction coordinators and the leaders of partitions.
 
 use ailurus_model::{Offset, Term, TopicId};
-use ailurus_partition::{Outcome, TransactionMarker};
+use ailurus_partition::{TransactionMarker, TransactionOutcome};
 use serde::{Deserialize, Serialize};
 
 use super::request::{AddPartitionsToTxn, TransactionError};
@@ -43,7 +43,7 @@ impl MarkerRequest {
             producer_id: self.producer.id,
             producer_epoch: self.producer.epoch,
             coordinator_epoch: self.coordinator_epoch,
-            outcome: if self.commits { Outcome::Commit } else { Outcome::Abort },
+            outcome: if self.commits { TransactionOutcome::Commit } else { TransactionOutcome::Abort },
             decided_at: self.origin.map(|(decided_at, _)| decided_at),
         }
     }

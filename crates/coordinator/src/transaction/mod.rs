@@ -44,7 +44,7 @@ mod stm;
 mod tests;
 
 pub use format::TransactionRecord;
-pub use handle::{TransactionListing, Transactions};
+pub use handle::{TransactionOverview, Transactions};
 pub use messages::MarkerError;
 pub use offsets::TransactionalCommit;
 pub use request::{AddMode, AddPartitionsToTxn, TransactionError, TransactionFilter, VERIFICATIONS_MAX};

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use ailurus_partition::Outcome;
+use ailurus_partition::TransactionOutcome;
 
 use super::request::{AddMode, AddPartitionsToTxn, TransactionError};
 use super::state::TransactionState::{Complete, Empty, Ongoing, Prepare};
@@ -29,7 +29,7 @@ pub(super) struct InitProducerId {
 #[derive(Clone, Copy)]
 pub(super) struct EndTxn {
     pub(super) producer: ProducerIdAndEpoch,
-    pub(super) outcome: Outcome,
+    pub(super) outcome: TransactionOutcome,
     pub(super) version: TransactionVersion,
 }
 
@@ -97,7 +97,7 @@ impl TransactionMetadata {
             (TransactionVersion::Two, Prepare(_), _) => Err(TransactionError::Ending),
             // The client cannot know whether one of its writes has opened a transaction. The new
             // epoch keeps such a write from opening one later.
-            (TransactionVersion::Two, Empty | Complete(_), Outcome::Abort) => {
+            (TransactionVersion::Two, Empty | Complete(_), TransactionOutcome::Abort) => {
                 Ok(Some(TransactionMetadata { started_ms: now_ms, ..ended }.in_next_epoch(ids)?.completed(now_ms)))
             }
             _ => Err(TransactionError::InvalidState),
@@ -108,9 +108,9 @@ impl TransactionMetadata {
     fn end_again(&self, request: EndTxn) -> TransactionDecision {
         let learns_epoch = request.version == TransactionVersion::Two && self.successor().epoch <= EPOCH_MAX;
         match (self.state.outcome(), request.outcome) {
-            (Some(Outcome::Commit), Outcome::Commit) => Ok(None),
-            (Some(Outcome::Commit), Outcome::Abort) => Err(TransactionError::InvalidState),
-            (Some(Outcome::Abort), Outcome::Abort) if learns_epoch => Ok(None),
+            (Some(TransactionOutcome::Commit), TransactionOutcome::Commit) => Ok(None),
+            (Some(TransactionOutcome::Commit), TransactionOutcome::Abort) => Err(TransactionError::InvalidState),
+            (Some(TransactionOutcome::Abort), TransactionOutcome::Abort) if learns_epoch => Ok(None),
             _ => Err(TransactionError::Fenced),
         }
     }
@@ -171,7 +171,13 @@ impl TransactionMetadata {
     /// further writes of the current one.
     fn fenced(&self, previous: Option<ProducerIdAndEpoch>, now_ms: i64) -> TransactionMetadata {
         let producer = ProducerIdAndEpoch { epoch: self.producer.epoch.saturating_add(1), ..self.producer };
-        TransactionMetadata { producer, previous, state: Prepare(Outcome::Abort), updated_ms: now_ms, ..self.clone() }
+        TransactionMetadata {
+            producer,
+            previous,
+            state: Prepare(TransactionOutcome::Abort),
+            updated_ms: now_ms,
+            ..self.clone()
+        }
     }
 
     /// Moves a transaction that ends to the epoch of its markers, which the next transaction uses.

@@ -5,9 +5,9 @@ use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::{Offset, PartitionId, TopicId, TopicIdPartition};
-use ailurus_partition::{Outcome, Partition};
+use ailurus_partition::{Partition, TransactionOutcome};
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
 use ailurus_stm::routing::{self, LeaderService};
@@ -47,7 +47,7 @@ impl LeaderService for TransactionService {
     type Request = TransactionRequest;
     type Response = TransactionResponse;
 
-    fn cluster(&self) -> &Rc<Cluster> {
+    fn cluster(&self) -> &Rc<ClusterShard> {
         &self.shard.cluster
     }
 
@@ -190,7 +190,7 @@ impl TransactionService {
         let mut unmarked = self.partitions_of(&transaction).await;
         let marker = MarkerRequest {
             producer: transaction.producer,
-            commits: transaction.state.outcome() == Some(Outcome::Commit),
+            commits: transaction.state.outcome() == Some(TransactionOutcome::Commit),
             coordinator_epoch: runtime.log().term().0,
             origin: None,
         };
@@ -266,8 +266,12 @@ impl TransactionService {
 fn mark_loaded(state: TransactionState) {
     match state {
         TransactionState::Ongoing => rt::rare!("transactions: an open transaction is loaded"),
-        TransactionState::Prepare(Outcome::Commit) => rt::rare!("transactions: an unfinished commit is loaded"),
-        TransactionState::Prepare(Outcome::Abort) => rt::rare!("transactions: an unfinished abort is loaded"),
+        TransactionState::Prepare(TransactionOutcome::Commit) => {
+            rt::rare!("transactions: an unfinished commit is loaded")
+        }
+        TransactionState::Prepare(TransactionOutcome::Abort) => {
+            rt::rare!("transactions: an unfinished abort is loaded")
+        }
         TransactionState::Empty | TransactionState::Complete(_) => {}
     }
 }

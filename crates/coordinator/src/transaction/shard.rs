@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use ailurus_cluster::controller::command::{Command, Reply};
-use ailurus_cluster::{Cluster, TRANSACTIONS_TOPIC};
+use ailurus_cluster::{ClusterShard, TRANSACTIONS_TOPIC};
 use ailurus_model::{Offset, PartitionId};
 use ailurus_stm::{Now, Runtimes, Tick, until_space};
 
@@ -23,7 +23,7 @@ const BLOCK: i64 = 1000;
 
 /// The transaction coordinator on one shard.
 pub(super) struct TransactionShard {
-    pub(super) cluster: Rc<Cluster>,
+    pub(super) cluster: Rc<ClusterShard>,
     pub(super) runtimes: Runtimes<TransactionStm>,
     /// The partitions that this shard has begun to load since the broker started.
     pub(super) ever_led: RefCell<BTreeSet<PartitionId>>,
@@ -32,7 +32,7 @@ pub(super) struct TransactionShard {
 }
 
 impl TransactionShard {
-    pub(super) fn new(cluster: Rc<Cluster>) -> Self {
+    pub(super) fn new(cluster: Rc<ClusterShard>) -> Self {
         let runtimes = Runtimes::new(cluster.clone(), TRANSACTIONS_TOPIC);
         TransactionShard {
             cluster,

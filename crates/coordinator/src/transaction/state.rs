@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ailurus_partition::Outcome;
+use ailurus_partition::TransactionOutcome;
 use serde::{Deserialize, Serialize};
 
 /// Partition numbers by topic name.
@@ -34,9 +34,9 @@ pub enum TransactionState {
     /// The transaction is open.
     Ongoing,
     /// The outcome is decided, and the markers are being written.
-    Prepare(Outcome),
+    Prepare(TransactionOutcome),
     /// All markers are committed.
-    Complete(Outcome),
+    Complete(TransactionOutcome),
 }
 
 impl TransactionState {
@@ -45,15 +45,15 @@ impl TransactionState {
         match self {
             TransactionState::Empty => "Empty",
             TransactionState::Ongoing => "Ongoing",
-            TransactionState::Prepare(Outcome::Commit) => "PrepareCommit",
-            TransactionState::Prepare(Outcome::Abort) => "PrepareAbort",
-            TransactionState::Complete(Outcome::Commit) => "CompleteCommit",
-            TransactionState::Complete(Outcome::Abort) => "CompleteAbort",
+            TransactionState::Prepare(TransactionOutcome::Commit) => "PrepareCommit",
+            TransactionState::Prepare(TransactionOutcome::Abort) => "PrepareAbort",
+            TransactionState::Complete(TransactionOutcome::Commit) => "CompleteCommit",
+            TransactionState::Complete(TransactionOutcome::Abort) => "CompleteAbort",
         }
     }
 
     /// Returns the outcome, if it is decided.
-    pub(crate) fn outcome(self) -> Option<Outcome> {
+    pub(crate) fn outcome(self) -> Option<TransactionOutcome> {
         match self {
             TransactionState::Prepare(outcome) | TransactionState::Complete(outcome) => Some(outcome),
             TransactionState::Empty | TransactionState::Ongoing => None,

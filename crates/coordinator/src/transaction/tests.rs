@@ -6,7 +6,7 @@
 use std::ops::Range;
 use std::rc::Rc;
 
-use ailurus_partition::Outcome;
+use ailurus_partition::TransactionOutcome;
 use ailurus_stm::{Now, Tick};
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -75,7 +75,7 @@ impl Coordinator {
                 return self.stm.init(now, id, request, &mut self.ids, effects).map(show);
             }
             [verb @ ("commit" | "abort"), id, who, ..] => {
-                let outcome = if verb == "commit" { Outcome::Commit } else { Outcome::Abort };
+                let outcome = if verb == "commit" { TransactionOutcome::Commit } else { TransactionOutcome::Abort };
                 let request = EndTxn { producer: producer(who).unwrap(), outcome, version };
                 return self.stm.end(now, id, (request, connected_at), &mut self.ids, effects).map(show);
             }
@@ -175,7 +175,7 @@ proptest! {
                 TransactionState::Prepare(_) => prop_assert_eq!(after, &before),
                 TransactionState::Ongoing => {
                     prop_assert!(after.contains(&before.partitions) && after.producer.id == before.producer.id);
-                    let is_committed = after.state.outcome() == Some(Outcome::Commit);
+                    let is_committed = after.state.outcome() == Some(TransactionOutcome::Commit);
                     let commit = format!("commit t {}/{} ", before.producer.id, before.producer.epoch);
                     prop_assert!(!is_committed || command.starts_with(&commit));
                 }

@@ -5,8 +5,10 @@ use ailurus_cluster::controller::command::Command as ClusterCommand;
 use ailurus_rt as rt;
 use ailurus_rt::Limit;
 use ailurus_security::NameLimit;
-use ailurus_security::acl::{Acl, Caller, Command, Filter, Membership, Operation, PatternFilter, ResourceType, codes};
-use ailurus_security::{self as security, Refusal};
+use ailurus_security::acl::{
+    Acl, AclAlteration, AclFilter, Caller, Operation, PatternFilter, ResourceType, RoleMembership, codes,
+};
+use ailurus_security::{self as security, SecurityRefusal};
 use ailurus_wire::alter_roles::{AlterRolesRequest, AlterRolesResponse};
 use ailurus_wire::create_acls::{AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse};
 use ailurus_wire::delete_acls::{
@@ -38,7 +40,7 @@ fn invalid(text: impl Into<Str>) -> Failure {
     (ErrorCode::InvalidRequest, Some(text.into()))
 }
 
-fn refused(refusal: &Refusal) -> Failure {
+fn refused(refusal: &SecurityRefusal) -> Failure {
     errors::fields(Some(errors::of_security(refusal)))
 }
 
@@ -65,17 +67,18 @@ fn admit(request: &Request, operation: Operation, entries: usize) -> Result<(), 
 /// The commands are sent in steps, which end when the controller is unavailable or full. Commands
 /// that grant rights come last, so that an ACL never allows something without the denials of the
 /// same request that limit it.
-async fn submit(request: &Request, commands: Vec<Command>) -> Vec<Result<(), Failure>> {
+async fn submit(request: &Request, commands: Vec<AclAlteration>) -> Vec<Result<(), Failure>> {
     let (grants, limits): (Vec<usize>, Vec<usize>) = (0..commands.len()).partition(|place| commands[*place].grants());
     let mut results = vec![Ok(()); commands.len()];
     let mut stop = None;
     for places in limits.chunks(COMMANDS_MAX).chain(grants.chunks(COMMANDS_MAX)) {
-        let step = places.iter().map(|place| security::Command::Acl(commands[*place].clone())).collect();
+        let step = places.iter().map(|place| security::SecurityCommand::Acl(commands[*place].clone())).collect();
         let decided = match &stop {
             None => request.submit_security(step).await,
-            Some(refusal) => vec![Err(Refusal::clone(refusal)); places.len()],
+            Some(refusal) => vec![Err(SecurityRefusal::clone(refusal)); places.len()],
         };
-        let stops = |refusal: &&Refusal| matches!(refusal, Refusal::Unavailable | Refusal::Full(_));
+        let stops =
+            |refusal: &&SecurityRefusal| matches!(refusal, SecurityRefusal::Unavailable | SecurityRefusal::Full(_));
         stop = decided.iter().filter_map(|result| result.as_ref().err()).find(stops).cloned();
         for (place, result) in places.iter().zip(decided) {
             results[*place] = result.map(drop).map_err(|refusal| refused(&refusal));
@@ -94,8 +97,8 @@ fn known_or_any<T>(field: &str, code: i8, decode: fn(i8) -> Option<T>) -> Result
     if code == codes::ANY { Ok(None) } else { known(field, code, decode).map(Some) }
 }
 
-fn filter_of(wire: &DeleteAclsFilter) -> Result<Filter<'_>, Failure> {
-    Ok(Filter {
+fn filter_of(wire: &DeleteAclsFilter) -> Result<AclFilter<'_>, Failure> {
+    Ok(AclFilter {
         resource_type: known_or_any("resource type", wire.resource_type_filter, ResourceType::from_code)?,
         name: wire.resource_name_filter.as_deref(),
         pattern: known("pattern type", wire.pattern_type_filter, PatternFilter::from_code)?,
@@ -157,7 +160,8 @@ pub(crate) async fn create_acls(request: &mut Request, body: CreateAclsRequest) 
 
 async fn create(request: &Request, creations: &[AclCreation]) -> Vec<Failure> {
     let acls: Vec<_> = creations.iter().map(|wire| acl_of(wire, request.shard().name_limit())).collect();
-    let mut decided = submit(request, acls.iter().flatten().cloned().map(Command::Create).collect()).await.into_iter();
+    let mut decided =
+        submit(request, acls.iter().flatten().cloned().map(AclAlteration::Create).collect()).await.into_iter();
     let mut next = |_| decided.next().expect("each valid ACL has a result");
     acls.into_iter().map(|acl| acl.and_then(&mut next).err().unwrap_or(SUCCESS)).collect()
 }
@@ -188,7 +192,7 @@ pub(crate) async fn delete_acls(request: &mut Request, body: DeleteAclsRequest) 
             };
         }
     };
-    let commands = selections.iter().flatten().flatten().cloned().map(Command::Delete).collect();
+    let commands = selections.iter().flatten().flatten().cloned().map(AclAlteration::Delete).collect();
     let mut decided = submit(request, commands).await.into_iter();
     let mut succeeded = |acls: Vec<Acl>| DeleteAclsFilterResult {
         matching_acls: acls.into_iter().zip(&mut decided).map(deleted).collect(),
@@ -204,7 +208,7 @@ pub(crate) async fn delete_acls(request: &mut Request, body: DeleteAclsRequest) 
 async fn select(request: &Request, filters: &[DeleteAclsFilter]) -> Result<Vec<Result<Vec<Acl>, Failure>>, Failure> {
     admit(request, Operation::Alter, filters.len())?;
     // With an outdated state, the response could report success for an ACL that remains.
-    request.submit(ClusterCommand::CatchUp).await.map_err(|_| refused(&Refusal::Unavailable))?;
+    request.submit(ClusterCommand::CatchUp).await.map_err(|_| refused(&SecurityRefusal::Unavailable))?;
     let (mut selections, mut room) = (Vec::new(), ENTRIES_MAX);
     for filter in filters {
         let selection = filter_of(filter).and_then(|filter| {
@@ -244,9 +248,9 @@ pub(crate) async fn describe_roles(request: &mut Request, body: DescribeRolesReq
         return DescribeRolesResponse { error_code, error_message, ..Default::default() };
     }
     let state = request.cluster().state();
-    let is_selected = |membership: &&Membership| body.role.as_deref().is_none_or(|role| role == membership.role);
-    let selected: Vec<&Membership> = state.security().acls().memberships().iter().filter(is_selected).collect();
-    let role = |members: &[&Membership]| DescribedRole {
+    let is_selected = |membership: &&RoleMembership| body.role.as_deref().is_none_or(|role| role == membership.role);
+    let selected: Vec<&RoleMembership> = state.security().acls().memberships().iter().filter(is_selected).collect();
+    let role = |members: &[&RoleMembership]| DescribedRole {
         name: members[0].role.as_str().into(),
         members: members.iter().map(|membership| membership.member.as_str().into()).collect(),
     };
@@ -265,11 +269,11 @@ pub(crate) async fn alter_roles(request: &mut Request, body: AlterRolesRequest) 
 async fn alter(request: &Request, body: &AlterRolesRequest) -> Result<(), Failure> {
     admit(request, Operation::Alter, body.added.len() + body.removed.len())?;
     let membership = |member: &Str| {
-        let membership = Membership { role: body.role.to_string(), member: member.to_string() };
+        let membership = RoleMembership { role: body.role.to_string(), member: member.to_string() };
         membership.validate(request.shard().name_limit()).map(|()| membership).map_err(invalid)
     };
-    let leaves = body.removed.iter().map(|member| membership(member).map(Command::Leave));
-    let joins = body.added.iter().map(|member| membership(member).map(Command::Join));
+    let leaves = body.removed.iter().map(|member| membership(member).map(AclAlteration::Leave));
+    let joins = body.added.iter().map(|member| membership(member).map(AclAlteration::Join));
     let commands = leaves.chain(joins).collect::<Result<_, _>>()?;
     submit(request, commands).await.into_iter().collect()
 }

@@ -6,7 +6,7 @@ use ailurus_wire::api_versions::{
 };
 use ailurus_wire::{ApiKey, ErrorCode, Str};
 
-use crate::connection::client_context::Origin;
+use crate::connection::client_context::ClientContext;
 use crate::request::Request;
 use crate::shard::KafkaShard;
 
@@ -97,7 +97,7 @@ pub(crate) async fn api_versions(request: &mut Request, body: ApiVersionsRequest
 /// Answers a request, also one of a client that has not authenticated yet.
 pub(crate) fn respond(
     shard: &KafkaShard,
-    origin: &Origin,
+    origin: &ClientContext,
     version: i16,
     body: &ApiVersionsRequest,
 ) -> ApiVersionsResponse {

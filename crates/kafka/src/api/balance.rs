@@ -3,18 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_base::HashMap;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::balancing::balancer;
-use ailurus_cluster::balancing::outlook::{self, Outlook};
+use ailurus_cluster::balancing::outlook::{self, BalanceReport};
 use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigResource, HowToAlter, Reply};
 use ailurus_cluster::controller::orders::Order;
 use ailurus_cluster::controller::topics::TopicRefusal;
 use ailurus_cluster::metadata::moves::BrokerMode;
-use ailurus_cluster::planner::{BrokerFacts, PartitionFacts, Restraint, Step};
+use ailurus_cluster::planner::{BlockedReason, BrokerFacts, PartitionFacts, PlannedMove};
 use ailurus_model::{NodeId, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_security::acl;
-use ailurus_settings::{Alteration, Operation};
+use ailurus_settings::{AlterOperation, Alteration};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::alter_balance::{AlterBalanceRequest, AlterBalanceResponse};
 use ailurus_wire::describe_balance::{
@@ -51,7 +51,7 @@ pub(crate) async fn describe_balance(request: &mut Request, body: DescribeBalanc
 
 /// Returns the partitions that are unable to leave a broker that is being decommissioned, each with
 /// this broker and the reason.
-pub(crate) async fn blocked_decommissions(cluster: &Cluster) -> BTreeMap<TopicIdPartition, (NodeId, String)> {
+pub(crate) async fn blocked_decommissions(cluster: &ClusterShard) -> BTreeMap<TopicIdPartition, (NodeId, String)> {
     let (outlook, mut blocked) = (outlook::present(cluster, false).await, BTreeMap::new());
     let proposed: BTreeSet<_> = outlook.proposal.steps.iter().map(|step| step.partition).collect();
     for (facts, restraint) in outlook.facts.partitions.iter().zip(&outlook.proposal.restraints) {
@@ -69,14 +69,15 @@ pub(crate) async fn blocked_decommissions(cluster: &Cluster) -> BTreeMap<TopicId
 }
 
 /// Describes the brokers, and the partitions of `topic` or else those that move or should move.
-async fn describe(cluster: &Cluster, outlook: &Outlook, topic: Option<TopicId>) -> DescribeBalanceResponse {
+async fn describe(cluster: &ClusterShard, outlook: &BalanceReport, topic: Option<TopicId>) -> DescribeBalanceResponse {
     let steps: HashMap<_, _> = outlook.proposal.steps.iter().map(|step| (step.partition, step)).collect();
     let mut brokers: Vec<_> = outlook.facts.brokers.iter().map(|facts| broker(cluster, outlook, facts)).collect();
     let mut partitions = Vec::new();
     for (facts, restraint) in outlook.facts.partitions.iter().zip(&outlook.proposal.restraints) {
         count(cluster, facts, &mut brokers);
         let step = steps.get(&facts.id).copied();
-        let should_move = step.is_some() || facts.under_way.is_some() || restraint.and_then(Restraint::unmet).is_some();
+        let should_move =
+            step.is_some() || facts.under_way.is_some() || restraint.and_then(BlockedReason::unmet).is_some();
         if topic.map_or(should_move, |topic| topic == facts.id.topic) {
             let replicas = topic.map(|_| replicas(cluster, outlook, facts.id)).unwrap_or_default();
             partitions.push(PartitionBalance { replicas, ..partition(cluster, outlook, facts, step, *restraint) });
@@ -87,7 +88,7 @@ async fn describe(cluster: &Cluster, outlook: &Outlook, topic: Option<TopicId>) 
     DescribeBalanceResponse { pause, brokers, partitions, ..Default::default() }
 }
 
-fn broker(cluster: &Cluster, outlook: &Outlook, facts: &BrokerFacts) -> BrokerBalance {
+fn broker(cluster: &ClusterShard, outlook: &BalanceReport, facts: &BrokerFacts) -> BrokerBalance {
     let shards = outlook.loads.get(&facts.id).into_iter().flat_map(|load| &load.broker.shards);
     BrokerBalance {
         broker_id: facts.id.0,
@@ -102,7 +103,7 @@ fn broker(cluster: &Cluster, outlook: &Outlook, facts: &BrokerFacts) -> BrokerBa
 }
 
 /// Adds the replicas and the leader of one partition to the numbers of `brokers`.
-fn count(cluster: &Cluster, facts: &PartitionFacts, brokers: &mut [BrokerBalance]) {
+fn count(cluster: &ClusterShard, facts: &PartitionFacts, brokers: &mut [BrokerBalance]) {
     let (state, leader) = (cluster.state(), cluster.leader(facts.id).map(|(leader, _)| leader));
     let is_sole = facts.in_sync.iter().all(|id| Some(*id) == leader || state.plan().modes.contains_key(id));
     for id in state.partition(facts.id).into_iter().flat_map(|placed| placed.brokers()) {
@@ -115,20 +116,20 @@ fn count(cluster: &Cluster, facts: &PartitionFacts, brokers: &mut [BrokerBalance
 }
 
 fn partition(
-    cluster: &Cluster,
-    outlook: &Outlook,
+    cluster: &ClusterShard,
+    outlook: &BalanceReport,
     facts: &PartitionFacts,
-    step: Option<&Step>,
-    restraint: Option<Restraint>,
+    step: Option<&PlannedMove>,
+    restraint: Option<BlockedReason>,
 ) -> PartitionBalance {
     let ids = |brokers: &[NodeId]| brokers.iter().map(|broker| broker.0).collect();
-    let copies = |step: &Step| step.target.iter().any(|broker| !facts.target.contains(broker));
+    let copies = |step: &PlannedMove| step.target.iter().any(|broker| !facts.target.contains(broker));
     let is_silent = |broker: &NodeId| !outlook.loads.contains_key(broker);
     let is_outrun = |broker| outlook.paces.get(&broker).is_some_and(|pace| pace.time_left().is_none());
     let (state, reason, bytes_left) = match (step, restraint, &facts.under_way) {
         (Some(step), ..) => ("proposed", step.reason.to_string(), if copies(step) { facts.bytes } else { 0 }),
         (_, Some(restraint), _) if restraint.unmet().is_some() => ("blocked", restraint.to_string(), 0),
-        (_, restraint, None) => ("staying", restraint.unwrap_or(Restraint::Even).to_string(), 0),
+        (_, restraint, None) => ("staying", restraint.unwrap_or(BlockedReason::Even).to_string(), 0),
         (.., Some(it)) => match facts.added().find(is_silent) {
             _ if facts.in_sync.is_empty() => {
                 ("waiting", format!("{}, but the partition has no leader", it.reason), it.bytes_left)
@@ -165,7 +166,7 @@ fn partition(
     }
 }
 
-fn replicas(cluster: &Cluster, outlook: &Outlook, id: TopicIdPartition) -> Vec<ReplicaBalance> {
+fn replicas(cluster: &ClusterShard, outlook: &BalanceReport, id: TopicIdPartition) -> Vec<ReplicaBalance> {
     let replica = |broker: NodeId| {
         let load = outlook.loads.get(&broker).and_then(|report| report.replica(id));
         let rates = load.map(|load| load.rates).unwrap_or_default();
@@ -229,7 +230,7 @@ async fn set_shards(request: &Request, broker: NodeId, shards: i32) -> Result<()
         Some(_) => {}
     }
     let (operation, value) =
-        if shards > 0 { (Operation::Set, Some(shards.to_string())) } else { (Operation::Delete, None) };
+        if shards > 0 { (AlterOperation::Set, Some(shards.to_string())) } else { (AlterOperation::Delete, None) };
     let how = HowToAlter::Incremental(vec![Alteration { name: "shards.active".into(), operation, value }]);
     match request
         .submit(Command::AlterConfigs(vec![ConfigChange { resource: ConfigResource::Broker(Some(broker)), how }]))

@@ -7,7 +7,7 @@ use ailurus_cluster::metadata::resource_configs::NamedKind;
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_security::acl;
-use ailurus_settings::{Alteration, BrokerSettings, ConfigEntry, ConfigSynonym, Layer, Operation};
+use ailurus_settings::{AlterOperation, Alteration, BrokerSettings, ConfigEntry, ConfigSynonym, Layer};
 use ailurus_wire::alter_configs::{self, AlterConfigsRequest, AlterConfigsResponse};
 use ailurus_wire::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResponse,
@@ -403,6 +403,7 @@ pub(crate) async fn incremental_alter_configs(
 }
 
 fn alteration(config: incremental_alter_configs::AlterableConfig) -> Result<Alteration, Explained> {
-    let operation = Operation::from_code(config.config_operation).map_err(|error| errors::of_alteration(&error))?;
+    let operation =
+        AlterOperation::from_code(config.config_operation).map_err(|error| errors::of_alteration(&error))?;
     Ok(Alteration { name: config.name.to_string(), operation, value: config.value.map(|value| value.to_string()) })
 }

@@ -6,7 +6,7 @@
 use std::rc::Rc;
 
 use ailurus_model::Offset;
-use ailurus_partition::{Damage, Partition};
+use ailurus_partition::{DamagedRange, Partition};
 use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::skip_damage::{Damage as DamageAnswer, SkipDamageRequest, SkipDamageResponse};
@@ -15,7 +15,7 @@ use crate::request::{Request, enqueued};
 use crate::routing::partitions::{self, ask_leaders};
 
 /// The damage that was found or removed, or the reason of a failure as text.
-type Outcome = Result<Vec<Damage>, String>;
+type Outcome = Result<Vec<DamagedRange>, String>;
 
 pub(crate) async fn skip_damage(request: &mut Request, body: SkipDamageRequest) -> SkipDamageResponse {
     if let Err(error_code) = request.check_cluster(Operation::Alter) {
@@ -51,7 +51,7 @@ async fn look_or_skip(partition: Rc<Partition>, (at, only_look): (Option<Offset>
     Ok(found.map_err(|error| error.to_string()))
 }
 
-fn answer(damage: &Damage) -> DamageAnswer {
+fn answer(damage: &DamagedRange) -> DamageAnswer {
     let reason = format!("{} at byte {}: {}", damage.path.display(), damage.position, damage.what);
     DamageAnswer { first_offset: damage.from.0, end_offset: damage.to.0, reason: reason.into() }
 }

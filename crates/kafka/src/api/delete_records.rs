@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::{Offset, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::Partition;
 use ailurus_rt as rt;
@@ -58,7 +58,7 @@ pub(crate) async fn delete_records(request: &mut Request, body: DeleteRecordsReq
     response
 }
 
-fn deletable(cluster: &Cluster, name: &str) -> Result<TopicId, ErrorCode> {
+fn deletable(cluster: &ClusterShard, name: &str) -> Result<TopicId, ErrorCode> {
     let state = cluster.state();
     let topic = state.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     if topic.is_internal() {

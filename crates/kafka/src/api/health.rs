@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ailurus_base::HashMap;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::health::survey;
 use ailurus_cluster::health::{Finding, Health};
@@ -49,7 +49,7 @@ pub(crate) async fn describe_health(request: &mut Request, body: DescribeHealthR
     }
 }
 
-fn broker(cluster: &Cluster, health: &Health, id: NodeId, (presence, age): (Presence, Duration)) -> BrokerHealth {
+fn broker(cluster: &ClusterShard, health: &Health, id: NodeId, (presence, age): (Presence, Duration)) -> BrokerHealth {
     BrokerHealth {
         broker_id: id.0,
         presence: presence.to_string().into(),
@@ -77,7 +77,7 @@ fn finding(Finding { diagnosis, age, count, partitions }: Finding) -> FindingAns
     }
 }
 
-async fn replicas(cluster: &Cluster, health: &Health, topic: &str) -> Vec<ReplicaHealth> {
+async fn replicas(cluster: &ClusterShard, health: &Health, topic: &str) -> Vec<ReplicaHealth> {
     let partitions = || health.partitions.iter().filter(|partition| &*partition.topic == topic);
     let positions = cluster.positions(partitions().map(|partition| partition.id).collect()).await;
     let positions: HashMap<_, _> = positions.iter().map(|at| ((at.partition, at.broker), at)).collect();

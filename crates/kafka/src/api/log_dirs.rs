@@ -6,7 +6,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use ailurus_base::{HashMap, HashSet};
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::TopicIdPartition;
 use ailurus_rt::{self as rt, Lane};
 use ailurus_security::acl::Operation;
@@ -53,7 +53,7 @@ pub(crate) async fn describe_log_dirs(request: &mut Request, body: DescribeLogDi
 
 /// Returns the requested partitions that exist, with their sizes.
 fn asked(
-    cluster: &Cluster,
+    cluster: &ClusterShard,
     body: &DescribeLogDirsRequest,
     sizes: &HashMap<TopicIdPartition, u64>,
 ) -> Vec<DescribeLogDirsTopic> {
@@ -77,19 +77,19 @@ fn asked(
 }
 
 /// Returns the size in bytes of every partition of this broker.
-async fn sizes(cluster: &Cluster) -> HashMap<TopicIdPartition, u64> {
-    let sizes = |shard: &Rc<Cluster>| sizes_here(shard);
+async fn sizes(cluster: &ClusterShard) -> HashMap<TopicIdPartition, u64> {
+    let sizes = |shard: &Rc<ClusterShard>| sizes_here(shard);
     cluster.sharded().map(Lane::Kafka, sizes).await.into_iter().flatten().collect()
 }
 
 /// Returns the size in bytes of every partition of this shard.
-fn sizes_here(cluster: &Cluster) -> Vec<(TopicIdPartition, u64)> {
+fn sizes_here(cluster: &ClusterShard) -> Vec<(TopicIdPartition, u64)> {
     cluster.partitions().iter().map(|partition| (partition.id(), partition.size_bytes())).collect()
 }
 
 /// Returns the size in bytes of this shard's journal files. They are allocated in advance and used
 /// in turn.
-fn journal_bytes_here(cluster: &Cluster) -> u64 {
+fn journal_bytes_here(cluster: &ClusterShard) -> u64 {
     cluster.storage().stats().journal.file_bytes
 }
 

@@ -1,7 +1,7 @@
 //! Handles OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete. This module checks the
 //! client's rights, and which partitions exist. The group coordinator does everything else.
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_coordinator::transaction::{AddMode, ProducerIdAndEpoch, TransactionVersion, TransactionalCommit};
 use ailurus_coordinator::{
     CommitPartition, CommitRequest, CoordinatorError, FetchRequest, FetchedPartition, FetchedTopics,
@@ -142,18 +142,18 @@ pub(crate) async fn offset_commit(
     }
 }
 
-fn exists(cluster: &Cluster, id: TopicId) -> bool {
+fn exists(cluster: &ClusterShard, id: TopicId) -> bool {
     cluster.state().topic_by_id(id).is_some()
 }
 
 /// Returns the name of a topic, or an empty name if the topic does not exist.
-fn name_of(cluster: &Cluster, id: TopicId) -> Str {
+fn name_of(cluster: &ClusterShard, id: TopicId) -> Str {
     cluster.state().topic_by_id(id).map(|topic| Str::from(&*topic.name)).unwrap_or_default()
 }
 
 /// Catches up with the controller if a topic is unknown. It may just have been created through
 /// another broker.
-async fn learn_of(cluster: &Cluster, ids: &[TopicId]) {
+async fn learn_of(cluster: &ClusterShard, ids: &[TopicId]) {
     if !ids.iter().all(|id| exists(cluster, *id)) {
         cluster.catch_up().await;
     }
@@ -381,7 +381,7 @@ fn fetched_topic(ShownTopic { name, partitions, error_code }: ShownTopic) -> off
 /// are any. An asked topic that does not exist, or no longer does, gets an error instead of
 /// offsets.
 fn with_ids(
-    cluster: &Cluster,
+    cluster: &ClusterShard,
     fetched: impl Iterator<Item = offset_fetch::OffsetFetchResponseTopics>,
     asked: Option<Vec<offset_fetch::OffsetFetchRequestTopics>>,
 ) -> Vec<offset_fetch::OffsetFetchResponseTopics> {

@@ -7,8 +7,10 @@ use ailurus_cluster::security_capacity;
 use ailurus_rt as rt;
 use ailurus_security::NameLimit;
 use ailurus_security::acl::Operation;
-use ailurus_security::quota::{Budget, Command, Entity, Filter, FilterError, Key, Match, Rate, Throttling};
-use ailurus_security::{self as security, Refusal};
+use ailurus_security::quota::{
+    Entity, FilterError, Key, Match, QuotaAlteration, QuotaBudget, QuotaFilter, Rate, Throttling,
+};
+use ailurus_security::{self as security, SecurityRefusal};
 use ailurus_wire::alter_client_quotas::{self as alter, AlterClientQuotasRequest, AlterClientQuotasResponse};
 use ailurus_wire::describe_client_quotas::{
     self as describe, DescribeClientQuotasRequest, DescribeClientQuotasResponse,
@@ -48,8 +50,8 @@ pub(crate) async fn describe_client_quotas(
     DescribeClientQuotasResponse { error_code, error_message, entries: entries.ok(), ..Default::default() }
 }
 
-fn parse_filter(body: &DescribeClientQuotasRequest) -> Result<Filter, Explained> {
-    let mut filter = Filter::new(body.strict);
+fn parse_filter(body: &DescribeClientQuotasRequest) -> Result<QuotaFilter, Explained> {
+    let mut filter = QuotaFilter::new(body.strict);
     let require = |component: &describe::ComponentData| {
         let condition = match (component.match_type, &component.match_name) {
             (EXACT, Some(name)) => Match::Exact(name.to_string()),
@@ -103,18 +105,18 @@ pub(crate) async fn alter_client_quotas(
 }
 
 /// Validates the entries and carries out the valid ones. Returns the result of each.
-async fn alter(request: &Request, body: &AlterClientQuotasRequest) -> Vec<Result<(), Refusal>> {
+async fn alter(request: &Request, body: &AlterClientQuotasRequest) -> Vec<Result<(), SecurityRefusal>> {
     let parsed: Vec<_> = body.entries.iter().map(|entry| parse_command(entry, request.shard().name_limit())).collect();
     let twice = repeated(parsed.iter().flatten().map(|command| command.entity().clone()));
-    let unique = |command: Command| match twice.contains(command.entity()) {
-        true => Err(Refusal::Invalid("the entity is named more than once".into())),
-        false => Ok(security::Command::Quota(command)),
+    let unique = |command: QuotaAlteration| match twice.contains(command.entity()) {
+        true => Err(SecurityRefusal::Invalid("the entity is named more than once".into())),
+        false => Ok(security::SecurityCommand::Quota(command)),
     };
     let commands: Vec<_> = parsed.into_iter().map(|command| command.and_then(unique)).collect();
     let valid: Vec<_> = commands.iter().flatten().cloned().collect();
     let capacity = security_capacity(&request.cluster().settings());
     let validate =
-        |command: &security::Command| request.cluster().state().security().decide(command.clone(), &capacity);
+        |command: &security::SecurityCommand| request.cluster().state().security().decide(command.clone(), &capacity);
     let mut results = Vec::new();
     for part in valid.chunks(ENTITIES_PER_COMMAND) {
         match body.validate_only {
@@ -128,10 +130,10 @@ async fn alter(request: &Request, body: &AlterClientQuotasRequest) -> Vec<Result
     commands.into_iter().map(result).map(|changes| changes.map(drop)).collect()
 }
 
-fn parse_command(entry: &alter::EntryData, names: NameLimit) -> Result<Command, Refusal> {
+fn parse_command(entry: &alter::EntryData, names: NameLimit) -> Result<QuotaAlteration, SecurityRefusal> {
     let entity =
         Entity::parse(entry.entity.iter().map(|part| (&*part.entity_type, part.entity_name.as_deref())), names)?;
-    Command::parse(entity, entry.ops.iter().map(|op| (&*op.key, (!op.remove).then_some(op.value))))
+    QuotaAlteration::parse(entity, entry.ops.iter().map(|op| (&*op.key, (!op.remove).then_some(op.value))))
 }
 
 pub(crate) async fn describe_throttling(
@@ -142,7 +144,7 @@ pub(crate) async fn describe_throttling(
         return DescribeThrottlingResponse { error_code: ErrorCode::ClusterAuthorizationFailed, ..Default::default() };
     }
     let (now, now_ms, ms) = (ledger_time(), rt::unix_ms(), |time: Duration| time.as_millis() as i64);
-    let client = |(budget, waits): &(Budget, Throttling)| ThrottledClient {
+    let client = |(budget, waits): &(QuotaBudget, Throttling)| ThrottledClient {
         client: budget.account.holder.to_string().into(),
         quota: Str::from_static(budget.account.limit.name()),
         rule: budget.account.limit.scope().into(),

@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::balancing::outlook::{self, Loads};
 use ailurus_cluster::controller::orders::Order;
 use ailurus_cluster::controller::topics::check_replicas;
-use ailurus_cluster::metadata::moves::{Move, Reason};
+use ailurus_cluster::metadata::moves::{Move, MoveReason};
 use ailurus_cluster::shard::status::Presence;
 use ailurus_model::{NodeId, TopicIdPartition};
 use ailurus_rt as rt;
@@ -85,7 +85,7 @@ fn refused_elections(version: i16, body: ElectLeadersRequest, error_code: ErrorC
     }
 }
 
-fn elected(cluster: &Cluster, body: ElectLeadersRequest) -> Vec<(Str, i32)> {
+fn elected(cluster: &ClusterShard, body: ElectLeadersRequest) -> Vec<(Str, i32)> {
     match body.topic_partitions {
         Some(topics) => {
             let each = |topic: ailurus_wire::elect_leaders::TopicPartitions| {
@@ -106,7 +106,7 @@ fn elected(cluster: &Cluster, body: ElectLeadersRequest) -> Vec<(Str, i32)> {
 
 /// Returns the result of an election, or `None` if the preferred replica is about to lead. No
 /// replica is ever elected that may lack committed records.
-fn election(cluster: &Cluster, topic: &str, partition: i32, election_type: i8) -> Option<ErrorCode> {
+fn election(cluster: &ClusterShard, topic: &str, partition: i32, election_type: i8) -> Option<ErrorCode> {
     let target = match partitions::find(cluster, topic, partition) {
         Ok(target) => target,
         Err(error) => return Some(error),
@@ -128,7 +128,12 @@ fn election(cluster: &Cluster, topic: &str, partition: i32, election_type: i8) -
     }
 }
 
-async fn until_preferred_leads(cluster: &Cluster, topic: &str, partition: i32, deadline: rt::Instant) -> ErrorCode {
+async fn until_preferred_leads(
+    cluster: &ClusterShard,
+    topic: &str,
+    partition: i32,
+    deadline: rt::Instant,
+) -> ErrorCode {
     let outcome = || match election(cluster, topic, partition, PREFERRED)? {
         ErrorCode::ElectionNotNeeded => Some(ErrorCode::None),
         // During the transfer, the partition has no leader for a moment.
@@ -190,7 +195,7 @@ fn denied_reassignments(
     }
 }
 
-async fn until_cancelled(cluster: &Cluster, orders: &[Order]) {
+async fn until_cancelled(cluster: &ClusterShard, orders: &[Order]) {
     let is_pending =
         |order: &Order| matches!(order, Order::Cancel(id) if cluster.state().plan().moves.contains_key(id));
     let _ends_later =
@@ -264,7 +269,7 @@ pub(crate) async fn list_partition_reassignments(
     let named: BTreeSet<_> = named.filter_map(|(topic, index)| partitions::find(cluster, topic, index).ok()).collect();
     let mut topics: BTreeMap<Str, Vec<_>> = BTreeMap::new();
     for (id, under_way) in state.plan().moves.iter().filter(|(id, _)| body.topics.is_none() || named.contains(id)) {
-        if let Some(topic) = state.topic_by_id(id.topic).filter(|_| under_way.reason != Reason::Cancelled) {
+        if let Some(topic) = state.topic_by_id(id.topic).filter(|_| under_way.reason != MoveReason::Cancelled) {
             topics.entry((&*topic.name).into()).or_default().push(ongoing(request, *id, under_way));
         }
     }

@@ -14,7 +14,7 @@ use crate::api::produce::verify::ForProducer;
 use crate::connection::client_context::shortened;
 use crate::request::Request;
 use crate::shard::KafkaShard;
-use crate::telemetry::effective::Terms;
+use crate::telemetry::effective::EffectiveSubscription;
 use crate::telemetry::protobuf::Unreadable;
 use crate::telemetry::report::instance_text;
 use crate::telemetry::{Instances, OWNER, Report, otlp};
@@ -100,7 +100,7 @@ async fn decode(
     request: &Request,
     codec: Codec,
     bytes: &[u8],
-    terms: &Terms,
+    terms: &EffectiveSubscription,
     report: &mut Report,
 ) -> Result<(), ErrorCode> {
     let bytes_max = request.shard().settings().telemetry_max_bytes as u64;
@@ -119,7 +119,7 @@ async fn decode(
 }
 
 /// Returns what the current subscriptions ask of the request's client, which has the instance `id`.
-async fn terms(request: &Request, id: u128) -> Terms {
+async fn terms(request: &Request, id: u128) -> EffectiveSubscription {
     let (client_id, instance) = (shortened(request.client_id()), instance_text(id));
     let (software, version) = request.origin().software();
     let source = request.origin().address();
@@ -140,7 +140,7 @@ async fn terms(request: &Request, id: u128) -> Terms {
         }
         rt::yield_if_needed().await;
     }
-    Terms::of(&matching)
+    EffectiveSubscription::of(&matching)
 }
 
 async fn at_owner<R: Send + 'static>(request: &Request, call: impl FnOnce(&mut Instances) -> R + Send + 'static) -> R {

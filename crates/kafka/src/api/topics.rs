@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ailurus_base::HashSet;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::controller::command::{Command, MorePartitions, Reply, TopicRef};
 use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal, bound_partitions, check_name, check_new_name};
 use ailurus_cluster::metadata::state::is_internal;
@@ -86,7 +86,7 @@ pub(crate) async fn create_topics(request: &mut Request, body: CreateTopicsReque
 }
 
 /// Returns the total number of partitions of `topics`.
-pub(crate) fn total_partitions(cluster: &Cluster, topics: &[NewTopic]) -> usize {
+pub(crate) fn total_partitions(cluster: &ClusterShard, topics: &[NewTopic]) -> usize {
     let each = |topic: &NewTopic| match topic.assignments.len() {
         0 => topic.partitions.unwrap_or(cluster.settings().num_partitions).max(0) as usize,
         assigned => assigned,
@@ -269,7 +269,7 @@ fn ambiguous(DeleteTopicState { name, topic_id }: DeleteTopicState) -> Deletable
 /// Removes the topics that are named both by name and by id, and returns one result for each.
 /// `refused` has further ids of the request.
 fn take_named_both_ways(
-    cluster: &Cluster,
+    cluster: &ClusterShard,
     topics: &mut Vec<(DeleteTopicState, TopicRef)>,
     refused: impl Iterator<Item = TopicId>,
 ) -> Vec<DeletableTopicResult> {

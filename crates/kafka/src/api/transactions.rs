@@ -11,7 +11,7 @@ use ailurus_coordinator::transaction::{
     AddMode, AddPartitionsToTxn, ProducerIdAndEpoch, TransactionError, TransactionFilter, TransactionMetadata,
     TransactionPartitions, TransactionVersion,
 };
-use ailurus_partition::Outcome;
+use ailurus_partition::TransactionOutcome;
 use ailurus_security::acl::{Operation, ResourceType};
 use ailurus_security::audit;
 use ailurus_wire::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
@@ -177,8 +177,8 @@ pub(crate) async fn end_txn(request: &mut Request, body: EndTxnRequest) -> EndTx
     }
 }
 
-fn outcome(commits: bool) -> Outcome {
-    if commits { Outcome::Commit } else { Outcome::Abort }
+fn outcome(commits: bool) -> TransactionOutcome {
+    if commits { TransactionOutcome::Commit } else { TransactionOutcome::Abort }
 }
 
 pub(crate) async fn write_txn_markers(request: &mut Request, body: WriteTxnMarkersRequest) -> WriteTxnMarkersResponse {

@@ -5,7 +5,7 @@ use ailurus_rt as rt;
 use ailurus_security::NameLimit;
 use ailurus_security::acl::Operation;
 use ailurus_security::users::{self, Credential, DecoyKey, ScramHash, Users};
-use ailurus_security::{Command, Refusal};
+use ailurus_security::{SecurityCommand, SecurityRefusal};
 use ailurus_wire::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, AlterUserScramCredentialsResult,
     ScramCredentialUpsertion,
@@ -106,13 +106,13 @@ fn by_user(body: &AlterUserScramCredentialsRequest) -> Vec<(Str, Vec<Alteration<
 async fn alter(request: &Request, users: &[(Str, Vec<Alteration<'_>>)]) -> Vec<Option<Refused>> {
     let checked: Vec<_> =
         users.iter().map(|(user, alterations)| command(user, alterations, request.shard().name_limit())).collect();
-    let commands = checked.iter().flatten().cloned().map(Command::User).collect();
+    let commands = checked.iter().flatten().cloned().map(SecurityCommand::User).collect();
     let mut decided = request.submit_security(commands).await.into_iter();
-    let mut next = || decided.next().unwrap_or(Err(Refusal::Unavailable)).err().map(translate);
+    let mut next = || decided.next().unwrap_or(Err(SecurityRefusal::Unavailable)).err().map(translate);
     checked.into_iter().map(|checked| checked.err().or_else(&mut next)).collect()
 }
 
-fn command(user: &str, alterations: &[Alteration<'_>], names: NameLimit) -> Result<users::Command, Refused> {
+fn command(user: &str, alterations: &[Alteration<'_>], names: NameLimit) -> Result<users::UserAlteration, Refused> {
     users::check_name(user, names).map_err(translate)?;
     let (mut set, mut remove) = (Vec::<Credential>::new(), Vec::new());
     for (mechanism, new) in alterations {
@@ -133,15 +133,15 @@ fn command(user: &str, alterations: &[Alteration<'_>], names: NameLimit) -> Resu
         }
     }
     let decoy_key = DecoyKey(rt::secret_bytes());
-    Ok(users::Command { user: user.to_owned(), set, remove, only_as_first: false, decoy_key })
+    Ok(users::UserAlteration { user: user.to_owned(), set, remove, only_as_first: false, decoy_key })
 }
 
-fn translate(refusal: Refusal) -> Refused {
+fn translate(refusal: SecurityRefusal) -> Refused {
     let code = match refusal {
-        Refusal::Invalid(_) => ErrorCode::UnacceptableCredential,
-        Refusal::NotFound(_) => ErrorCode::ResourceNotFound,
-        Refusal::Full(_) => ErrorCode::PolicyViolation,
-        Refusal::Unavailable => ErrorCode::RequestTimedOut,
+        SecurityRefusal::Invalid(_) => ErrorCode::UnacceptableCredential,
+        SecurityRefusal::NotFound(_) => ErrorCode::ResourceNotFound,
+        SecurityRefusal::Full(_) => ErrorCode::PolicyViolation,
+        SecurityRefusal::Unavailable => ErrorCode::RequestTimedOut,
     };
     (code, refusal.to_string().into())
 }

@@ -8,9 +8,9 @@ use ailurus_cluster::metadata::resource_configs::NamedKind;
 use ailurus_cluster::metadata::state::ClusterState;
 use ailurus_model::{NodeId, TopicId, TopicIdPartition};
 use ailurus_security::acl::{self, Acl};
-use ailurus_security::audit::Alteration;
+use ailurus_security::audit::AuditedChange;
 use ailurus_security::{self as security, quota, users};
-use ailurus_settings::{Operation, Setting, registry};
+use ailurus_settings::{AlterOperation, Setting, registry};
 use serde_json::{Map, Value, json};
 
 use crate::errors;
@@ -51,7 +51,7 @@ impl Items {
         }
     }
 
-    pub(super) fn describe(&self, place: usize, state: &ClusterState) -> Alteration {
+    pub(super) fn describe(&self, place: usize, state: &ClusterState) -> AuditedChange {
         match &self.0 {
             Command::CreateTopics(all) => created(&all[place]),
             Command::DeleteTopics(all) => change("Delete", "Topic", name_of(&all[place], state), Value::Null),
@@ -82,8 +82,8 @@ pub(super) fn outcome(reply: &Reply, place: usize) -> Option<Result<(), String>>
     })
 }
 
-fn change(operation: &'static str, resource_type: &'static str, name: impl ToString, details: Value) -> Alteration {
-    Alteration { operation, resource_type, resource: name.to_string(), details }
+fn change(operation: &'static str, resource_type: &'static str, name: impl ToString, details: Value) -> AuditedChange {
+    AuditedChange { operation, resource_type, resource: name.to_string(), details }
 }
 
 fn name_of(topic: &TopicRef, state: &ClusterState) -> String {
@@ -97,7 +97,7 @@ fn name_by_id(id: TopicId, state: &ClusterState) -> String {
     state.topic_by_id(id).map_or_else(|| id.to_string(), |topic| topic.name.to_string())
 }
 
-fn created(topic: &NewTopic) -> Alteration {
+fn created(topic: &NewTopic) -> AuditedChange {
     let partitions = topic.partitions.or((!topic.assignments.is_empty()).then_some(topic.assignments.len() as i32));
     let shown = |(name, value): (&String, &String)| (name.clone(), shown(registry::topic(name), Some(value)));
     let settings: Map<_, _> = topic.configs.iter().map(shown).collect();
@@ -105,7 +105,7 @@ fn created(topic: &NewTopic) -> Alteration {
     change("Create", "Topic", &topic.name, details)
 }
 
-fn configured(ConfigChange { resource, how }: &ConfigChange) -> Alteration {
+fn configured(ConfigChange { resource, how }: &ConfigChange) -> AuditedChange {
     let (resource_type, name, row): (_, _, fn(&str) -> Option<&'static Setting>) = match resource {
         ConfigResource::Topic(name) => ("Topic", name.clone(), registry::topic),
         ConfigResource::Broker(id) => ("Broker", id.map_or("*".to_owned(), |id| id.to_string()), registry::broker),
@@ -128,12 +128,12 @@ fn configured(ConfigChange { resource, how }: &ConfigChange) -> Alteration {
     change(operation, resource_type, name, details)
 }
 
-fn verb(operation: Operation) -> &'static str {
+fn verb(operation: AlterOperation) -> &'static str {
     match operation {
-        Operation::Set => "set",
-        Operation::Delete => "delete",
-        Operation::Append => "append",
-        Operation::Subtract => "subtract",
+        AlterOperation::Set => "set",
+        AlterOperation::Delete => "delete",
+        AlterOperation::Append => "append",
+        AlterOperation::Subtract => "subtract",
     }
 }
 
@@ -147,7 +147,7 @@ fn shown(row: Option<&Setting>, value: Option<&String>) -> Value {
     }
 }
 
-fn ordered(order: &Order, state: &ClusterState) -> Alteration {
+fn ordered(order: &Order, state: &ClusterState) -> AuditedChange {
     let of_broker = |operation, broker: &NodeId| change(operation, "Broker", broker, Value::Null);
     match order {
         Order::Begin(step) => of_partition("Move", step.partition, &step.target, state),
@@ -164,25 +164,30 @@ fn ordered(order: &Order, state: &ClusterState) -> Alteration {
     }
 }
 
-fn of_partition(operation: &'static str, at: TopicIdPartition, brokers: &[NodeId], state: &ClusterState) -> Alteration {
+fn of_partition(
+    operation: &'static str,
+    at: TopicIdPartition,
+    brokers: &[NodeId],
+    state: &ClusterState,
+) -> AuditedChange {
     let brokers: Vec<i32> = brokers.iter().map(|broker| broker.0).collect();
     change(operation, "Topic", name_by_id(at.topic, state), json!({ "partition": at.partition.0, "brokers": brokers }))
 }
 
-fn secured(command: &security::Command) -> Alteration {
+fn secured(command: &security::SecurityCommand) -> AuditedChange {
     match command {
-        security::Command::Acl(command) => match command {
-            acl::Command::Create(acl) => of_acl("Create", acl),
-            acl::Command::Delete(acl) => of_acl("Delete", acl),
-            acl::Command::Join(it) => change("AddMember", "Role", &it.role, json!({ "member": it.member })),
-            acl::Command::Leave(it) => change("RemoveMember", "Role", &it.role, json!({ "member": it.member })),
+        security::SecurityCommand::Acl(command) => match command {
+            acl::AclAlteration::Create(acl) => of_acl("Create", acl),
+            acl::AclAlteration::Delete(acl) => of_acl("Delete", acl),
+            acl::AclAlteration::Join(it) => change("AddMember", "Role", &it.role, json!({ "member": it.member })),
+            acl::AclAlteration::Leave(it) => change("RemoveMember", "Role", &it.role, json!({ "member": it.member })),
         },
-        security::Command::User(command) => of_user(command),
-        security::Command::Quota(command) => of_quota(command),
+        security::SecurityCommand::User(command) => of_user(command),
+        security::SecurityCommand::Quota(command) => of_quota(command),
     }
 }
 
-fn of_acl(operation: &'static str, acl: &Acl) -> Alteration {
+fn of_acl(operation: &'static str, acl: &Acl) -> AuditedChange {
     let details = json!({
         "permission": if acl.allows { "Allow" } else { "Deny" },
         "principal": acl.principal,
@@ -194,14 +199,14 @@ fn of_acl(operation: &'static str, acl: &Acl) -> Alteration {
     change(operation, "Acl", &acl.name, details)
 }
 
-fn of_user(command: &users::Command) -> Alteration {
+fn of_user(command: &users::UserAlteration) -> AuditedChange {
     let set: Map<_, _> =
         command.set.iter().map(|it| (it.hash().name().to_owned(), json!({ "iterations": it.iterations() }))).collect();
     let deleted: Vec<_> = command.remove.iter().map(|hash| hash.name()).collect();
     change("Alter", "User", &command.user, json!({ "set": set, "delete": deleted }))
 }
 
-fn of_quota(command: &quota::Command) -> Alteration {
+fn of_quota(command: &quota::QuotaAlteration) -> AuditedChange {
     let values = || command.values().iter();
     let set: Map<_, _> =
         values().filter_map(|(key, rate)| Some((key.name().to_owned(), (*rate)?.get().into()))).collect();

@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use ailurus_base::sync::Semaphore;
 use ailurus_rt::{self as rt, DmaBuf, File, IoClass, OpenOptions};
-use ailurus_security::audit::Record;
+use ailurus_security::audit::AuditRecord;
 use ailurus_settings::BrokerConfig;
 
 const MAIN: &str = "audit.jsonl";
@@ -47,7 +47,7 @@ impl Files {
     }
 
     /// Appends the records, and flushes them. After an error, some of them may be in the files.
-    pub(super) async fn append(&self, records: &[Record]) -> io::Result<()> {
+    pub(super) async fn append(&self, records: &[AuditRecord]) -> io::Result<()> {
         let _turn = self.turn.acquire(1).await;
         for (name, needs_no_right) in [(MAIN, false), (REFUSED, true)] {
             let mut lines = Vec::new();

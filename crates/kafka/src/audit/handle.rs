@@ -10,32 +10,32 @@ use ailurus_cluster::controller::Unavailable;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_rt as rt;
 use ailurus_security::Principal;
-use ailurus_security::audit::{Action, Actor, Alteration, Event, Progress};
+use ailurus_security::audit::{Actor, AuditAction, AuditEvent, AuditedChange, ChangeStage};
 use ailurus_wire::{ApiKey, RequestHeader};
 
 use super::changes::{self, Items};
 use super::recorder::Recorder;
-use crate::connection::client_context::Origin;
+use crate::connection::client_context::ClientContext;
 
 /// Delay before a connection is closed for lack of records. Clients would reconnect at once.
 const REFUSAL_DELAY: Duration = Duration::from_millis(500);
 
 /// The audit log as one request, or one connection, uses it.
-pub(crate) struct Witness<'a> {
+pub(crate) struct AuditHandle<'a> {
     recorder: &'a Recorder,
-    origin: &'a Origin,
+    origin: &'a ClientContext,
     principal: Principal,
     header: Option<&'a RequestHeader>,
 }
 
-impl<'a> Witness<'a> {
-    pub(crate) fn new(recorder: &'a Recorder, origin: &'a Origin, header: Option<&'a RequestHeader>) -> Self {
-        Witness { recorder, origin, principal: origin.principal().clone(), header }
+impl<'a> AuditHandle<'a> {
+    pub(crate) fn new(recorder: &'a Recorder, origin: &'a ClientContext, header: Option<&'a RequestHeader>) -> Self {
+        AuditHandle { recorder, origin, principal: origin.principal().clone(), header }
     }
 
     /// Records an action of the client. Returns false if the action must not be carried out,
     /// because its record is required and cannot be written. Nothing more is answered then.
-    pub(crate) fn note(&self, action: Action<'_>) -> bool {
+    pub(crate) fn note(&self, action: AuditAction<'_>) -> bool {
         let (event, trail, topic) = (self.event(action), self.origin.trail(), self.recorder.topic());
         if !self.recorder.selects(&event) {
             return true;
@@ -81,7 +81,7 @@ impl<'a> Witness<'a> {
         let number = |place: usize| first.wrapping_add(place as u64);
         for place in 0..items.len() {
             let change = items.describe(place, &cluster.state());
-            if !self.note_change(number(place), &change, Progress::Requested).await {
+            if !self.note_change(number(place), &change, ChangeStage::Requested).await {
                 break;
             }
         }
@@ -93,20 +93,20 @@ impl<'a> Witness<'a> {
             let change = items.describe(place, &cluster.state());
             let outcome = reply.as_ref().ok().and_then(|reply| changes::outcome(reply, place));
             let progress = match &outcome {
-                Some(Ok(())) => Progress::Succeeded,
-                Some(Err(reason)) => Progress::Failed(reason),
-                None => Progress::Unknown,
+                Some(Ok(())) => ChangeStage::Succeeded,
+                Some(Err(reason)) => ChangeStage::Failed(reason),
+                None => ChangeStage::Unknown,
             };
             self.note_change(number(place), &change, progress).await;
         }
         reply
     }
 
-    /// Like [`Witness::note`], but waits for room as long as the outputs make progress. A client
+    /// Like [`AuditHandle::note`], but waits for room as long as the outputs make progress. A client
     /// therefore cannot hide a change among many others.
-    async fn note_change(&self, number: u64, change: &Alteration, progress: Progress<'_>) -> bool {
+    async fn note_change(&self, number: u64, change: &AuditedChange, progress: ChangeStage<'_>) -> bool {
         rt::yield_if_needed().await;
-        let (action, patience) = (Action::Change(number, change, progress), self.recorder.patience());
+        let (action, patience) = (AuditAction::Change(number, change, progress), self.recorder.patience());
         let event = self.event(action);
         let lacks_room = || self.recorder.outputs().find(|it| it.waiting() < patience && !it.has_room_for(&event));
         while self.recorder.selects(&event)
@@ -127,7 +127,7 @@ impl<'a> Witness<'a> {
         self.header?.api()
     }
 
-    fn event<'b>(&'b self, action: Action<'b>) -> Event<'b> {
+    fn event<'b>(&'b self, action: AuditAction<'b>) -> AuditEvent<'b> {
         let actor = Actor {
             principal: &self.principal,
             address: self.origin.address().ip(),
@@ -135,6 +135,6 @@ impl<'a> Witness<'a> {
             client_id: self.header.and_then(|header| header.client_id.as_deref()),
             api: self.api().map(ApiKey::name),
         };
-        Event { actor, action }
+        AuditEvent { actor, action }
     }
 }

@@ -4,10 +4,10 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Lane, Sharded, Task, TaskClass};
-use ailurus_security::audit::Record;
+use ailurus_security::audit::AuditRecord;
 
 use super::files::Files;
 use super::output::Output;
@@ -42,7 +42,7 @@ struct Part {
 
 impl AuditLog {
     /// Starts the audit log. Must be called on shard 0.
-    pub async fn start(cluster: Sharded<Cluster>) -> AuditLog {
+    pub async fn start(cluster: Sharded<ClusterShard>) -> AuditLog {
         let appenders = Appender::start(cluster).await;
         if !cluster.local().settings().audit_enable {
             return AuditLog { appenders, parts: None };
@@ -92,8 +92,8 @@ impl AuditLog {
 
 impl Part {
     fn start_writers(&self, appenders: Sharded<Appender>, parts: Sharded<Part>) {
-        let to_topic = async move |records: &[Record]| topic::append(appenders, records).await;
-        let to_files = async move |records: &[Record]| {
+        let to_topic = async move |records: &[AuditRecord]| topic::append(appenders, records).await;
+        let to_files = async move |records: &[AuditRecord]| {
             let records = records.to_vec();
             parts.on_async(FIRST, Lane::Kafka, |part| async move { part.append_to_files(&records).await }).await
         };
@@ -103,7 +103,7 @@ impl Part {
             .extend(self.recorder.files().map(|output| rt::spawn(TaskClass::Kafka, write(output.clone(), to_files))));
     }
 
-    async fn append_to_files(&self, records: &[Record]) -> Result<(), String> {
+    async fn append_to_files(&self, records: &[AuditRecord]) -> Result<(), String> {
         let files = self.files.as_ref().expect("the output exists only with a directory");
         files.append(records).await.map_err(|error| format!("audit.file.dir: {error}"))
     }
@@ -133,7 +133,7 @@ impl Part {
 }
 
 /// Writes the batches of `output`, each one until it succeeds.
-async fn write(output: Rc<Output>, append: impl AsyncFn(&[Record]) -> Result<(), String>) {
+async fn write(output: Rc<Output>, append: impl AsyncFn(&[AuditRecord]) -> Result<(), String>) {
     loop {
         let batch = output.next_batch().await;
         let (mut pause, mut has_warned) = (PAUSE_MIN, false);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ailurus_base::sync::Notify;
 use ailurus_rt::{self as rt, Instant};
-use ailurus_security::audit::{Backlog, Batch, Category, Event, Now, Ticket};
+use ailurus_security::audit::{AuditEvent, AuditTicket, AuditTime, Backlog, Batch, Category};
 
 /// The statistics of one output since the broker started.
 #[derive(Clone, Copy, Debug, Default)]
@@ -24,7 +24,7 @@ pub struct OutputStats {
 pub(super) struct Output {
     backlog: RefCell<Backlog>,
     /// The records up to this ticket are durable.
-    written: Cell<Ticket>,
+    written: Cell<AuditTicket>,
     /// The time at which the present batch was taken. `None` while the writer is idle.
     busy_since: Cell<Option<Instant>>,
     is_closing: Cell<bool>,
@@ -49,7 +49,7 @@ impl Output {
     }
 
     /// Adds an event. Returns `None` if it is dropped.
-    pub(super) fn add(&self, event: &Event<'_>) -> Option<Ticket> {
+    pub(super) fn add(&self, event: &AuditEvent<'_>) -> Option<AuditTicket> {
         let ticket = self.backlog.borrow_mut().add(event, now());
         let mut stats = self.stats.borrow_mut();
         let counts = if ticket.is_some() { &mut stats.accepted } else { &mut stats.dropped };
@@ -65,11 +65,11 @@ impl Output {
         self.work.notify_all();
     }
 
-    pub(super) fn has_room_for(&self, event: &Event<'_>) -> bool {
+    pub(super) fn has_room_for(&self, event: &AuditEvent<'_>) -> bool {
         self.backlog.borrow_mut().has_room_for(event)
     }
 
-    pub(super) fn has_written(&self, ticket: Ticket) -> bool {
+    pub(super) fn has_written(&self, ticket: AuditTicket) -> bool {
         ticket <= self.written.get()
     }
 
@@ -143,6 +143,6 @@ impl Output {
     }
 }
 
-fn now() -> Now {
-    Now { unix_ms: rt::unix_ms(), steady: rt::now() - Instant::ZERO }
+fn now() -> AuditTime {
+    AuditTime { unix_ms: rt::unix_ms(), steady: rt::now() - Instant::ZERO }
 }

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use ailurus_model::ShardId;
 use ailurus_rt as rt;
-use ailurus_security::audit::Ticket;
+use ailurus_security::audit::AuditTicket;
 
 /// The state of a connection's records.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -13,7 +13,7 @@ enum State {
     #[default]
     Settled,
     /// The records of this shard must be durable up to the ticket.
-    Awaits(ShardId, Ticket),
+    Awaits(ShardId, AuditTicket),
     /// An event could not be recorded, so nothing more is answered.
     Broken,
 }
@@ -21,9 +21,9 @@ enum State {
 /// The records that a connection waits for. Its requests share them, so a request may also wait for
 /// the record of a later one.
 #[derive(Clone, Default)]
-pub(crate) struct Trail(Cell<State>);
+pub(crate) struct PendingAudits(Cell<State>);
 
-impl Trail {
+impl PendingAudits {
     /// Returns whether nothing holds the connection back.
     pub(crate) fn is_settled(&self) -> bool {
         self.0.get() == State::Settled
@@ -35,21 +35,21 @@ impl Trail {
 
     /// Returns the ticket that must be written. A connection moves to another shard only when all
     /// its requests are answered, so a ticket of its former shard does not count.
-    pub(super) fn awaited(&self) -> Ticket {
+    pub(super) fn awaited(&self) -> AuditTicket {
         match self.0.get() {
             State::Awaits(shard, ticket) if shard == rt::this_shard() => ticket,
-            _ => Ticket::default(),
+            _ => AuditTicket::default(),
         }
     }
 
-    pub(super) fn extend_to(&self, ticket: Ticket) {
+    pub(super) fn extend_to(&self, ticket: AuditTicket) {
         if !self.is_broken() {
             self.0.set(State::Awaits(rt::this_shard(), ticket.max(self.awaited())));
         }
     }
 
     /// Notes that nothing up to `ticket` is waited for any more.
-    pub(super) fn settle_up_to(&self, ticket: Ticket) {
+    pub(super) fn settle_up_to(&self, ticket: AuditTicket) {
         if !self.is_broken() && self.awaited() <= ticket {
             self.0.set(State::Settled);
         }

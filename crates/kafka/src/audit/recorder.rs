@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_rt as rt;
 use ailurus_security::Principal;
-use ailurus_security::audit::{Backlog, Event, Policy, Stream, Ticket};
+use ailurus_security::audit::{AuditEvent, AuditPolicy, AuditTicket, Backlog, Stream};
 use ailurus_settings::BrokerConfig;
 
 use super::output::{Output, OutputStats};
 
 /// Collects the audit events of one shard. It exists only with `audit.enable`.
 pub struct Recorder {
-    cluster: Rc<Cluster>,
-    terms: RefCell<Terms>,
+    cluster: Rc<ClusterShard>,
+    terms: RefCell<AuditSettings>,
     operators: BTreeSet<String>,
     topic: Rc<Output>,
     files: Option<Rc<Output>>,
@@ -25,21 +25,24 @@ pub struct Recorder {
 }
 
 /// The settings that can change while the broker runs.
-struct Terms {
+struct AuditSettings {
     settings: Rc<BrokerConfig>,
-    policy: Policy,
+    policy: AuditPolicy,
 }
 
-impl Terms {
-    fn new(settings: Rc<BrokerConfig>) -> Terms {
+impl AuditSettings {
+    fn new(settings: Rc<BrokerConfig>) -> AuditSettings {
         let excluded = principals(&settings.audit_excluded_principals);
-        Terms { policy: Policy::new(&settings.audit_classes, excluded, &settings.audit_excluded_topics), settings }
+        AuditSettings {
+            policy: AuditPolicy::new(&settings.audit_classes, excluded, &settings.audit_excluded_topics),
+            settings,
+        }
     }
 }
 
 impl Recorder {
     /// Creates the recorder of this shard. `run` is a random number of the process.
-    pub(super) fn new(cluster: Rc<Cluster>, run: u64) -> Recorder {
+    pub(super) fn new(cluster: Rc<ClusterShard>, run: u64) -> Recorder {
         let settings = cluster.settings();
         let output = || {
             let stream = Stream::new(cluster.node().0, run, rt::this_shard().0);
@@ -50,14 +53,14 @@ impl Recorder {
             operators: principals(&operators.unwrap_or_default()).map(str::to_owned).collect(),
             topic: output(),
             files: settings.audit_file_dir.is_some().then(output),
-            terms: RefCell::new(Terms::new(settings)),
+            terms: RefCell::new(AuditSettings::new(settings)),
             refused: Cell::new(0),
             cluster,
         }
     }
 
     /// Records an event that nobody waits for, if the settings select it.
-    pub fn record(&self, event: &Event<'_>) {
+    pub fn record(&self, event: &AuditEvent<'_>) {
         if self.selects(event) {
             self.add(event);
         }
@@ -77,19 +80,19 @@ impl Recorder {
         self.refused.set(self.refused.get() + 1);
     }
 
-    pub(super) fn selects(&self, event: &Event<'_>) -> bool {
+    pub(super) fn selects(&self, event: &AuditEvent<'_>) -> bool {
         self.terms().policy.selects(event)
     }
 
     /// Adds an event to all outputs. Returns its ticket for the topic, unless it is dropped there.
-    pub(super) fn add(&self, event: &Event<'_>) -> Option<Ticket> {
+    pub(super) fn add(&self, event: &AuditEvent<'_>) -> Option<AuditTicket> {
         if let Some(files) = &self.files {
             files.add(event);
         }
         self.topic.add(event)
     }
 
-    pub(super) fn cluster(&self) -> &Rc<Cluster> {
+    pub(super) fn cluster(&self) -> &Rc<ClusterShard> {
         &self.cluster
     }
 
@@ -118,11 +121,11 @@ impl Recorder {
         self.operators.contains(principal.as_str())
     }
 
-    fn terms(&self) -> Ref<'_, Terms> {
+    fn terms(&self) -> Ref<'_, AuditSettings> {
         let settings = self.cluster.settings();
         if !Rc::ptr_eq(&settings, &self.terms.borrow().settings) {
             self.outputs().for_each(|output| output.set_window(window(&settings)));
-            self.terms.replace(Terms::new(settings));
+            self.terms.replace(AuditSettings::new(settings));
         }
         self.terms.borrow()
     }

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal};
 use ailurus_model::{PartitionId, TopicIdPartition};
@@ -12,7 +12,7 @@ use ailurus_record::{BatchBuilder, Codec, Limits, verify};
 use ailurus_replica::AckOutcome;
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
-use ailurus_security::audit::{Record, TOPIC};
+use ailurus_security::audit::{AuditRecord, TOPIC};
 use ailurus_stm::routing::{self, LeaderService};
 
 use crate::errors;
@@ -20,12 +20,12 @@ use crate::errors;
 /// Appends the batches of all brokers on the shard that leads the topic. Every broker has this
 /// service, because the leader may be one that does not audit yet.
 pub(super) struct Appender {
-    cluster: Rc<Cluster>,
+    cluster: Rc<ClusterShard>,
     gate: rt::Gate,
 }
 
 impl Appender {
-    pub(super) async fn start(cluster: Sharded<Cluster>) -> Sharded<Appender> {
+    pub(super) async fn start(cluster: Sharded<ClusterShard>) -> Sharded<Appender> {
         let parts = Sharded::start(move |_| Appender { cluster: cluster.local(), gate: rt::Gate::new() }).await;
         parts.map(rt::Lane::Kafka, move |_| routing::listen(parts)).await;
         parts
@@ -57,7 +57,7 @@ impl LeaderService for Appender {
     /// Whether the batch is committed.
     type Response = bool;
 
-    fn cluster(&self) -> &Rc<Cluster> {
+    fn cluster(&self) -> &Rc<ClusterShard> {
         &self.cluster
     }
 
@@ -74,7 +74,7 @@ impl LeaderService for Appender {
 ///
 /// # Errors
 /// A reason for the log. The records may be committed nevertheless.
-pub(super) async fn append(appenders: Sharded<Appender>, records: &[Record]) -> Result<(), String> {
+pub(super) async fn append(appenders: Sharded<Appender>, records: &[AuditRecord]) -> Result<(), String> {
     let cluster = appenders.local().cluster.clone();
     if find(&cluster).is_none() {
         create(&cluster).await.map_err(|why| format!("{TOPIC} cannot be created: {why}"))?;
@@ -91,11 +91,11 @@ pub(super) async fn append(appenders: Sharded<Appender>, records: &[Record]) -> 
     }
 }
 
-fn find(cluster: &Cluster) -> Option<TopicIdPartition> {
+fn find(cluster: &ClusterShard) -> Option<TopicIdPartition> {
     cluster.state().topic(TOPIC).map(|topic| topic.partition(PartitionId(0)))
 }
 
-async fn create(cluster: &Cluster) -> Result<(), String> {
+async fn create(cluster: &ClusterShard) -> Result<(), String> {
     // The controller knows the definition of this topic.
     let topic = NewTopic { name: TOPIC.to_owned(), ..NewTopic::default() };
     let Ok(Reply::Topics(results)) = cluster.submit(Command::CreateTopics(vec![topic])).await else {

@@ -4,7 +4,7 @@
 //! whether the resource exists. `docs/reference/rights.md` lists the rights that each API needs.
 
 use ailurus_security::acl::{CLUSTER_NAME, Caller, Operation, ResourceType, WILDCARD};
-use ailurus_security::audit::{Action, Verdict};
+use ailurus_security::audit::{AccessDecision, AuditAction};
 
 use crate::authorization::denials::Denial;
 use crate::request::Request;
@@ -72,12 +72,12 @@ impl Request {
     /// Checks the right on the resource `name`, or on any resource if it is `None`.
     fn check(&self, operation: Operation, resource_type: ResourceType, name: Option<&str>) -> bool {
         let verdict = self.decide(operation, resource_type, name);
-        let action = Action::Authorization(operation, resource_type, name.unwrap_or(WILDCARD), verdict);
-        self.witness().is_none_or(|witness| witness.note(action)) && verdict != Verdict::Denied
+        let action = AuditAction::Authorization(operation, resource_type, name.unwrap_or(WILDCARD), verdict);
+        self.witness().is_none_or(|witness| witness.note(action)) && verdict != AccessDecision::Denied
     }
 
-    fn decide(&self, operation: Operation, resource_type: ResourceType, name: Option<&str>) -> Verdict {
-        let Some(authorizer) = self.cluster().authorizer() else { return Verdict::Allowed };
+    fn decide(&self, operation: Operation, resource_type: ResourceType, name: Option<&str>) -> AccessDecision {
+        let Some(authorizer) = self.cluster().authorizer() else { return AccessDecision::Allowed };
         let state = self.cluster().state();
         let acls = state.security().acls();
         self.as_caller(|caller| {
@@ -86,7 +86,7 @@ impl Request {
                 None => authorizer.allows_any(acls, caller, operation, resource_type),
             };
             if is_granted {
-                return Verdict::Allowed;
+                return AccessDecision::Allowed;
             }
             let is_enforced = self.cluster().enforces_acls();
             let denial = Denial { caller, operation, resource_type, name: name.unwrap_or(WILDCARD), is_enforced };
@@ -94,7 +94,7 @@ impl Request {
                 Some(name) => authorizer.explain(acls, caller, operation, resource_type, name).to_string(),
                 None => "no ACL allows this operation on any resource of the type".to_owned(),
             });
-            if is_enforced { Verdict::Denied } else { Verdict::WouldDeny }
+            if is_enforced { AccessDecision::Denied } else { AccessDecision::WouldDeny }
         })
     }
 

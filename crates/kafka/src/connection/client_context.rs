@@ -9,7 +9,7 @@ use ailurus_rt::{self as rt, Instant};
 use ailurus_security::Principal;
 use ailurus_security::sasl::Session;
 
-use crate::audit::pending::Trail;
+use crate::audit::pending::PendingAudits;
 use crate::connection::affinity::Affinity;
 use crate::listener::ClientListener;
 use crate::throttling::throttle::Throttle;
@@ -20,7 +20,7 @@ const NAME_BYTES_MAX: usize = 255;
 
 /// The client of one connection.
 #[derive(Clone)]
-pub(crate) struct Origin {
+pub(crate) struct ClientContext {
     address: SocketAddr,
     connected_at: Instant,
     listener: Arc<ClientListener>,
@@ -34,12 +34,12 @@ pub(crate) struct Origin {
     fetch_session: Cell<i32>,
     affinity: RefCell<Affinity>,
     throttle: Throttle,
-    trail: Trail,
+    trail: PendingAudits,
 }
 
-impl Origin {
+impl ClientContext {
     pub(crate) fn new(address: SocketAddr, connected_at: Instant, listener: Arc<ClientListener>) -> Self {
-        Origin {
+        ClientContext {
             address,
             connected_at,
             session: listener.protocol.has_sasl().then(Box::default),
@@ -50,7 +50,7 @@ impl Origin {
             fetch_session: Cell::new(0),
             affinity: RefCell::default(),
             throttle: Throttle::default(),
-            trail: Trail::default(),
+            trail: PendingAudits::default(),
         }
     }
 
@@ -99,7 +99,7 @@ impl Origin {
     }
 
     /// Returns the audit records that the connection's answers wait for.
-    pub(crate) fn trail(&self) -> &Trail {
+    pub(crate) fn trail(&self) -> &PendingAudits {
         &self.trail
     }
 
@@ -119,7 +119,7 @@ impl Origin {
         self.share_tag.get()
     }
 
-    /// Like [`Origin::share_tag`], for a connection that opens a session now.
+    /// Like [`ClientContext::share_tag`], for a connection that opens a session now.
     pub(crate) fn draw_share_tag(&self) -> u64 {
         let tag = self.share_tag().unwrap_or_else(rt::random_u64);
         self.share_tag.set(Some(tag));

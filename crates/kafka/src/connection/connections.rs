@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 
 use ailurus_rt::net::Unauthenticated;
-use ailurus_rt::{self as rt, Abort};
+use ailurus_rt::{self as rt, StopRequest};
 
 use crate::connection::liveness::Liveness;
 
@@ -17,7 +17,7 @@ pub(crate) struct Connections {
     /// Set when the server closes all connections. No further connection is registered then.
     closing: Cell<bool>,
     /// The tasks that accept connections on this shard, one for each of its sockets.
-    accepting: RefCell<Vec<(Abort, rt::Task<()>)>>,
+    accepting: RefCell<Vec<(StopRequest, rt::Task<()>)>>,
     unauthenticated: Rc<Unauthenticated>,
     /// The number of connections of each listener, by its index. Only one shard counts them.
     per_listener: RefCell<BTreeMap<usize, usize>>,
@@ -72,8 +72,8 @@ impl Connections {
     }
 
     /// Starts to accept connections on this shard.
-    pub(crate) fn accept<F: Future<Output = ()> + 'static>(&self, accepting: impl FnOnce(Abort) -> F) {
-        let stop = Abort::new();
+    pub(crate) fn accept<F: Future<Output = ()> + 'static>(&self, accepting: impl FnOnce(StopRequest) -> F) {
+        let stop = StopRequest::new();
         let task = rt::spawn(rt::TaskClass::Kafka, accepting(stop.clone()));
         self.accepting.borrow_mut().push((stop, task));
     }

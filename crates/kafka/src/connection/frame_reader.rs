@@ -24,7 +24,7 @@ use ailurus_rt::{self as rt, ConnRx, Permit};
 use ailurus_wire::LENGTH_BYTES;
 use bytes::Bytes;
 
-use crate::connection::client_context::Origin;
+use crate::connection::client_context::ClientContext;
 use crate::connection::liveness::Liveness;
 use crate::connection::refusals::{other_protocol, why_too_large};
 use crate::request::request_memory::{FrameMemory, Incomplete, SMALL};
@@ -62,7 +62,7 @@ pub(crate) async fn next_frame(
     shard: &KafkaShard,
     rx: &mut ConnRx,
     liveness: &Liveness,
-    origin: &Origin,
+    origin: &ClientContext,
 ) -> Result<Option<Frame>, End> {
     let Some(length) = liveness.reading(rx.read(LENGTH_BYTES)).await.map_err(End::of)? else { return Ok(None) };
     let prefix: [u8; LENGTH_BYTES] = length[..].try_into().expect("as many bytes as were asked for");
@@ -105,7 +105,7 @@ async fn read(
     rx: &mut ConnRx,
     length: usize,
     liveness: &Liveness,
-    origin: &Origin,
+    origin: &ClientContext,
 ) -> Result<Frame, End> {
     let memory = shard.admission().for_frame(length as u64);
     // A frame that takes more than the largest permit is charged with the largest permit.
@@ -194,7 +194,7 @@ mod tests {
     use ailurus_rt::sim::{NetworkFaults, Sim, SimConfig};
 
     use super::*;
-    use crate::request::request_memory::Admission;
+    use crate::request::request_memory::RequestMemory;
 
     /// Sends a little less than one part, and nothing more.
     async fn stop_within_a_part(conn: rt::Conn) {
@@ -210,10 +210,10 @@ mod tests {
         let case = || async {
             let listener = rt::Listener::bind((Ipv4Addr::LOCALHOST, 0).into()).await.unwrap();
             let addr = listener.local_addr();
-            let sending = listener.serve_here(rt::Lane::Kafka, rt::Abort::new(), stop_within_a_part);
+            let sending = listener.serve_here(rt::Lane::Kafka, rt::StopRequest::new(), stop_within_a_part);
             let _sending = rt::spawn(rt::TaskClass::Kafka, sending);
             let (mut rx, _tx) = rt::Conn::connect(addr).await.unwrap().split();
-            let (admission, liveness) = (Admission::of(64 << 20), Liveness::new(rx.closer()));
+            let (admission, liveness) = (RequestMemory::of(64 << 20), Liveness::new(rx.closer()));
             let memory = admission.for_frame(2 * SMALL);
             let mut frame = pin!(receive_in_parts(&mut rx, 2 * PART, 2 * SMALL, memory, None, &liveness));
             assert!(rt::timeout(SECOND, &mut frame).await.is_err());

@@ -14,24 +14,24 @@ use std::time::Duration;
 
 use ailurus_rt::{self as rt, Conn, ConnRx, ConnTx};
 use ailurus_security::Principal;
-use ailurus_security::audit::Action;
+use ailurus_security::audit::AuditAction;
 use ailurus_security::tls::Tls;
 
-use crate::audit::handle::Witness;
-use crate::connection::client_context::Origin;
+use crate::audit::handle::AuditHandle;
+use crate::connection::client_context::ClientContext;
 use crate::connection::liveness::Liveness;
 use crate::sasl::opening::authenticate;
 use crate::shard::KafkaShard;
 use crate::stats::Handshake;
 
 /// A connection whose client is known.
-pub(crate) type Authenticated = (ConnRx, ConnTx, Origin);
+pub(crate) type Authenticated = (ConnRx, ConnTx, ClientContext);
 
 /// The kind of a failed handshake, and the reason if it is to be logged here.
 type Failure = (Handshake, Option<Cow<'static, str>>);
 
 /// Authenticates the client of a new connection. Returns `None` if the connection was closed.
-pub(crate) async fn perform(shard: &Rc<KafkaShard>, conn: Conn, origin: Origin) -> Option<Authenticated> {
+pub(crate) async fn perform(shard: &Rc<KafkaShard>, conn: Conn, origin: ClientContext) -> Option<Authenticated> {
     let (host, listener) = (origin.address().ip(), origin.listener().index);
     let time_max = Duration::from_millis(origin.listener().config.connection_authentication_timeout_ms as u64);
     let liveness = Rc::new(Liveness::new(conn.closer()));
@@ -62,7 +62,7 @@ pub(crate) async fn perform(shard: &Rc<KafkaShard>, conn: Conn, origin: Origin) 
 const DISPLACED: &str = "a newer connection took its place among max.connections.unauthenticated";
 const TIMED_OUT: &str = "it did not authenticate within connection.authentication.timeout.ms";
 
-async fn steps(shard: Rc<KafkaShard>, mut conn: Conn, origin: Origin) -> Result<Authenticated, Failure> {
+async fn steps(shard: Rc<KafkaShard>, mut conn: Conn, origin: ClientContext) -> Result<Authenticated, Failure> {
     let listener = origin.listener();
     if listener.protocol.has_tls() {
         let tls = listener.tls.as_ref().expect("the server's start has checked it");
@@ -85,9 +85,13 @@ async fn steps(shard: Rc<KafkaShard>, mut conn: Conn, origin: Origin) -> Result<
 }
 
 /// Records the outcome of a TLS handshake in the audit log.
-fn audit(shard: &KafkaShard, origin: &Origin, failure: Option<&str>) {
+fn audit(shard: &KafkaShard, origin: &ClientContext, failure: Option<&str>) {
     if let Some(recorder) = shard.recorder() {
-        Witness::new(recorder, origin, None).note(Action::Authentication { mechanism: "TLS", user: None, failure });
+        AuditHandle::new(recorder, origin, None).note(AuditAction::Authentication {
+            mechanism: "TLS",
+            user: None,
+            failure,
+        });
     }
 }
 

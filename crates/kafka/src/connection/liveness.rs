@@ -13,9 +13,9 @@ use std::task::Poll;
 use std::time::Duration;
 
 use ailurus_base::sync::Semaphore;
-use ailurus_rt::{self as rt, Abort, Closer, Instant, Memory};
+use ailurus_rt::{self as rt, Closer, Instant, Memory, StopRequest};
 
-use crate::connection::client_context::Origin;
+use crate::connection::client_context::ClientContext;
 
 /// The rate in bytes per second at which a frame that is received in parts must arrive while other
 /// frames wait for memory. Even a slow telephone line is faster.
@@ -41,10 +41,10 @@ pub(crate) struct Liveness {
     pace: RefCell<Option<Pace>>,
     /// Set if the response that is being sent holds memory for responses.
     holding: Cell<bool>,
-    gone: Abort,
+    gone: StopRequest,
     closer: Closer,
     /// The client, once it is authenticated.
-    origin: Option<Rc<Origin>>,
+    origin: Option<Rc<ClientContext>>,
 }
 
 /// How fast a frame arrives.
@@ -79,14 +79,14 @@ impl Liveness {
             writing: Cell::new(false),
             pace: RefCell::new(None),
             holding: Cell::new(false),
-            gone: Abort::new(),
+            gone: StopRequest::new(),
             closer,
             origin: None,
         }
     }
 
     /// Returns the liveness of a connection that is not idle while a quota makes `origin` wait.
-    pub(crate) fn of_client(closer: Closer, origin: Rc<Origin>) -> Self {
+    pub(crate) fn of_client(closer: Closer, origin: Rc<ClientContext>) -> Self {
         Liveness { origin: Some(origin), ..Liveness::new(closer) }
     }
 
@@ -146,7 +146,7 @@ impl Liveness {
     }
 
     /// Returns the signal that ends the work in [`Liveness::unless_gone`].
-    pub(crate) fn end(&self) -> Abort {
+    pub(crate) fn end(&self) -> StopRequest {
         self.gone.clone()
     }
 

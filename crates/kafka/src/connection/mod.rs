@@ -49,13 +49,13 @@ use std::time::Duration;
 use ailurus_base::sync::{Notify, oneshot};
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Closer, Conn, ConnRx, ConnTx, Foreign, Lane, LocalBoxFuture, Task};
-use ailurus_security::Protocol;
+use ailurus_security::SecurityProtocol;
 use ailurus_wire::ApiKey;
 
 use crate::api::fetch::lasting::LastingWaits;
 use crate::api::share::session::close_all_of;
 use crate::connection::addresses::AddressPlace;
-use crate::connection::client_context::Origin;
+use crate::connection::client_context::ClientContext;
 use crate::connection::connections::ListenerPlace;
 use crate::connection::frame_reader::End;
 use crate::connection::handshake::Authenticated;
@@ -187,9 +187,9 @@ pub(crate) async fn serve(shard: Rc<KafkaShard>, listener: Arc<ClientListener>, 
 /// Checks the limits for a new connection, and authenticates its client. Returns `None` if the
 /// connection is refused.
 async fn begin(shard: &Rc<KafkaShard>, listener: Arc<ClientListener>, conn: Conn) -> Option<(Authenticated, Places)> {
-    let origin = Origin::new(conn.peer(), rt::now(), listener);
+    let origin = ClientContext::new(conn.peer(), rt::now(), listener);
     let of_address = admit(shard, origin.listener(), &conn).await?;
-    let (rx, tx, origin) = if origin.listener().protocol == Protocol::Plaintext {
+    let (rx, tx, origin) = if origin.listener().protocol == SecurityProtocol::Plaintext {
         let (rx, tx) = conn.split();
         (rx, tx, origin)
     } else {
@@ -237,7 +237,7 @@ async fn serve_admitted(shard: Rc<KafkaShard>, (rx, tx, origin): Authenticated, 
 }
 
 /// Continues a connection and its fetch session on the shard `to`.
-fn move_away(shard: &KafkaShard, to: ShardId, conn: Conn, place: Places, origin: Origin) {
+fn move_away(shard: &KafkaShard, to: ShardId, conn: Conn, place: Places, origin: ClientContext) {
     let (shards, id) = (shard.sharded(), origin.fetch_session().get());
     let session = shard.sessions().take(id);
     shard.stats().moved_connections.update(|count| count + 1);
@@ -321,7 +321,7 @@ async fn read(
     mut rx: ConnRx,
     replies: &Rc<Replies>,
     liveness: &Rc<Liveness>,
-    origin: &Rc<Origin>,
+    origin: &Rc<ClientContext>,
 ) -> Result<Option<(ConnRx, ShardId)>, End> {
     let (mut moves, lasting_waits) = (MovePlanner::new(), Rc::<LastingWaits>::default());
     while let Some((frame, permit)) = frame_reader::next_frame(shard, &mut rx, liveness, origin).await? {

@@ -9,7 +9,7 @@ use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Instant, Lane};
 
 use crate::connection::affinity::Suggestion;
-use crate::connection::client_context::Origin;
+use crate::connection::client_context::ClientContext;
 use crate::shard::KafkaShard;
 
 /// The delay before another attempt, if the responses were not sent in time for a move. Each
@@ -38,12 +38,12 @@ impl MovePlanner {
     }
 
     /// Returns whether [`MovePlanner::plan`] should be called. It is checked for each request.
-    pub(crate) fn is_due(&self, origin: &Origin) -> bool {
+    pub(crate) fn is_due(&self, origin: &ClientContext) -> bool {
         (rt::active_shards() != self.active_shards || origin.affinity().is_due()) && rt::now() >= self.retry_at
     }
 
     /// Returns the move that the connection should make now.
-    pub(crate) async fn plan(&mut self, shard: &KafkaShard, origin: &Origin) -> Option<ConnectionMove> {
+    pub(crate) async fn plan(&mut self, shard: &KafkaShard, origin: &ClientContext) -> Option<ConnectionMove> {
         let (is_fixed, has_better) = (shard.nodes().is_direct(), rt::net::better_shard().is_some());
         if rt::active_shards() != self.active_shards {
             if has_better && !is_fixed {

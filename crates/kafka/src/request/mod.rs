@@ -18,7 +18,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::controller::Unavailable;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::orders;
@@ -32,9 +32,9 @@ use ailurus_wire::{Message, Reader, RequestHeader, Response, WireError, encode_r
 use bytes::Bytes;
 
 use crate::api::fetch::lasting::LastingWaits;
-use crate::audit::handle::Witness;
+use crate::audit::handle::AuditHandle;
 use crate::audit::recorder::Recorder;
-use crate::connection::client_context::Origin;
+use crate::connection::client_context::ClientContext;
 use crate::listener::ClientListener;
 use crate::routing::brokers::Brokers;
 use crate::routing::nodes::Nodes;
@@ -67,7 +67,7 @@ impl Answer {
 pub(crate) struct Request {
     shard: Rc<KafkaShard>,
     header: RequestHeader,
-    origin: Rc<Origin>,
+    origin: Rc<ClientContext>,
     lasting_waits: Rc<LastingWaits>,
     received: Instant,
     /// The part of the frame after the header. Empty once it has been decoded.
@@ -108,7 +108,7 @@ impl Request {
         shard: Rc<KafkaShard>,
         frame: Bytes,
         permit: Permit,
-        origin: Rc<Origin>,
+        origin: Rc<ClientContext>,
         lasting_waits: Rc<LastingWaits>,
     ) -> Result<(Request, Order), WireError> {
         let (frame_bytes, mut body) = (frame.len(), frame);
@@ -140,7 +140,7 @@ impl Request {
     }
 
     /// Returns this shard's view of the cluster.
-    pub(crate) fn cluster(&self) -> &Rc<Cluster> {
+    pub(crate) fn cluster(&self) -> &Rc<ClusterShard> {
         self.shard.cluster()
     }
 
@@ -195,7 +195,7 @@ impl Request {
     }
 
     /// Returns the client of the request's connection.
-    pub(crate) fn origin(&self) -> &Origin {
+    pub(crate) fn origin(&self) -> &ClientContext {
         &self.origin
     }
 
@@ -215,7 +215,7 @@ impl Request {
     }
 
     /// Ends the request's turn and releases its memory. Returns its shard and its client.
-    pub(crate) fn into_connection(self) -> (Rc<KafkaShard>, Rc<Origin>) {
+    pub(crate) fn into_connection(self) -> (Rc<KafkaShard>, Rc<ClientContext>) {
         (self.shard, self.origin)
     }
 
@@ -252,12 +252,12 @@ impl Request {
     }
 
     /// Returns the audit log for the events of this request, if `audit.enable` is set.
-    pub(crate) fn witness(&self) -> Option<Witness<'_>> {
+    pub(crate) fn witness(&self) -> Option<AuditHandle<'_>> {
         Some(self.witness_for(self.shard.recorder()?))
     }
 
-    fn witness_for<'a>(&'a self, recorder: &'a Recorder) -> Witness<'a> {
-        Witness::new(recorder, &self.origin, Some(&self.header))
+    fn witness_for<'a>(&'a self, recorder: &'a Recorder) -> AuditHandle<'a> {
+        AuditHandle::new(recorder, &self.origin, Some(&self.header))
     }
 
     /// Waits until the audit records of this request are durable, if `audit.lossless` requires it.
@@ -291,15 +291,15 @@ impl Request {
     /// that each command has caused.
     pub(crate) async fn submit_security(
         &self,
-        commands: Vec<security::Command>,
-    ) -> Vec<Result<Vec<security::Change>, security::Refusal>> {
+        commands: Vec<security::SecurityCommand>,
+    ) -> Vec<Result<Vec<security::SecurityChange>, security::SecurityRefusal>> {
         let count = commands.len();
         if count == 0 {
             return Vec::new();
         }
         match self.submit(Command::Security(commands)).await {
             Ok(Reply::Security(results)) => results,
-            _ => vec![Err(security::Refusal::Unavailable); count],
+            _ => vec![Err(security::SecurityRefusal::Unavailable); count],
         }
     }
 

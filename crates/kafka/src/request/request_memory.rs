@@ -108,7 +108,7 @@ impl FrameMemory {
 const ANSWER_SHARE: u64 = 8;
 
 /// The memory for requests of one shard, divided by purpose.
-pub(crate) struct Admission {
+pub(crate) struct RequestMemory {
     small: FrameMemory,
     middle: FrameMemory,
     large: FrameMemory,
@@ -118,13 +118,13 @@ pub(crate) struct Admission {
     decoded: Rc<Memory>,
 }
 
-impl Admission {
+impl RequestMemory {
     /// Divides `bytes` bytes of memory.
     pub(crate) fn of(bytes: u64) -> Self {
         let large = (bytes / 32 * 13).max((2 * ORDINARY).min(bytes / 2));
         let share = |of_19: u64| (bytes - large) / 19 * of_19;
         let part = |of_19: u64| Memory::new(share(of_19));
-        Admission {
+        RequestMemory {
             small: FrameMemory::new(share(3)),
             middle: FrameMemory::new(share(5)),
             large: FrameMemory::new(large),
@@ -154,7 +154,7 @@ impl Admission {
     }
 
     /// Returns the memory from which a frame of `bytes` bytes is granted. `bytes` is at most
-    /// [`Admission::frame_bytes_max`].
+    /// [`RequestMemory::frame_bytes_max`].
     pub(crate) fn for_frame(&self, bytes: u64) -> &FrameMemory {
         let parts = [(SMALL, &self.small), (MIDDLE, &self.middle)];
         let fits = parts.into_iter().find(|(most, part)| bytes <= *most.min(&part.all.largest()));
@@ -173,7 +173,7 @@ impl Admission {
         self.answers.largest() / ANSWER_SHARE
     }
 
-    /// Returns whether less than [`Admission::answer_bytes_max`] is free for responses.
+    /// Returns whether less than [`RequestMemory::answer_bytes_max`] is free for responses.
     pub(crate) fn answers_are_short(&self) -> bool {
         self.answers.free() < self.answer_bytes_max()
     }
@@ -200,7 +200,7 @@ mod tests {
         for (bytes, largest) in
             [(1 << 10, 256), (1 << 20, 256 << 10), (5 << 20, ORDINARY), (16 << 20, 13 << 18), (1 << 30, 13 << 24)]
         {
-            let admission = Admission::of(bytes);
+            let admission = RequestMemory::of(bytes);
             assert_eq!(admission.frame_bytes_max(), largest);
             for frame in [0, 1, SMALL, SMALL + 1, MIDDLE, MIDDLE + 1, largest] {
                 let frame = frame.min(largest);
@@ -211,7 +211,7 @@ mod tests {
 
     #[test]
     fn the_parts_never_exceed_the_total() {
-        let admission = Admission::of(64 << 20);
+        let admission = RequestMemory::of(64 << 20);
         let free = || admission.free().iter().map(|(_, bytes)| bytes).sum::<u64>();
         assert_eq!(free(), 64 << 20);
         let _held = admission.for_frame(1 << 20).all().try_acquire(1 << 20).expect("all memory is free");
@@ -220,7 +220,7 @@ mod tests {
 
     #[test]
     fn large_frames_and_responses_do_not_delay_small_ones() {
-        let admission = Admission::of(64 << 20);
+        let admission = RequestMemory::of(64 << 20);
         let large = admission.for_frame(13 << 20).all();
         let _held =
             [large.try_acquire(13 << 20), large.try_acquire(13 << 20), admission.for_answers().try_acquire(8 << 20)];
@@ -231,7 +231,7 @@ mod tests {
 
     #[test]
     fn incomplete_frames_leave_half_of_the_memory_to_complete_ones() {
-        let admission = Admission::of(64 << 20);
+        let admission = RequestMemory::of(64 << 20);
         for bytes in [SMALL, MIDDLE, admission.frame_bytes_max()] {
             let memory = admission.for_frame(bytes);
             let all = memory.all().free();

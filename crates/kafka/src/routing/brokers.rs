@@ -7,15 +7,15 @@
 
 use std::collections::BTreeSet;
 
-use ailurus_cluster::Cluster;
-use ailurus_cluster::metadata::brokers::{BrokerRegistration, Listener};
+use ailurus_cluster::ClusterShard;
+use ailurus_cluster::metadata::brokers::{BrokerRegistration, RegisteredListener};
 use ailurus_cluster::metadata::state::PartitionState;
 use ailurus_cluster::shard::status::{PartitionStatus, Presence};
 use ailurus_model::{NodeId, ShardId, TopicIdPartition};
 use ailurus_wire::Str;
 
 use crate::listener::ClientListener;
-use crate::routing::nodes::{Endpoint, Nodes, id_of_shard};
+use crate::routing::nodes::{NodeEndpoint, Nodes, id_of_shard};
 
 /// A broker node with the address at which clients reach it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,20 +49,20 @@ pub(crate) struct Replicas {
 /// One shard's view of the brokers.
 #[derive(Clone, Copy)]
 pub(crate) struct Brokers<'a> {
-    cluster: &'a Cluster,
+    cluster: &'a ClusterShard,
     /// The nodes of this broker.
     own: &'a Nodes,
 }
 
 impl<'a> Brokers<'a> {
-    pub(crate) fn new(cluster: &'a Cluster, own: &'a Nodes) -> Self {
+    pub(crate) fn new(cluster: &'a ClusterShard, own: &'a Nodes) -> Self {
         Brokers { cluster, own }
     }
 
     /// Returns the nodes of all brokers that have `listener`, alive or not, ordered by id.
     pub(crate) fn nodes(self, listener: &ClientListener) -> Vec<Node> {
         let rack: Option<Str> = self.cluster.settings().broker_rack.as_deref().map(Into::into);
-        let node = |(id, endpoint): (i32, &Endpoint)| {
+        let node = |(id, endpoint): (i32, &NodeEndpoint)| {
             let host = endpoint.host.as_str().into();
             Node { id, broker: self.cluster.node(), host, port: endpoint.port.into(), rack: rack.clone() }
         };
@@ -184,7 +184,7 @@ impl<'a> Brokers<'a> {
     }
 }
 
-fn node_id(broker: NodeId, listener: &Listener) -> i32 {
+fn node_id(broker: NodeId, listener: &RegisteredListener) -> i32 {
     listener.shard().map_or(broker.0, |shard| id_of_shard(broker, ShardId(shard)))
 }
 

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::shard::status::{BrokerStatus, Presence};
 use ailurus_model::TopicIdPartition;
 use ailurus_rt as rt;
@@ -16,7 +16,7 @@ const WAIT_MAX: Duration = Duration::from_millis(300);
 
 /// Waits for new leaders of `partitions`, which have refused a request or have no leader. Returns
 /// whether one of them was changing its leader.
-pub(crate) async fn until_succeeded(cluster: &Cluster, partitions: Vec<TopicIdPartition>) -> bool {
+pub(crate) async fn until_succeeded(cluster: &ClusterShard, partitions: Vec<TopicIdPartition>) -> bool {
     let changing = partitions.into_iter().filter(|partition| is_changing(cluster, *partition));
     let mut pending: Vec<_> = changing.map(|partition| (partition, cluster.leader(partition))).collect();
     if pending.is_empty() {
@@ -32,7 +32,7 @@ pub(crate) async fn until_succeeded(cluster: &Cluster, partitions: Vec<TopicIdPa
 
 /// Returns whether a partition that has refused a request, or has no leader, will probably have
 /// another leader in a moment.
-pub(crate) fn is_changing(cluster: &Cluster, partition: TopicIdPartition) -> bool {
+pub(crate) fn is_changing(cluster: &ClusterShard, partition: TopicIdPartition) -> bool {
     let is_replicated = cluster.state().partition(partition).is_some_and(|placed| placed.replicas.len() > 1);
     is_replicated
         && cluster.status(partition).is_some_and(|status| match status.leader() {
@@ -44,7 +44,7 @@ pub(crate) fn is_changing(cluster: &Cluster, partition: TopicIdPartition) -> boo
 
 /// Returns whether a broker has just become unreachable. The elections then take longer than a
 /// response waits, and the wait would only delay the later requests of its connection.
-fn has_lost_broker(cluster: &Cluster) -> bool {
+fn has_lost_broker(cluster: &ClusterShard) -> bool {
     let is_lost = |status: BrokerStatus| status.presence == Presence::Unreachable && status.since.elapsed() < WAIT_MAX;
     cluster.state().nodes().any(|broker| cluster.broker_status(broker).is_some_and(is_lost))
 }

@@ -25,17 +25,17 @@ pub const BROKER_MAX: NodeId = NodeId((i32::MAX - (SHARDS_MAX as i32 - 1)) / SHA
 
 /// The network address at which clients reach a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Endpoint {
+pub struct NodeEndpoint {
     /// A host name or address that clients can connect to.
     pub host: String,
     /// The port.
     pub port: u16,
 }
 
-impl fmt::Display for Endpoint {
+impl fmt::Display for NodeEndpoint {
     /// Writes `host:port`, with brackets around an IPv6 address.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Endpoint { host, port } = self;
+        let NodeEndpoint { host, port } = self;
         if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
     }
 }
@@ -47,7 +47,7 @@ pub struct Nodes {
     direct: bool,
     /// The endpoints of each listener: one for the broker, or one per shard in the order of the
     /// shards.
-    endpoints: Vec<Vec<Endpoint>>,
+    endpoints: Vec<Vec<NodeEndpoint>>,
 }
 
 impl Nodes {
@@ -57,7 +57,7 @@ impl Nodes {
     /// # Panics
     /// If a listener lacks the address of a node, or if [`why_not_direct`] returns a reason why the
     /// shards cannot have ids.
-    pub(crate) fn new(broker: NodeId, direct: bool, endpoints: Vec<Vec<Endpoint>>) -> Nodes {
+    pub(crate) fn new(broker: NodeId, direct: bool, endpoints: Vec<Vec<NodeEndpoint>>) -> Nodes {
         let count = if direct { endpoints[0].len() } else { 1 };
         assert!(count > 0 && endpoints.iter().all(|it| it.len() == count), "each listener reaches each node");
         assert!(!direct || why_not_direct(broker, count).is_none(), "asked before the start");
@@ -71,7 +71,7 @@ impl Nodes {
 
     /// Returns the ids of all nodes in ascending order, with their addresses for the listener with
     /// this index.
-    pub fn all(&self, listener: usize) -> impl Iterator<Item = (i32, &Endpoint)> {
+    pub fn all(&self, listener: usize) -> impl Iterator<Item = (i32, &NodeEndpoint)> {
         self.ids().zip(&self.endpoints[listener])
     }
 
@@ -134,8 +134,8 @@ pub fn why_not_direct(broker: NodeId, shards: usize) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn endpoints(count: u16) -> Vec<Vec<Endpoint>> {
-        vec![(0..count).map(|shard| Endpoint { host: "h".into(), port: 9092 + shard }).collect()]
+    fn endpoints(count: u16) -> Vec<Vec<NodeEndpoint>> {
+        vec![(0..count).map(|shard| NodeEndpoint { host: "h".into(), port: 9092 + shard }).collect()]
     }
 
     #[test]

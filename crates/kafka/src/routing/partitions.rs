@@ -3,14 +3,14 @@
 
 use std::rc::Rc;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_partition::Partition;
 use ailurus_rt::{self as rt, Instant, Lane};
 use ailurus_wire::ErrorCode;
 
 /// Returns the id of a partition of an existing topic, whichever broker has it.
-pub(crate) fn find(cluster: &Cluster, topic: &str, partition: i32) -> Result<TopicIdPartition, ErrorCode> {
+pub(crate) fn find(cluster: &ClusterShard, topic: &str, partition: i32) -> Result<TopicIdPartition, ErrorCode> {
     let state = cluster.state();
     let topic = state.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     match usize::try_from(partition).is_ok_and(|place| place < topic.partitions.len()) {
@@ -31,7 +31,7 @@ pub(crate) type Wanted<W> = Result<(TopicIdPartition, W), ErrorCode>;
 /// its partitions is REQUEST_TIMED_OUT. All calls are made when the returned future is first
 /// polled, unless a partition is being relocated.
 pub(crate) fn ask_leaders<W, R, F>(
-    cluster: &Cluster,
+    cluster: &ClusterShard,
     wanted: Vec<Wanted<W>>,
     deadline: Option<Instant>,
     ask: impl Fn(Rc<Partition>, W) -> F + Copy + Send + 'static,
@@ -46,7 +46,7 @@ where
 
 /// Like [`ask_leaders`], for the replicas on this broker for which `answers_here` returns true.
 pub(crate) async fn ask_replicas<W, R, F>(
-    cluster: &Cluster,
+    cluster: &ClusterShard,
     wanted: Vec<Wanted<W>>,
     deadline: Option<Instant>,
     answers_here: fn(&Partition) -> bool,
@@ -83,7 +83,7 @@ where
 }
 
 async fn ask_here<W, R, F: Future<Output = Result<R, ErrorCode>>>(
-    owner: Rc<Cluster>,
+    owner: Rc<ClusterShard>,
     wanted: Vec<(TopicIdPartition, W)>,
     answers_here: fn(&Partition) -> bool,
     ask: impl Fn(Rc<Partition>, W) -> F,

@@ -4,19 +4,19 @@
 use std::time::Duration;
 
 use ailurus_rt::{self as rt, Instant};
-use ailurus_security::sasl::{Failure, RequestKind, Step};
+use ailurus_security::sasl::{Failure, RequestKind, SaslStep};
 use ailurus_wire::sasl_authenticate::SaslAuthenticateResponse;
 use ailurus_wire::sasl_handshake::SaslHandshakeResponse;
 use ailurus_wire::{ApiKey, ErrorCode, Str};
 
 use super::outcome::report;
 use super::verify;
-use crate::connection::client_context::Origin;
+use crate::connection::client_context::ClientContext;
 use crate::shard::KafkaShard;
 
 /// Returns whether a request of a connection with SASL may be handled. If not, the connection must
 /// be closed.
-pub(crate) fn admits(shard: &KafkaShard, origin: &Origin, api: Option<ApiKey>, now: Instant) -> bool {
+pub(crate) fn admits(shard: &KafkaShard, origin: &ClientContext, api: Option<ApiKey>, now: Instant) -> bool {
     let kind = match api {
         Some(ApiKey::ApiVersions) => RequestKind::Versions,
         Some(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate) => RequestKind::Sasl,
@@ -31,13 +31,13 @@ pub(crate) fn admits(shard: &KafkaShard, origin: &Origin, api: Option<ApiKey>, n
 }
 
 /// Fails the authentication without a response.
-pub(crate) fn abort(shard: &KafkaShard, origin: &Origin, failure: Failure) {
+pub(crate) fn abort(shard: &KafkaShard, origin: &ClientContext, failure: Failure) {
     origin.session().fail(failure);
     report(shard, origin, is_repeated(origin), Err(failure));
 }
 
 /// Answers SaslHandshake.
-pub(crate) async fn handshake(shard: &KafkaShard, origin: &Origin, mechanism: &str) -> SaslHandshakeResponse {
+pub(crate) async fn handshake(shard: &KafkaShard, origin: &ClientContext, mechanism: &str) -> SaslHandshakeResponse {
     let enabled = &shard.sasl().config(origin.listener().index).mechanisms;
     let mechanisms = enabled.iter().map(|mechanism| Str::from_static(mechanism.name())).collect();
     let begun = origin.session().handshake(mechanism, enabled);
@@ -48,7 +48,7 @@ pub(crate) async fn handshake(shard: &KafkaShard, origin: &Origin, mechanism: &s
 }
 
 /// Answers the next message of the mechanism.
-pub(crate) async fn step(shard: &KafkaShard, origin: &Origin, message: &[u8]) -> SaslAuthenticateResponse {
+pub(crate) async fn step(shard: &KafkaShard, origin: &ClientContext, message: &[u8]) -> SaslAuthenticateResponse {
     match try_step(shard, origin, message).await {
         Ok(response) => response,
         Err(failure) => refuse(shard, origin, failure).await,
@@ -59,7 +59,7 @@ pub(crate) async fn step(shard: &KafkaShard, origin: &Origin, message: &[u8]) ->
 /// must be closed without an answer: clients try again after that, while any error is final.
 pub(super) async fn opening_step(
     shard: &KafkaShard,
-    origin: &Origin,
+    origin: &ClientContext,
     message: &[u8],
 ) -> Option<SaslAuthenticateResponse> {
     match try_step(shard, origin, message).await {
@@ -72,11 +72,15 @@ pub(super) async fn opening_step(
     }
 }
 
-async fn refuse(shard: &KafkaShard, origin: &Origin, failure: Failure) -> SaslAuthenticateResponse {
+async fn refuse(shard: &KafkaShard, origin: &ClientContext, failure: Failure) -> SaslAuthenticateResponse {
     fail(shard, origin, failure).await.map_or_else(|| refusal(failure), challenge)
 }
 
-async fn try_step(shard: &KafkaShard, origin: &Origin, message: &[u8]) -> Result<SaslAuthenticateResponse, Failure> {
+async fn try_step(
+    shard: &KafkaShard,
+    origin: &ClientContext,
+    message: &[u8],
+) -> Result<SaslAuthenticateResponse, Failure> {
     let config = shard.sasl().config(origin.listener().index);
     if message.len() > config.message_bytes_max {
         return Err(Failure::Protocol("a SASL message is larger than sasl.server.max.receive.size"));
@@ -84,9 +88,9 @@ async fn try_step(shard: &KafkaShard, origin: &Origin, message: &[u8]) -> Result
     let names = shard.name_limit();
     let step = origin.session().step(message, shard.cluster().state().security().users(), names, rt::secret_bytes())?;
     let grant = match step {
-        Step::Challenge(message) => return Ok(challenge(message)),
-        Step::Acknowledged(failure) => return Ok(refusal(failure)),
-        Step::Verify(proof) => verify::proof(shard, origin, proof).await?,
+        SaslStep::Challenge(message) => return Ok(challenge(message)),
+        SaslStep::Acknowledged(failure) => return Ok(refusal(failure)),
+        SaslStep::Verify(proof) => verify::proof(shard, origin, proof).await?,
     };
     let lifetime_max = origin.session().mechanism().and_then(|mechanism| config.lifetime_max(mechanism));
     let (principal, lifetime) = origin.session().succeed(&grant, lifetime_max, session_time(rt::now()))?;
@@ -100,14 +104,14 @@ async fn try_step(shard: &KafkaShard, origin: &Origin, message: &[u8]) -> Result
 
 /// Fails the authentication, and waits until the client may be told. Returns the message that the
 /// mechanism sends in place of the error, if it has one.
-async fn fail(shard: &KafkaShard, origin: &Origin, failure: Failure) -> Option<Vec<u8>> {
+async fn fail(shard: &KafkaShard, origin: &ClientContext, failure: Failure) -> Option<Vec<u8>> {
     let message = origin.session().fail(failure);
     report(shard, origin, is_repeated(origin), Err(failure));
     rt::sleep(shard.sasl().config(origin.listener().index).failure_delay).await;
     message
 }
 
-fn is_repeated(origin: &Origin) -> bool {
+fn is_repeated(origin: &ClientContext) -> bool {
     !origin.principal().is_anonymous()
 }
 

@@ -16,7 +16,7 @@ use bytes::Bytes;
 
 use super::exchange;
 use crate::api::api_versions;
-use crate::connection::client_context::Origin;
+use crate::connection::client_context::ClientContext;
 use crate::shard::KafkaShard;
 
 /// Maximum size of a frame in bytes, unless it contains a bearer token. Most tokens fit too. Each
@@ -38,7 +38,7 @@ impl From<WireError> for End {
 
 /// Authenticates the client of a new connection, and sets the principal of `origin`. Returns false
 /// if the connection must be closed.
-pub(crate) async fn authenticate(shard: &KafkaShard, origin: &Origin, rx: &mut ConnRx, tx: &mut ConnTx) -> bool {
+pub(crate) async fn authenticate(shard: &KafkaShard, origin: &ClientContext, rx: &mut ConnRx, tx: &mut ConnTx) -> bool {
     let ended = Opening { shard, origin, is_raw: false }.run(rx, tx).await;
     if let Err(End::Refused(failure)) = ended {
         exchange::abort(shard, origin, failure);
@@ -48,7 +48,7 @@ pub(crate) async fn authenticate(shard: &KafkaShard, origin: &Origin, rx: &mut C
 
 struct Opening<'a> {
     shard: &'a KafkaShard,
-    origin: &'a Origin,
+    origin: &'a ClientContext,
     /// Set by SaslHandshake version 0. After it, frames are bare messages of the mechanism.
     is_raw: bool,
 }

@@ -1,17 +1,17 @@
 //! Reports the end of an authentication.
 
 use ailurus_rt::log_excerpt;
-use ailurus_security::audit::Action;
+use ailurus_security::audit::AuditAction;
 use ailurus_security::sasl::{Failure, Mechanism};
 
 use super::state::Counted;
-use crate::audit::handle::Witness;
-use crate::connection::client_context::Origin;
+use crate::audit::handle::AuditHandle;
+use crate::connection::client_context::ClientContext;
 use crate::shard::KafkaShard;
 
 /// Reports a success or a failure, once for each authentication. After a success, `origin` has the
 /// principal. `is_repeated` says whether the connection had authenticated before.
-pub(super) fn report(shard: &KafkaShard, origin: &Origin, is_repeated: bool, outcome: Result<(), Failure>) {
+pub(super) fn report(shard: &KafkaShard, origin: &ClientContext, is_repeated: bool, outcome: Result<(), Failure>) {
     let (listener, session) = (origin.listener(), origin.session());
     let mechanism = session.mechanism();
     let event = match outcome {
@@ -25,7 +25,7 @@ pub(super) fn report(shard: &KafkaShard, origin: &Origin, is_repeated: bool, out
     let user = session.claimed_user().filter(|_| outcome == Err(Failure::WrongPassword));
     if let Some(recorder) = shard.recorder() {
         let failure = outcome.err().map(|failure| failure.to_string());
-        Witness::new(recorder, origin, None).note(Action::Authentication {
+        AuditHandle::new(recorder, origin, None).note(AuditAction::Authentication {
             mechanism,
             user,
             failure: failure.as_deref(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_rt::{self as rt, Lane};
 use ailurus_security as security;
@@ -76,15 +76,15 @@ pub(crate) async fn start(shard: &KafkaShard) {
     }
 }
 
-async fn create_first_user(cluster: &Cluster, user: String, password: Secret) {
+async fn create_first_user(cluster: &ClusterShard, user: String, password: Secret) {
     let salts = ScramHash::ALL.map(|hash| (hash, rt::secret_bytes::<32>()));
     let credential =
         move |(hash, salt): (_, [u8; 32])| Credential::of_password(hash, *ITERATIONS.start(), &salt, password.expose());
     let set = rt::run_blocking(move || salts.map(credential).to_vec()).await;
     let decoy_key = DecoyKey(rt::secret_bytes());
-    let command = users::Command { user: user.clone(), set, remove: Vec::new(), only_as_first: true, decoy_key };
+    let command = users::UserAlteration { user: user.clone(), set, remove: Vec::new(), only_as_first: true, decoy_key };
     loop {
-        match cluster.submit(Command::Security(vec![security::Command::User(command.clone())])).await {
+        match cluster.submit(Command::Security(vec![security::SecurityCommand::User(command.clone())])).await {
             Ok(Reply::Security(results)) if results.iter().flatten().any(|changes| !changes.is_empty()) => {
                 return tracing::info!(user, "created the first user");
             }

@@ -9,14 +9,14 @@ use ailurus_rt::{self as rt, Lane};
 use ailurus_security::sasl::{Failure, Grant, PasswordCheck, Proof};
 
 use super::keys::LOADER;
-use crate::connection::client_context::Origin;
+use crate::connection::client_context::ClientContext;
 use crate::shard::KafkaShard;
 
 /// A token with an unknown key waits this long for newer keys.
 const KEYS_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Verifies the proof of a connection's client.
-pub(super) async fn proof(shard: &KafkaShard, origin: &Origin, proof: Proof) -> Result<Grant, Failure> {
+pub(super) async fn proof(shard: &KafkaShard, origin: &ClientContext, proof: Proof) -> Result<Grant, Failure> {
     let listener = origin.listener().index;
     match proof {
         Proof::Verified(grant) => Ok(grant),

@@ -14,20 +14,20 @@ const ALL: &str = "*";
 
 /// The metrics that a client should send, and the interval.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Terms {
+pub(crate) struct EffectiveSubscription {
     /// Prefixes of the names of metrics, in order. None of them begins with another one.
     prefixes: Vec<String>,
     interval_ms: i32,
 }
 
-impl Terms {
+impl EffectiveSubscription {
     /// Combines subscriptions: all of their metrics, at the shortest of their intervals.
-    pub(crate) fn of(subscriptions: &[&SubscriptionConfig]) -> Terms {
+    pub(crate) fn of(subscriptions: &[&SubscriptionConfig]) -> EffectiveSubscription {
         let all: BTreeSet<&str> = subscriptions.iter().flat_map(|each| &each.metrics).map(String::as_str).collect();
         let mut prefixes = if all.contains(ALL) { vec![ALL] } else { Vec::from_iter(all) };
         prefixes.dedup_by(|later, earlier| later.starts_with(*earlier));
         let interval_ms = subscriptions.iter().map(|each| each.interval_ms).min().unwrap_or(IDLE_INTERVAL_MS);
-        Terms { prefixes: prefixes.into_iter().map(str::to_owned).collect(), interval_ms }
+        EffectiveSubscription { prefixes: prefixes.into_iter().map(str::to_owned).collect(), interval_ms }
     }
 
     pub(crate) fn prefixes(&self) -> &[String] {
@@ -67,15 +67,15 @@ mod tests {
     #[test]
     fn subscriptions_are_combined() {
         let (first, second) = (subscription(&["b.c", "a."], 900), subscription(&["b.", "b.d"], 500));
-        let terms = Terms::of(&[&first, &second]);
+        let terms = EffectiveSubscription::of(&[&first, &second]);
         assert_eq!(terms.prefixes(), ["a.", "b."]);
         assert_eq!(terms.interval(), Duration::from_millis(500));
         assert_eq!(["a.x", "b.e", "a", "c", ""].map(|name| terms.wants(name)), [true, true, false, false, false]);
-        assert_eq!(terms.id(7), Terms::of(&[&second, &first]).id(7));
-        assert_ne!(terms.id(7), Terms::of(&[&first]).id(7));
+        assert_eq!(terms.id(7), EffectiveSubscription::of(&[&second, &first]).id(7));
+        assert_ne!(terms.id(7), EffectiveSubscription::of(&[&first]).id(7));
 
-        let all = Terms::of(&[&first, &subscription(&["*"], 900)]);
+        let all = EffectiveSubscription::of(&[&first, &subscription(&["*"], 900)]);
         assert!(all.prefixes() == ["*"] && all.wants("c"));
-        assert!(!Terms::of(&[]).wants("c"));
+        assert!(!EffectiveSubscription::of(&[]).wants("c"));
     }
 }

@@ -10,7 +10,7 @@
 
 use std::borrow::Cow;
 
-use super::effective::Terms;
+use super::effective::EffectiveSubscription;
 use super::protobuf::{Reader, Unreadable, Value, text};
 use super::report::{Attribute, Report};
 
@@ -41,7 +41,7 @@ const VALUE_INT: u64 = 3;
 const VALUE_DOUBLE: u64 = 4;
 
 /// Adds the metrics in `data` that `terms` ask for to `report`.
-pub(crate) fn decode(data: &[u8], terms: &Terms, report: &mut Report) -> Result<(), Unreadable> {
+pub(crate) fn decode(data: &[u8], terms: &EffectiveSubscription, report: &mut Report) -> Result<(), Unreadable> {
     let reader = &Reader::new(FIELDS_MAX);
     reader.each(data, DATA_RESOURCE_METRICS, |of_resource| {
         let resource = reader.last(of_resource, RESOURCE_METRICS_RESOURCE)?;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_base::sync::Notify;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::{Revision, ShardId};
 use ailurus_rt::{self as rt, Lane, Sharded};
-use ailurus_security::quota::{Budget, Ledger, Rules, Usage};
+use ailurus_security::quota::{Ledger, QuotaBudget, Rules, Usage};
 
 /// The pause after a report to the other shards. The charges of that time form the next report.
 const REPORT_PAUSE: Duration = Duration::from_millis(25);
@@ -20,7 +20,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// The budgets that pay for the CPU time of a request.
 pub(crate) struct Payer {
     pub(super) accounts: Sharded<Accounts>,
-    pub(super) budgets: Vec<Budget>,
+    pub(super) budgets: Vec<QuotaBudget>,
 }
 
 /// The state of quotas on one shard.
@@ -47,7 +47,7 @@ pub(crate) fn ledger_time() -> Duration {
 
 impl Accounts {
     /// Starts to follow the rules of `cluster`, and to report to the other shards of `all`.
-    pub(crate) fn start(self: &Rc<Self>, cluster: Rc<Cluster>, all: Sharded<Accounts>) {
+    pub(crate) fn start(self: &Rc<Self>, cluster: Rc<ClusterShard>, all: Sharded<Accounts>) {
         self.read_rules(&cluster);
         let follow = rt::spawn(rt::TaskClass::Cluster, self.clone().follow(cluster));
         self.tasks.replace(vec![follow, rt::spawn(rt::TaskClass::Cluster, self.clone().report(all))]);
@@ -83,17 +83,17 @@ impl Accounts {
     }
 
     /// Returns the time until `budget` is out of debt.
-    pub(super) fn debt(&self, budget: &Budget) -> Duration {
+    pub(super) fn debt(&self, budget: &QuotaBudget) -> Duration {
         self.ledger().debt(budget, ledger_time())
     }
 
-    pub(super) fn charge(&self, budget: &Budget, amount: f64) {
+    pub(super) fn charge(&self, budget: &QuotaBudget, amount: f64) {
         self.wake_reporter();
         self.ledger().charge(budget, amount, ledger_time());
     }
 
     /// Records that a client waits because of `budget`, unless `wait` is zero. Returns `wait`.
-    pub(super) fn note_wait(&self, budget: &Budget, wait: Duration) -> Duration {
+    pub(super) fn note_wait(&self, budget: &QuotaBudget, wait: Duration) -> Duration {
         if !wait.is_zero() {
             self.wake_reporter();
             self.ledger().note_wait(budget, wait, ledger_time());
@@ -102,7 +102,7 @@ impl Accounts {
     }
 
     /// Returns the longest debt of `budgets`, and records it as a wait.
-    pub(super) fn wait_for(&self, budgets: &[Budget]) -> Duration {
+    pub(super) fn wait_for(&self, budgets: &[QuotaBudget]) -> Duration {
         let longest = budgets.iter().map(|budget| (budget, self.debt(budget))).max_by_key(|(_, debt)| *debt);
         longest.map_or(Duration::ZERO, |(budget, debt)| self.note_wait(budget, debt))
     }
@@ -123,14 +123,14 @@ impl Accounts {
         }
     }
 
-    async fn follow(self: Rc<Self>, cluster: Rc<Cluster>) {
+    async fn follow(self: Rc<Self>, cluster: Rc<ClusterShard>) {
         loop {
             self.read_rules(&cluster);
             cluster.changed().notified().await;
         }
     }
 
-    fn read_rules(&self, cluster: &Cluster) {
+    fn read_rules(&self, cluster: &ClusterShard) {
         let settings = cluster.settings();
         let windows = |count: i32, seconds: i32| Duration::from_secs((i64::from(count) * i64::from(seconds)) as u64);
         let rules = Rules {

@@ -6,9 +6,9 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_rt as rt;
-use ailurus_security::quota::Budget;
+use ailurus_security::quota::QuotaBudget;
 
 use super::accounts::Accounts;
 
@@ -34,7 +34,7 @@ const SETTING: &str = "max.connection.creation.rate";
 /// The reason for which the connection must be closed.
 pub(crate) async fn admit(
     accounts: &Accounts,
-    cluster: &Cluster,
+    cluster: &ClusterShard,
     listener: &str,
     address: IpAddr,
 ) -> Result<(), &'static str> {
@@ -63,7 +63,7 @@ pub(crate) async fn admit(
 }
 
 /// Returns the budgets of the broker and of the listener.
-fn shared_budgets(accounts: &Accounts, cluster: &Cluster, listener: &str) -> Vec<Budget> {
+fn shared_budgets(accounts: &Accounts, cluster: &ClusterShard, listener: &str) -> Vec<QuotaBudget> {
     let rules = accounts.rules();
     let of_broker = rules.connections_budget(None, cluster.settings().max_connection_creation_rate);
     let rate = cluster.layers().listener_value(listener, SETTING).and_then(|rate| rate.trim().parse().ok());
@@ -71,8 +71,8 @@ fn shared_budgets(accounts: &Accounts, cluster: &Cluster, listener: &str) -> Vec
 }
 
 /// Returns the time until one more connection fits into the burst of `budget`.
-fn wait_for_one(accounts: &Accounts, budget: &Budget) -> Duration {
-    accounts.debt(&Budget { burst: budget.burst - 1.0, ..budget.clone() })
+fn wait_for_one(accounts: &Accounts, budget: &QuotaBudget) -> Duration {
+    accounts.debt(&QuotaBudget { burst: budget.burst - 1.0, ..budget.clone() })
 }
 
 async fn delay(accounts: &Accounts, time: Duration) {

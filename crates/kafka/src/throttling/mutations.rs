@@ -1,6 +1,6 @@
 //! Sends changes of topics to the controller, as far as `controller_mutation_rate` allows.
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::controller::Unavailable;
 use ailurus_cluster::controller::command::{Command, MorePartitions, Reply, TopicRef};
 use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal};
@@ -47,7 +47,7 @@ impl Request {
 
 // These functions return 0 for a change that the controller will refuse.
 
-fn created(cluster: &Cluster, topic: &NewTopic) -> usize {
+fn created(cluster: &ClusterShard, topic: &NewTopic) -> usize {
     match (cluster.check_create(std::slice::from_ref(topic))[0].is_ok(), topic.assignments.len()) {
         (false, _) => 0,
         (true, 0) => topic.partitions.unwrap_or(cluster.settings().num_partitions) as usize,
@@ -55,12 +55,12 @@ fn created(cluster: &Cluster, topic: &NewTopic) -> usize {
     }
 }
 
-fn added(cluster: &Cluster, more: &MorePartitions) -> usize {
+fn added(cluster: &ClusterShard, more: &MorePartitions) -> usize {
     let before = cluster.state().topic(&more.name).map_or(0, |topic| topic.partitions.len());
     cluster.check_create_partitions(more).map_or(0, |_| more.count as usize - before)
 }
 
-fn deleted(cluster: &Cluster, topic: &TopicRef) -> usize {
+fn deleted(cluster: &ClusterShard, topic: &TopicRef) -> usize {
     let state = cluster.state();
     let topic = match topic {
         TopicRef::Name(name) => state.topic(name),

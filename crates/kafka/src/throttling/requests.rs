@@ -3,7 +3,7 @@
 //! - A Produce request is charged when it arrives, and is carried out even if it causes a debt.
 //!   After its wait, the connection has a *turn*: for a second, a frame of up to twice the size is
 //!   read whatever the debt is then. Other large frames count as first requests (see
-//!   [`Budget::for_first_requests`]).
+//!   [`QuotaBudget::for_first_requests`]).
 //! - A fetch is charged with its response. While its budget is in debt, it gets an empty response
 //!   with the throttle time. After that time it gets records, even if others have caused a new
 //!   debt.
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_rt as rt;
-use ailurus_security::quota::{Budget, Budgets};
+use ailurus_security::quota::{Budgets, QuotaBudget};
 use ailurus_wire::{ApiKey, LENGTH_BYTES, Response};
 
 use super::accounts::{Accounts, Payer, ledger_time};
@@ -34,7 +34,7 @@ impl Request {
             let bytes = (LENGTH_BYTES + self.frame_bytes()) as f64;
             let firsts = if is_out_of_turn {
                 self.history().has_produced.set(true);
-                budgets.produce.iter().map(Budget::for_first_requests).collect()
+                budgets.produce.iter().map(QuotaBudget::for_first_requests).collect()
             } else {
                 self.first_budgets(&budgets.produce, &self.history().has_produced)
             };
@@ -147,11 +147,11 @@ impl Request {
 
     /// Returns the additional budgets to charge if this is the connection's first request of its
     /// kind, and sets `is_done`. If one of them is in debt, marks the request as evading.
-    fn first_budgets(&self, budgets: &[Budget], is_done: &Cell<bool>) -> Vec<Budget> {
+    fn first_budgets(&self, budgets: &[QuotaBudget], is_done: &Cell<bool>) -> Vec<QuotaBudget> {
         if is_done.replace(true) {
             return Vec::new();
         }
-        let firsts: Vec<_> = budgets.iter().map(Budget::for_first_requests).collect();
+        let firsts: Vec<_> = budgets.iter().map(QuotaBudget::for_first_requests).collect();
         if firsts.iter().any(|first| !self.accounts().debt(first).is_zero()) {
             self.throttled().update(|throttled| Throttled { is_evading: true, ..throttled });
         }

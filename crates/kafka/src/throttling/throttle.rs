@@ -7,7 +7,7 @@ use std::time::Duration;
 use ailurus_model::Revision;
 use ailurus_rt::{self as rt, Instant};
 use ailurus_security::Principal;
-use ailurus_security::quota::{Budget, Budgets};
+use ailurus_security::quota::{Budgets, QuotaBudget};
 
 use super::accounts::Accounts;
 
@@ -58,7 +58,7 @@ pub(crate) struct Throttle {
     resolved: RefCell<Option<Box<Resolved>>>,
     muted_until: Cell<Instant>,
     /// The budgets to which the frame that is being read was charged in advance.
-    reserved: RefCell<Vec<Budget>>,
+    reserved: RefCell<Vec<QuotaBudget>>,
     pub(super) history: History,
 }
 
@@ -138,8 +138,10 @@ impl Throttle {
             let budgets = self.latest_budgets(accounts, &principal);
             let time = budgets.time.iter().filter(|_| !self.history.has_asked.get());
             let produce = budgets.produce.iter().filter(|_| self.is_out_of_turn(bytes));
-            let [time, produce]: [Vec<_>; 2] =
-                [time.map(Budget::for_first_requests).collect(), produce.map(Budget::for_first_requests).collect()];
+            let [time, produce]: [Vec<_>; 2] = [
+                time.map(QuotaBudget::for_first_requests).collect(),
+                produce.map(QuotaBudget::for_first_requests).collect(),
+            ];
             let wait = accounts.wait_for(&time).max(accounts.wait_for(&produce));
             if wait.is_zero() {
                 produce.iter().for_each(|budget| accounts.charge(budget, bytes as f64));

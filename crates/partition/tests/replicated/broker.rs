@@ -10,7 +10,7 @@ use ailurus_model::{
 };
 use ailurus_partition::Partition;
 use ailurus_replica::{ReplicaHost, ReplicationConfig, RpcNetwork};
-use ailurus_rpc::{Address, Broker, Identity, Registration, Rpc, Server};
+use ailurus_rpc::{PeerAddress, PeerIdentity, Registration, RemoteBroker, Rpc, Server};
 use ailurus_rt::{self as rt, Lane, Listener, Sharded};
 use ailurus_settings::{BrokerSettings, TopicOverrides};
 use ailurus_storage::{LogConfig, LogId, Storage, StorageConfig, StorageError};
@@ -94,11 +94,11 @@ pub(crate) async fn connect(node: usize, nodes: usize, config: ReplicationConfig
 
 fn rpc(node: usize, nodes: usize) -> Rpc {
     let registration = Registration { directory: DirectoryId(1 + node as u128), revision: Revision(1) };
-    let identity = Identity { cluster: Some("red".to_owned()), node: Some(NodeId(node as i32)), registration };
-    let rpc = Rpc::new(ailurus_rpc::Config { queue_bytes_max: 16 << 10, ..Default::default() }, identity);
+    let identity = PeerIdentity { cluster: Some("red".to_owned()), node: Some(NodeId(node as i32)), registration };
+    let rpc = Rpc::new(ailurus_rpc::RpcConfig { queue_bytes_max: 16 << 10, ..Default::default() }, identity);
     for other in (0..nodes).filter(|other| *other != node) {
-        let address = Address { host: name(other), port: PORT };
-        rpc.set_broker(NodeId(other as i32), Broker { address, registration: None });
+        let address = PeerAddress { host: name(other), port: PORT };
+        rpc.set_broker(NodeId(other as i32), RemoteBroker { address, registration: None });
     }
     rpc
 }

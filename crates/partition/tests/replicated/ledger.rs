@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use ailurus_model::Offset;
 use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{
-    AppendOutcome, AppendRefusal, CommittedRead, Outcome, Partition, PartitionReadError, TransactionConfirmed,
-    TransactionMarker,
+    AppendOutcome, AppendRefusal, CommittedRead, Partition, PartitionReadError, TransactionConfirmed,
+    TransactionMarker, TransactionOutcome,
 };
 use ailurus_record::{BatchBuilder, BatchHeader, Limits, VerifiedBatch, verify};
 use ailurus_replica::{AckOutcome, Receipt};
@@ -24,7 +24,7 @@ pub(crate) fn transactional(producer: i64, epoch: i16, sequence: i32, record: Re
     verify(builder.build(), &Limits::PRODUCE).unwrap()
 }
 
-pub(crate) fn marker(producer_id: i64, producer_epoch: i16, outcome: Outcome) -> TransactionMarker {
+pub(crate) fn marker(producer_id: i64, producer_epoch: i16, outcome: TransactionOutcome) -> TransactionMarker {
     TransactionMarker { producer_id, producer_epoch, coordinator_epoch: 0, outcome, decided_at: None }
 }
 
@@ -93,7 +93,7 @@ impl Ledger {
     }
 
     /// Ends the transaction of a producer. Those with odd ids get a new epoch each time (KIP-890).
-    pub(crate) fn end(&mut self, cluster: &mut Cluster, id: i64, outcome: Outcome) {
+    pub(crate) fn end(&mut self, cluster: &mut Cluster, id: i64, outcome: TransactionOutcome) {
         let (leader, producer) = (cluster.leader(0).unwrap(), self.producers.entry(id).or_default());
         if id % 2 == 1 {
             (producer.epoch, producer.sequence) = (producer.epoch + 1, 0);
@@ -101,10 +101,10 @@ impl Ledger {
         let marker = marker(id, producer.epoch, outcome);
         self.last = cluster.on(leader, 0, |partition| receipt(partition.append_marker(&marker, rt::unix_ms())));
         let records = std::mem::take(&mut producer.open);
-        self.committed.extend(records.into_iter().filter(|_| outcome == Outcome::Commit));
+        self.committed.extend(records.into_iter().filter(|_| outcome == TransactionOutcome::Commit));
     }
 
-    pub(crate) fn end_all(&mut self, cluster: &mut Cluster, outcome: Outcome) {
+    pub(crate) fn end_all(&mut self, cluster: &mut Cluster, outcome: TransactionOutcome) {
         self.producers.clone().into_keys().for_each(|id| self.end(cluster, id, outcome));
         self.settle(cluster);
     }
@@ -160,7 +160,7 @@ async fn consume(
             while let Some(begun) = aborted.next_if(|aborted| aborted.first_offset < next) {
                 assert!(skipped.insert(begun.producer_id), "two transactions of {begun:?} have one marker");
             }
-            if Outcome::of(batch) == Some(Outcome::Abort) {
+            if TransactionOutcome::of(batch) == Some(TransactionOutcome::Abort) {
                 skipped.remove(&header.producer_id);
             }
             if !header.is_control() && !skipped.contains(&header.producer_id) {

@@ -6,7 +6,7 @@ use ailurus_model::Offset;
 use ailurus_partition::Partition;
 use ailurus_record::{BatchBuilder, Limits, VerifiedBatch, verify};
 use ailurus_rt as rt;
-use ailurus_storage::ReadError;
+use ailurus_storage::LogReadError;
 
 /// A record. Without a value it is a tombstone.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -67,7 +67,7 @@ pub(crate) struct Content {
 
 impl Content {
     /// Reads the log of a leader or a follower.
-    pub(crate) async fn read(partition: &Partition) -> Result<Content, ReadError> {
+    pub(crate) async fn read(partition: &Partition) -> Result<Content, LogReadError> {
         let (start, end) = (partition.log_start(), partition.replica().committed_end());
         let number = |bytes: bytes::Bytes| u64::from_le_bytes(*bytes.first_chunk().unwrap());
         let (mut records, mut next) = (Records::new(), start);

@@ -1,7 +1,7 @@
 //! Damaged batches are replaced by those of another replica.
 
 use ailurus_rt::sim::{Dice, seeds};
-use ailurus_storage::ReadError;
+use ailurus_storage::LogReadError;
 
 use crate::cluster::{Cluster, Net, SECOND, Setup};
 use crate::records::{Batch, Content};
@@ -19,7 +19,7 @@ fn damage(cluster: &mut Cluster, node: usize, segment: usize, byte: u64) {
 }
 
 fn is_damaged(cluster: &mut Cluster, node: usize) -> bool {
-    matches!(cluster.run(node, 0, async |partition| Content::read(&partition).await), Err(ReadError::Damaged(_)))
+    matches!(cluster.run(node, 0, async |partition| Content::read(&partition).await), Err(LogReadError::Damaged(_)))
 }
 
 #[test]

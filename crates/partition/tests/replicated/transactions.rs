@@ -6,8 +6,8 @@ use std::rc::Rc;
 use ailurus_model::Offset;
 use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{
-    AbortedTransaction, AppendOutcome, AppendRefusal, Outcome, Partition, ProducerBudget, TransactionConfirmed,
-    TransactionMarker, VerificationGuard,
+    AbortedTransaction, AppendOutcome, AppendRefusal, Partition, ProducerBudget, TransactionConfirmed,
+    TransactionMarker, TransactionOutcome, VerificationGuard,
 };
 use ailurus_record::VerifiedBatch;
 use ailurus_rt as rt;
@@ -66,9 +66,9 @@ fn end(partition: &Partition, marker: TransactionMarker) -> AppendOutcome {
 fn a_guard_ends_with_a_marker_of_its_producer_or_with_its_term() {
     alone(async |partition| {
         let first = guard(append(&partition, &batch(2, 0, 0)));
-        receipt(end(&partition, marker(4, 0, Outcome::Abort)));
+        receipt(end(&partition, marker(4, 0, TransactionOutcome::Abort)));
         assert!(partition.is_valid(2, first), "the marker is that of another producer");
-        receipt(end(&partition, marker(2, 0, Outcome::Abort)));
+        receipt(end(&partition, marker(2, 0, TransactionOutcome::Abort)));
         let second = guard(append_with(&partition, &batch(2, 0, 0), first));
         partition.expire_producers(rt::unix_ms(), 0);
         assert!(!partition.is_valid(2, first), "the marker counts although the producer is forgotten");
@@ -90,7 +90,7 @@ fn a_batch_never_joins_another_transaction() {
         receipt(append_confirmed(&partition, &batch(1, 0, 0)));
         assert_eq!(refusal(append(&partition, &Batch::of(1, 1).build())), AppendRefusal::TransactionOpen);
         guard(append_confirmed(&partition, &batch(1, 1, 0)));
-        receipt(end(&partition, marker(1, 1, Outcome::Commit)));
+        receipt(end(&partition, marker(1, 1, TransactionOutcome::Commit)));
         assert_eq!(refusal(append(&partition, &batch(1, 0, 1))), AppendRefusal::ProducerFenced { current: 1 });
         assert_eq!(
             refusal(append(&partition, &batch(1, 1, 1))),
@@ -98,7 +98,7 @@ fn a_batch_never_joins_another_transaction() {
             "the first batch is refused"
         );
         receipt(append_confirmed(&partition, &batch(1, 1, 0)));
-        receipt(end(&partition, marker(1, 1, Outcome::Commit)));
+        receipt(end(&partition, marker(1, 1, TransactionOutcome::Commit)));
         assert!(matches!(append(&partition, &batch(1, 1, 0)), AppendOutcome::Duplicate(_)));
         assert_eq!(
             refusal(append(&partition, &batch(1, 1, 2))),
@@ -122,8 +122,11 @@ fn the_batches_of_a_coordinator_have_epochs_but_no_sequence_numbers() {
 #[test]
 fn old_markers_are_fenced_or_ignored() {
     alone(async |partition| {
-        let commit =
-            TransactionMarker { coordinator_epoch: 5, decided_at: Some(Offset(9)), ..marker(2, 3, Outcome::Commit) };
+        let commit = TransactionMarker {
+            coordinator_epoch: 5,
+            decided_at: Some(Offset(9)),
+            ..marker(2, 3, TransactionOutcome::Commit)
+        };
         (0..2).for_each(|_| _ = receipt(end(&partition, commit)));
         let first = receipt(append_confirmed(&partition, &batch(2, 3, 0))).base;
         assert!(matches!(end(&partition, commit), AppendOutcome::Duplicate(_)));
@@ -137,7 +140,7 @@ fn old_markers_are_fenced_or_ignored() {
         let view = partition.describe_producers()[0];
         assert_eq!((view.transaction_start, view.coordinator_epoch, view.last_sequence), (Some(first), 5, 0));
 
-        let by_operator = TransactionMarker { coordinator_epoch: -1, ..marker(2, i16::MAX, Outcome::Abort) };
+        let by_operator = TransactionMarker { coordinator_epoch: -1, ..marker(2, i16::MAX, TransactionOutcome::Abort) };
         let last = receipt(end(&partition, by_operator));
         assert!(partition.last_stable_offset() <= Some(first), "the marker is not committed yet");
         partition.until_committed(last).await;
@@ -163,7 +166,7 @@ fn open_transactions_are_limited_and_never_forgotten() {
                 .map(|view| (view.producer_id, view.last_sequence))
                 .eq((0..5).map(|id| (id, 0)))
         );
-        receipt(end(&partition, marker(0, 0, Outcome::Commit)));
+        receipt(end(&partition, marker(0, 0, TransactionOutcome::Commit)));
         receipt(append_confirmed(&partition, &batch(5, 0, 0)));
     });
 }
@@ -175,7 +178,7 @@ fn a_marker_is_flushed_at_once_with_write_caching() {
     setup.storage.drain_idle = 3600 * SECOND;
     let (mut cluster, mut ledger) = (Cluster::new(1, setup), Ledger::default());
     ledger.send(&mut cluster, 1, 1, true);
-    ledger.end(&mut cluster, 1, Outcome::Commit);
+    ledger.end(&mut cluster, 1, TransactionOutcome::Commit);
     let begun = cluster.world.now();
     ledger.settle(&mut cluster);
     assert!(cluster.world.now() - begun < 20 * MS, "in simulated time");
@@ -197,7 +200,7 @@ fn a_transaction_can_end_when_all_disks_are_full() {
     }
     cluster.run_for(SECOND);
     assert_eq!(refusal(cluster.try_append(0, 0, &Batch::plain(1))), AppendRefusal::DiskFull);
-    ledger.end_all(&mut cluster, Outcome::Commit);
+    ledger.end_all(&mut cluster, TransactionOutcome::Commit);
     assert_eq!(ledger.check(&mut cluster, 0, 0, 1).unwrap().len(), 1);
 }
 
@@ -210,7 +213,7 @@ fn a_relocated_partition_remembers_when_its_transactions_were_verified() {
         let (guard, transit) = (old.transaction_guard(4, 0).unwrap(), old.leave(async {}).await.unwrap());
         let partition = Partition::take_over(old.replica().log().clone(), &host, transit, old.config());
         partition.replica().until_leader().await.unwrap();
-        let delayed = TransactionMarker { decided_at: Some(Offset(9)), ..marker(2, 0, Outcome::Commit) };
+        let delayed = TransactionMarker { decided_at: Some(Offset(9)), ..marker(2, 0, TransactionOutcome::Commit) };
         assert!(matches!(end(&partition, delayed), AppendOutcome::Duplicate(_)));
         assert!(partition.is_valid(4, guard) && partition.last_stable_offset() == Some(Offset(0)));
         partition.close();
@@ -224,13 +227,13 @@ fn a_truncated_marker_reopens_its_transaction() {
     ledger.settle(&mut cluster);
     lose_appends(&mut cluster, |cluster| {
         let mut lost = ledger.clone();
-        lost.end(cluster, 1, Outcome::Abort);
+        lost.end(cluster, 1, TransactionOutcome::Abort);
         lost.send(cluster, 1, 2, true);
     });
     cluster.transfer(0, 0);
     assert_eq!(cluster.on(0, 0, |partition| partition.last_stable_offset()), Some(Some(Offset(0))));
     ledger.send(&mut cluster, 1, 3, true);
-    ledger.end_all(&mut cluster, Outcome::Commit);
+    ledger.end_all(&mut cluster, TransactionOutcome::Commit);
     assert_eq!(ledger.check(&mut cluster, 0, 0, 1).unwrap().len(), 2);
 }
 
@@ -257,7 +260,7 @@ fn a_transaction_stays_open_when_its_first_records_are_deleted() {
     cluster.start(2);
     cluster.transfer(0, 2);
     assert_eq!(cluster.on(2, 0, |partition| partition.last_stable_offset()), Some(Some(Offset(100))));
-    ledger.end_all(&mut cluster, Outcome::Abort);
+    ledger.end_all(&mut cluster, TransactionOutcome::Abort);
     ledger.send_plain(&mut cluster, 1);
     ledger.settle(&mut cluster);
     assert_eq!(ledger.check(&mut cluster, 2, 0, 1).unwrap().len(), 1);
@@ -272,7 +275,11 @@ fn work(cluster: &mut Cluster, ledger: &mut Ledger, dice: &mut Dice, steps: usiz
         }
         ledger.send(cluster, id, key, dice.below(8) > 0);
         if dice.below([1, 1, 2, 10][id as usize]) == 0 {
-            ledger.end(cluster, id, if dice.below(5) == 0 { Outcome::Commit } else { Outcome::Abort });
+            ledger.end(
+                cluster,
+                id,
+                if dice.below(5) == 0 { TransactionOutcome::Commit } else { TransactionOutcome::Abort },
+            );
         }
         if step % 8 == 7 {
             ledger.settle(cluster);
@@ -337,16 +344,21 @@ fn compaction_stops_at_an_open_transaction_and_removes_aborted_ones() {
         cluster.run(0, 0, async |partition| partition.read(Offset(0), 1 << 20, true).await.unwrap().batches)
     };
     ledger.send(&mut cluster, 2, 1, true);
-    ledger.end(&mut cluster, 2, Outcome::Commit);
+    ledger.end(&mut cluster, 2, TransactionOutcome::Commit);
     ledger.send(&mut cluster, 2, 1, false);
     assert_eq!(fill(&mut cluster, &mut ledger).len(), 43);
-    ledger.end(&mut cluster, 2, Outcome::Abort);
+    ledger.end(&mut cluster, 2, TransactionOutcome::Abort);
     ledger.send(&mut cluster, 2, 2, true);
-    ledger.end(&mut cluster, 2, Outcome::Commit);
-    let markers =
-        |batches: Vec<bytes::Bytes>| batches.iter().filter_map(|batch| Outcome::of(batch)).collect::<Vec<_>>();
+    ledger.end(&mut cluster, 2, TransactionOutcome::Commit);
+    let markers = |batches: Vec<bytes::Bytes>| {
+        batches.iter().filter_map(|batch| TransactionOutcome::of(batch)).collect::<Vec<_>>()
+    };
     fill(&mut cluster, &mut ledger);
-    assert_eq!(markers(fill(&mut cluster, &mut ledger)), [Outcome::Commit; 2], "the marker of the abort has expired");
+    assert_eq!(
+        markers(fill(&mut cluster, &mut ledger)),
+        [TransactionOutcome::Commit; 2],
+        "the marker of the abort has expired"
+    );
     assert!(table(&ledger.check(&mut cluster, 0, 0, 1 << 20).unwrap()).into_keys().eq([1, 2, 9]));
 }
 
@@ -363,7 +375,7 @@ fn disturb(cluster: &mut Cluster, ledger: &mut Ledger, dice: &mut Dice) {
         2 => lose_appends(cluster, |cluster| {
             let mut lost = ledger.clone();
             for id in [0, 1, 3, 3] {
-                lost.end(cluster, id, Outcome::Abort);
+                lost.end(cluster, id, TransactionOutcome::Abort);
                 lost.send(cluster, id, 0, true);
             }
         }),
@@ -392,7 +404,7 @@ fn consumers_see_exactly_the_committed_records() {
             assert_eq!(cluster.on(leader, 0, |partition| partition.last_stable_offset()), Some(Some(expected)));
             ledger.check(&mut cluster, dice.below(3) as usize, dice.below(200) as i64, 1 << dice.below(14));
         }
-        ledger.end_all(&mut cluster, Outcome::Commit);
+        ledger.end_all(&mut cluster, TransactionOutcome::Commit);
         for node in 0..3 {
             cluster.transfer(0, node);
             let records = ledger.check(&mut cluster, node, 0, 200).unwrap();

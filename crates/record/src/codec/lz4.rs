@@ -15,7 +15,7 @@ use std::io::{self, Read};
 
 use twox_hash::XxHash32;
 
-use super::Need;
+use super::DecoderBounds;
 
 const MAGIC: u32 = 0x184d_2204;
 /// Maximum distance of a match in bytes.
@@ -37,17 +37,17 @@ pub(super) fn has_small_blocks(bytes: &[u8]) -> bool {
 }
 
 /// Returns the memory for decompressing `bytes`, and the maximum decompressed size.
-pub(super) fn need(bytes: &[u8]) -> Need {
+pub(super) fn need(bytes: &[u8]) -> DecoderBounds {
     // For small blocks, this is the memory that `lz4_flex` allocates: two blocks and a window, and
     // a compressed block.
     let memory = if has_small_blocks(bytes) { 4 * (64 << 10) } else { WINDOW_BYTES + 2 * STEP_BYTES } as u64;
-    let Some(mut frame) = Frame::read(bytes) else { return Need { memory, content: 0 } };
+    let Some(mut frame) = Frame::read(bytes) else { return DecoderBounds { memory, content: 0 } };
     let mut content = 0;
     while let Some(Block { bytes, is_compressed }) = frame.next_block().ok().flatten() {
         // One byte of a match length represents at most 255 bytes.
         content += (bytes.len() * if is_compressed { 255 } else { 1 }).min(frame.block_bytes_max) as u64;
     }
-    Need { memory, content }
+    DecoderBounds { memory, content }
 }
 
 /// A frame whose header has been read.

@@ -104,7 +104,7 @@ impl Codec {
 
 /// Upper bounds for the memory and the output size of a decompression.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Need {
+pub struct DecoderBounds {
     /// Memory for the decoder in bytes, without the output.
     pub memory: u64,
     /// Size of the output in bytes.

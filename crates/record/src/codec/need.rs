@@ -5,7 +5,7 @@
 //! itself detects the damage, within the same bounds.
 
 use super::decompressor::ZSTD_WINDOW_LOG_MAX;
-use super::{Codec, Limits, Need, lz4, snappy};
+use super::{Codec, DecoderBounds, Limits, lz4, snappy};
 
 /// Size of the gzip decoder in bytes: a window of 32 KiB, tables and buffers.
 const GZIP_BYTES: u64 = 128 << 10;
@@ -18,19 +18,19 @@ const ZSTD_BLOCK_BYTES_MAX: u64 = 128 << 10;
 
 impl Codec {
     /// Returns the memory and the output size for decompressing `bytes` within `limits`.
-    pub fn need(self, bytes: &[u8], limits: &Limits) -> Need {
+    pub fn need(self, bytes: &[u8], limits: &Limits) -> DecoderBounds {
         let need = match self {
-            Codec::None => Need { memory: 0, content: bytes.len() as u64 },
-            Codec::Gzip => Need { memory: GZIP_BYTES, content: GZIP_RATIO_MAX * bytes.len() as u64 },
+            Codec::None => DecoderBounds { memory: 0, content: bytes.len() as u64 },
+            Codec::Gzip => DecoderBounds { memory: GZIP_BYTES, content: GZIP_RATIO_MAX * bytes.len() as u64 },
             Codec::Snappy => snappy::need(bytes),
             Codec::Lz4 => lz4::need(bytes),
             Codec::Zstd => zstd(bytes, limits.bytes_max),
         };
-        Need { content: need.content.min(limits.bytes_max), ..need }
+        DecoderBounds { content: need.content.min(limits.bytes_max), ..need }
     }
 }
 
-fn zstd(mut bytes: &[u8], bytes_max: u64) -> Need {
+fn zstd(mut bytes: &[u8], bytes_max: u64) -> DecoderBounds {
     let (mut window, mut content) = (0, 0u64);
     while let Some(frame) = ZstdFrame::read(&mut bytes) {
         window = window.max(frame.window.saturating_add(ZSTD_BLOCK_BYTES_MAX).min(frame.content_max));
@@ -39,7 +39,7 @@ fn zstd(mut bytes: &[u8], bytes_max: u64) -> Need {
         let is_refused = frame.window > 1 << ZSTD_WINDOW_LOG_MAX;
         content = content.saturating_add(if is_refused { u64::MAX } else { frame.content_max });
     }
-    Need { memory: ZSTD_STATE_BYTES + window.min(bytes_max), content }
+    DecoderBounds { memory: ZSTD_STATE_BYTES + window.min(bytes_max), content }
 }
 
 /// The sizes in the headers of a frame and its blocks (RFC 8878, 3.1.1).

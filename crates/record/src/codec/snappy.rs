@@ -7,7 +7,7 @@
 
 use std::io::{self, Read, Write};
 
-use super::Need;
+use super::DecoderBounds;
 
 const MAGIC: [u8; 8] = *b"\x82SNAPPY\0";
 const PREAMBLE_LEN: usize = 16;
@@ -178,9 +178,9 @@ pub(super) fn is_too_large(error: &io::Error) -> bool {
 
 /// Returns the memory for decompressing `bytes`, which is the size of the largest block, and the
 /// decompressed size.
-pub(super) fn need(bytes: &[u8]) -> Need {
+pub(super) fn need(bytes: &[u8]) -> DecoderBounds {
     let mut reader = SnappyReader::new(bytes, u64::MAX);
-    let mut need = Need { memory: 0, content: 0 };
+    let mut need = DecoderBounds { memory: 0, content: 0 };
     while !reader.input.is_empty() {
         let Ok(Ok(claimed)) = reader.take_block().map(claimed_len) else { break };
         need.memory = need.memory.max(claimed as u64);

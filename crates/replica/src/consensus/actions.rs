@@ -3,8 +3,8 @@
 use ailurus_model::{Index, Offset, ReplicaId, Term};
 use ailurus_raft::{AppendEntries, MessageBody, ProtocolEntry, RaftAction, RaftEvent, RaftHardState};
 use ailurus_rt as rt;
-use ailurus_storage::segment::{Body as Content, Frame};
-use ailurus_storage::{Entry, StorageError};
+use ailurus_storage::segment::{FrameBody as Content, SegmentFrame};
+use ailurus_storage::{LogEntry, StorageError};
 
 use super::Consensus;
 use crate::format::control::ControlEntry;
@@ -23,7 +23,7 @@ enum ActionError {
 
 impl Consensus {
     /// Performs and removes all actions. Returns whether one of them did more than send a message.
-    pub(super) fn perform_all(&self, now: u64, actions: &mut Vec<RaftAction>, frames: &[Frame]) -> bool {
+    pub(super) fn perform_all(&self, now: u64, actions: &mut Vec<RaftAction>, frames: &[SegmentFrame]) -> bool {
         let has_changed = actions.iter().any(|action| !matches!(action, RaftAction::Send { .. }));
         match actions.drain(..).try_for_each(|action| self.perform(now, action, frames)) {
             Ok(()) => {}
@@ -45,7 +45,7 @@ impl Consensus {
         has_changed
     }
 
-    fn perform(&self, now: u64, action: RaftAction, frames: &[Frame]) -> Result<(), ActionError> {
+    fn perform(&self, now: u64, action: RaftAction, frames: &[SegmentFrame]) -> Result<(), ActionError> {
         match action {
             RaftAction::Send { to, message } => {
                 let frames = if let MessageBody::AppendEntries(append) = &message.body {
@@ -89,7 +89,7 @@ impl Consensus {
     }
 
     /// Returns the entries that a message names. They share their memory with the tail.
-    fn entries_of(&self, append: &AppendEntries) -> Vec<Frame> {
+    fn entries_of(&self, append: &AppendEntries) -> Vec<SegmentFrame> {
         let Some(last) = append.entries.last().map(|span| span.last) else { return Vec::new() };
         let mut frames = Vec::new();
         self.log.visit_tail(append.previous.index, |frame, end| {
@@ -103,7 +103,7 @@ impl Consensus {
 
     fn save(&self, state: RaftHardState) {
         let vote = state.vote.map(|vote| self.locate(vote).expect("a candidate has sent a row, so it has a route"));
-        let ticket = self.log.writer().save_hard_state(ailurus_storage::HardState { term: state.term, vote });
+        let ticket = self.log.writer().save_hard_state(ailurus_storage::StoredHardState { term: state.term, vote });
         self.saving.set(Some((ticket, state)));
     }
 
@@ -124,12 +124,12 @@ impl Consensus {
 
     /// Appends a control entry in the current term, and returns its index.
     pub(super) fn append_control(&self, control: &ControlEntry) -> Result<Index, StorageError> {
-        let index = self.log.writer().append(self.core().term(), Entry::Control { payload: control.encode() })?;
+        let index = self.log.writer().append(self.core().term(), LogEntry::Control { payload: control.encode() })?;
         self.note_control(index, control);
         Ok(index)
     }
 
-    fn append_replicated(&self, frame: &Frame) -> Result<(), ActionError> {
+    fn append_replicated(&self, frame: &SegmentFrame) -> Result<(), ActionError> {
         let (header, expected) = (frame.header(), self.log.end_offset());
         if header.offset != expected {
             return Err(ActionError::Diverged { index: frame.index, found: header.offset, expected });

@@ -32,8 +32,8 @@ use ailurus_raft::{
     AppendEntries, EntryId, LogMatch, MessageBody, Raft, RaftAction, RaftEvent, RaftHardState, RaftMessage,
 };
 use ailurus_rt as rt;
-use ailurus_storage::segment::{Body as Content, Frame};
-use ailurus_storage::{Log, Ticket};
+use ailurus_storage::segment::{FrameBody as Content, SegmentFrame};
+use ailurus_storage::{JournalTicket, Log};
 
 use crate::config::now_ms;
 use crate::format::control::ControlEntry;
@@ -84,7 +84,7 @@ pub(crate) struct Consensus {
     /// elected. It serves clients once this entry is committed.
     term_start: Cell<Index>,
     /// The latest term and vote, if they are not durable yet.
-    saving: Cell<Option<(Ticket, RaftHardState)>>,
+    saving: Cell<Option<(JournalTicket, RaftHardState)>>,
     starts: RefCell<LogStarts>,
     /// Known only on a follower that has had expired records in this term.
     leader_retention: Cell<Option<(Term, LeaderRetention)>>,
@@ -256,8 +256,11 @@ impl Consensus {
         let (term, before) = (Term(self.core().term().0 + 1), to.plus(-1));
         let previous = self.core().log().at(before).expect("the log has an entry before the truncated ones");
         let payload = ControlEntry::TermStart(RIVAL.node).encode();
-        let frames =
-            [Frame { term, index: to, body: Content::Control { offset: self.log.offset_after(before), payload } }];
+        let frames = [SegmentFrame {
+            term,
+            index: to,
+            body: Content::Control { offset: self.log.offset_after(before), payload },
+        }];
         let append = describe(previous, &frames, before).expect("the entry follows the previous one");
         self.take_message(RIVAL.replica, term, MessageBody::AppendEntries(append), &frames);
     }
@@ -388,7 +391,11 @@ impl Consensus {
     /// Returns the part of a message that a follower without space accepts: the control entries and
     /// transaction markers at its beginning. The answer then confirms what the follower has, and is
     /// never a rejection because of batches that it has dropped itself.
-    fn without_batches<'a>(&self, append: AppendEntries, frames: &'a [Frame]) -> (AppendEntries, &'a [Frame]) {
+    fn without_batches<'a>(
+        &self,
+        append: AppendEntries,
+        frames: &'a [SegmentFrame],
+    ) -> (AppendEntries, &'a [SegmentFrame]) {
         let controls = frames.iter().take_while(|frame| !frame.body.is_data()).count();
         let last = self.core().log().last();
         // All entries of one term come from one leader, so this leader has the entry `last`, too.
@@ -480,12 +487,12 @@ impl Consensus {
     }
 
     /// Passes a message with its entries to the core.
-    pub(crate) fn take_message(&self, from: ReplicaId, term: Term, body: MessageBody, frames: &[Frame]) {
+    pub(crate) fn take_message(&self, from: ReplicaId, term: Term, body: MessageBody, frames: &[SegmentFrame]) {
         self.take_at(now_ms(), RaftEvent::Received { from, message: RaftMessage { term, body } }, frames);
     }
 
     /// Like [`Consensus::step`], after the core has learned what the log has changed by itself.
-    fn take_at(&self, now: u64, event: RaftEvent, frames: &[Frame]) -> bool {
+    fn take_at(&self, now: u64, event: RaftEvent, frames: &[SegmentFrame]) -> bool {
         if self.log.failed() {
             self.stop();
             return true;
@@ -504,7 +511,7 @@ impl Consensus {
 
     /// Passes an event to the core and performs its actions. `frames` are the entries of a received
     /// message. Returns whether the core did more than send messages.
-    fn step(&self, now: u64, event: RaftEvent, frames: &[Frame]) -> bool {
+    fn step(&self, now: u64, event: RaftEvent, frames: &[SegmentFrame]) -> bool {
         if self.mode.get() != CoreMode::Running {
             return false;
         }

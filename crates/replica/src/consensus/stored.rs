@@ -6,7 +6,7 @@
 use ailurus_model::Index;
 use ailurus_raft::{MembersHistory, RaftHardState, Restored, TermSpan, TermTable};
 use ailurus_storage::Log;
-use ailurus_storage::segment::Body;
+use ailurus_storage::segment::FrameBody;
 
 use crate::format::control::ControlEntry;
 use crate::format::fields::entry_before;
@@ -17,7 +17,7 @@ use crate::membership::ReplicaSet;
 pub(super) fn controls(log: &Log) -> Vec<(Index, ControlEntry)> {
     let mut payloads = log.copy_source().kept_controls();
     log.visit_tail(Index(-1), |frame, _| {
-        if let Body::Control { payload, .. } = &frame.body {
+        if let FrameBody::Control { payload, .. } = &frame.body {
             payloads.push((frame.index, payload.clone()));
         }
         true

@@ -7,8 +7,8 @@
 use ailurus_model::{Offset, ReplicaId, Term};
 use ailurus_raft::{AppendEntries, MessageBody};
 use ailurus_rt as rt;
-use ailurus_storage::segment::Frame;
-use ailurus_storage::{CopiedState, Piece, Position, StorageError};
+use ailurus_storage::segment::SegmentFrame;
+use ailurus_storage::{CopiedState, LogPosition, SegmentPiece, StorageError};
 
 use super::copier::{CopyError, CopyThrottle, SegmentCopier};
 use crate::format::fields::entry_before;
@@ -52,7 +52,7 @@ pub(crate) async fn catch_up(
 
 impl CatchUp<'_> {
     /// Copies at most one segment. Returns whether the follower has reached the leader's tail.
-    async fn step(&mut self, from: Position) -> Result<bool, CopyError> {
+    async fn step(&mut self, from: LogPosition) -> Result<bool, CopyError> {
         self.check_leader()?;
         self.replica.log().check_space()?;
         match self.copier.request(from, None).await? {
@@ -72,7 +72,7 @@ impl CatchUp<'_> {
     }
 
     /// Returns the position after the committed entries, once they are durable here.
-    async fn committed_position(&self) -> Result<Position, CopyError> {
+    async fn committed_position(&self) -> Result<LogPosition, CopyError> {
         let (log, consensus) = (self.replica.log(), self.replica.consensus());
         log.flush_soon();
         let is_durable = || consensus.is_stopped() || log.last_committed() >= consensus.core().committed();
@@ -80,19 +80,19 @@ impl CatchUp<'_> {
         self.check_leader()?;
         let core = consensus.core();
         let last = core.log().at(core.committed()).expect("the log has its last committed entry");
-        Ok(Position { index: last.index.next(), offset: self.replica.committed_end(), term: last.term })
+        Ok(LogPosition { index: last.index.next(), offset: self.replica.committed_end(), term: last.term })
     }
 
     /// Returns a piece as a message of the leader, unless it was compacted. A follower that lacks
     /// few entries then needs no file and no flush of its own.
-    fn as_message(&self, from: Position, piece: &Piece) -> Option<AppendEntries> {
+    fn as_message(&self, from: LogPosition, piece: &SegmentPiece) -> Option<AppendEntries> {
         let is_whole = piece.compacted_below <= from.offset && piece.frames.last()?.header().end() == piece.end;
         let append = describe(entry_before(from), &piece.frames, entry_before(piece.end).index).ok()?;
         (is_whole && self.replica.log().has_space_for_replicated()).then_some(append)
     }
 
     /// Copies the entries up to the end of the leader's segment. `response` has the first of them.
-    async fn extend(&mut self, from: Position, mut response: PieceResponse) -> Result<bool, CopyError> {
+    async fn extend(&mut self, from: LogPosition, mut response: PieceResponse) -> Result<bool, CopyError> {
         let log = self.replica.log();
         let mut copy = log.copy_receiver().begin_extension().await?;
         if copy.end().index != from.index {
@@ -110,7 +110,9 @@ impl CatchUp<'_> {
             self.check_leader()?;
             log.check_space()?;
             self.copier.append(&mut copy, &piece).await?;
-            self.replica.staged_bytes.update(|bytes| bytes + piece.frames.iter().map(Frame::encoded_len).sum::<u64>());
+            self.replica
+                .staged_bytes
+                .update(|bytes| bytes + piece.frames.iter().map(SegmentFrame::encoded_len).sum::<u64>());
             match state {
                 Some(state) => break (is_last, state),
                 None => response = self.copier.request(piece.end, None).await?,
@@ -122,7 +124,7 @@ impl CatchUp<'_> {
     }
 
     /// Lets the log continue at `first`, because the leader has deleted the entries before it.
-    async fn restart(&self, first: Position, log_start: Offset, state: CopiedState) -> Result<(), CopyError> {
+    async fn restart(&self, first: LogPosition, log_start: Offset, state: CopiedState) -> Result<(), CopyError> {
         rt::rare!("replica: a follower's log starts in the middle");
         let log = self.replica.log();
         self.install(first, async { log.copy_receiver().restart_at(first, state).await.map(|()| true) }).await?;
@@ -134,7 +136,7 @@ impl CatchUp<'_> {
     /// has the entry there: the entries after that one may count towards a majority (S3).
     async fn install(
         &self,
-        end: Position,
+        end: LogPosition,
         change: impl Future<Output = Result<bool, StorageError>>,
     ) -> Result<(), CopyError> {
         self.check_leader()?;
@@ -151,19 +153,19 @@ impl CatchUp<'_> {
         self.confirm(end)
     }
 
-    fn has_entry_before(&self, end: Position) -> bool {
+    fn has_entry_before(&self, end: LogPosition) -> bool {
         self.replica.consensus().has_entry(entry_before(end))
     }
 
     /// Commits the entries before `end`, and tells the leader that this log has them.
-    fn confirm(&self, end: Position) -> Result<(), CopyError> {
+    fn confirm(&self, end: LogPosition) -> Result<(), CopyError> {
         let last = entry_before(end);
         self.deliver(describe(last, &[], last.index)?, &[])
     }
 
     /// Passes committed entries to the consensus core, as a message that the leader could have
     /// sent.
-    fn deliver(&self, append: AppendEntries, frames: &[Frame]) -> Result<(), CopyError> {
+    fn deliver(&self, append: AppendEntries, frames: &[SegmentFrame]) -> Result<(), CopyError> {
         self.check_leader()?;
         self.replica.consensus().take_message(self.leader, self.term, MessageBody::AppendEntries(append), frames);
         self.replica.refresh();

@@ -20,7 +20,7 @@ use ailurus_base::sync::{Semaphore, Units};
 use ailurus_model::{Offset, ReplicaId};
 use ailurus_rpc::{CallError, Received};
 use ailurus_rt as rt;
-use ailurus_storage::{Log, Piece, Position, SegmentCopy, StorageError};
+use ailurus_storage::{Log, LogPosition, SegmentCopy, SegmentPiece, StorageError};
 
 use crate::config::ReplicationConfig;
 use crate::format::fields::Malformed;
@@ -118,7 +118,11 @@ impl<'a> SegmentCopier<'a> {
     }
 
     /// Requests the piece that begins at `from`.
-    pub(super) async fn request(&self, from: Position, until: Option<Position>) -> Result<PieceResponse, CopyError> {
+    pub(super) async fn request(
+        &self,
+        from: LogPosition,
+        until: Option<LogPosition>,
+    ) -> Result<PieceResponse, CopyError> {
         let (bytes, begun) = (self.piece_bytes(), rt::now());
         let request = PieceRequest { source: self.source, term: self.replica.term(), from, until, bytes };
         let response = match self.call(request, bytes + bytes / 2).await {
@@ -140,7 +144,7 @@ impl<'a> SegmentCopier<'a> {
     }
 
     /// Adds a piece of the source to `copy`, unless a deleted key could return by this.
-    pub(super) async fn append(&mut self, copy: &mut SegmentCopy, piece: &Piece) -> Result<(), CopyError> {
+    pub(super) async fn append(&mut self, copy: &mut SegmentCopy, piece: &SegmentPiece) -> Result<(), CopyError> {
         let (log, from) = (self.replica.log(), copy.end());
         if piece.end.index <= from.index {
             return Err(CopyError::Unavailable("it does not know that they are committed".to_owned()));
@@ -211,9 +215,15 @@ impl<'a> SegmentCopier<'a> {
 }
 
 /// Deletes the records before `end` as the source has done, and leaves them out of `copy`.
-async fn skip_deleted(log: &Rc<Log>, copy: &mut SegmentCopy, end: Position) -> Result<(), StorageError> {
+async fn skip_deleted(log: &Rc<Log>, copy: &mut SegmentCopy, end: LogPosition) -> Result<(), StorageError> {
     log.writer().set_log_start(log.start_at(end.offset)).await?;
     let (tombstones_removed_below, compacted_below) = Default::default();
-    copy.append(&Piece { frames: Vec::new(), end, ends_segment: false, tombstones_removed_below, compacted_below })
-        .await
+    copy.append(&SegmentPiece {
+        frames: Vec::new(),
+        end,
+        ends_segment: false,
+        tombstones_removed_below,
+        compacted_below,
+    })
+    .await
 }

@@ -1,7 +1,7 @@
 //! Replaces damaged batches by those of another replica.
 
 use ailurus_rt as rt;
-use ailurus_storage::Damage;
+use ailurus_storage::DamagedRange;
 
 use super::copier::{CopyError, CopyThrottle, SegmentCopier};
 use crate::replica::Replica;
@@ -20,7 +20,7 @@ pub(crate) async fn repair(replica: &Replica, throttle: &CopyThrottle) -> Result
     result
 }
 
-async fn from_any_member(replica: &Replica, damage: &Damage, throttle: &CopyThrottle) -> Result<(), CopyError> {
+async fn from_any_member(replica: &Replica, damage: &DamagedRange, throttle: &CopyThrottle) -> Result<(), CopyError> {
     let (mut last_error, mut all_have_answered) = (CopyError::Outdated, true);
     for source in replica.members().iter().filter(|member| member.node != replica.node()) {
         let mut copier = SegmentCopier::new(replica, source.replica, throttle);

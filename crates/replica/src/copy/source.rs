@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use ailurus_model::Offset;
-use ailurus_storage::{Log, Piece, Position, ReadError};
+use ailurus_storage::{Log, LogPosition, LogReadError, SegmentPiece};
 
 use crate::format::pieces::{PieceRequest, PieceResponse};
 use crate::replica::Replica;
@@ -39,14 +39,16 @@ async fn from_log(log: &Rc<Log>, request: PieceRequest) -> PieceResponse {
             piece,
         },
         // Damage in deleted records is never repaired, so the other replica continues after it.
-        Err(ReadError::Damaged(damage)) if damage.to <= log.log_start().offset => deleted(boundary_at(log, damage.to)),
+        Err(LogReadError::Damaged(damage)) if damage.to <= log.log_start().offset => {
+            deleted(boundary_at(log, damage.to))
+        }
         Err(error) => PieceResponse::Unavailable(error.to_string()),
     }
 }
 
 /// Returns the position of the entry that begins at `offset`, limited to the stored and drained
 /// entries.
-fn boundary_at(log: &Log, offset: Offset) -> Position {
+fn boundary_at(log: &Log, offset: Offset) -> LogPosition {
     match (log.first_boundary(), log.drained()) {
         (first, _) if offset <= first.offset => first,
         (_, drained) if offset >= drained.offset => drained,
@@ -54,7 +56,7 @@ fn boundary_at(log: &Log, offset: Offset) -> Position {
     }
 }
 
-async fn read(log: &Rc<Log>, request: PieceRequest) -> Result<Piece, ReadError> {
+async fn read(log: &Rc<Log>, request: PieceRequest) -> Result<SegmentPiece, LogReadError> {
     let bytes = request.bytes.min(PIECE_BYTES_MAX) as usize;
     let mut piece = log.copy_source().read_piece(request.from, request.until, bytes).await?;
     // Entries that are in a segment of the other replica may still be in the tail here.
@@ -65,7 +67,7 @@ async fn read(log: &Rc<Log>, request: PieceRequest) -> Result<Piece, ReadError> 
 }
 
 /// Adds the committed entries of the tail that follow the piece, up to `until` and about `bytes`.
-fn add_from_tail(log: &Log, piece: &mut Piece, until: Position, mut bytes: usize) {
+fn add_from_tail(log: &Log, piece: &mut SegmentPiece, until: LogPosition, mut bytes: usize) {
     let limit = until.index.min(log.last_committed().next());
     log.visit_tail(piece.end.index.plus(-1), |frame, end| {
         let is_wanted = bytes > 0 && frame.index == piece.end.index && end.index <= limit;

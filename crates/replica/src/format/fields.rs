@@ -9,7 +9,7 @@ use ailurus_raft::EntryId;
 use ailurus_record::header::CRC_START;
 use ailurus_record::{BatchHeader, crc_ok};
 use ailurus_rpc::{Content, Received};
-use ailurus_storage::segment::{Body, Frame, Position};
+use ailurus_storage::segment::{FrameBody, LogPosition, SegmentFrame};
 use bytes::Bytes;
 
 /// Indexes and offsets are below this limit, so that adding the length of a batch cannot overflow.
@@ -86,18 +86,18 @@ impl FieldWriter {
         self.i32(id.term.0).i64(id.index.0)
     }
 
-    pub(crate) fn position(&mut self, position: Position) -> &mut Self {
+    pub(crate) fn position(&mut self, position: LogPosition) -> &mut Self {
         self.i32(position.term.0).i64(position.index.0).i64(position.offset.0)
     }
 
     /// Writes entries. Batches are shared, not copied.
-    pub(crate) fn frames(&mut self, frames: &[Frame]) -> &mut Self {
+    pub(crate) fn frames(&mut self, frames: &[SegmentFrame]) -> &mut Self {
         self.count(frames.len());
         for frame in frames {
             self.i32(frame.term.0).i64(frame.index.0);
             match &frame.body {
-                Body::Control { offset, payload } => _ = self.flag(true).i64(offset.0).blob(payload),
-                Body::Batch(batch) => {
+                FrameBody::Control { offset, payload } => _ = self.flag(true).i64(offset.0).blob(payload),
+                FrameBody::Batch(batch) => {
                     // Kafka's own checksum does not cover the first bytes of a batch.
                     self.flag(false).count(batch.len()).u32(crc32c(&batch[..CRC_START]));
                     self.payload.push(batch.clone());
@@ -191,19 +191,19 @@ impl<'a> FieldReader<'a> {
         Ok(EntryId { term: self.term()?, index: self.index()? })
     }
 
-    pub(crate) fn position(&mut self) -> Result<Position, Malformed> {
-        Ok(Position { term: self.term()?, index: self.index()?, offset: self.offset()? })
+    pub(crate) fn position(&mut self) -> Result<LogPosition, Malformed> {
+        Ok(LogPosition { term: self.term()?, index: self.index()?, offset: self.offset()? })
     }
 
     /// Reads entries, and verifies the checksums of their batches.
-    pub(crate) fn frames(&mut self) -> Result<Vec<Frame>, Malformed> {
+    pub(crate) fn frames(&mut self) -> Result<Vec<SegmentFrame>, Malformed> {
         self.list(|reader| {
             let (term, index) = (reader.term()?, reader.index()?);
             let body = match reader.flag()? {
-                true => Body::Control { offset: reader.offset()?, payload: reader.blob()? },
-                false => Body::Batch(reader.batch()?),
+                true => FrameBody::Control { offset: reader.offset()?, payload: reader.blob()? },
+                false => FrameBody::Batch(reader.batch()?),
             };
-            Ok(Frame { term, index, body })
+            Ok(SegmentFrame { term, index, body })
         })
     }
 
@@ -223,6 +223,6 @@ impl<'a> FieldReader<'a> {
 }
 
 /// Returns the entry that ends at `position`.
-pub(crate) fn entry_before(position: Position) -> EntryId {
+pub(crate) fn entry_before(position: LogPosition) -> EntryId {
     EntryId { term: position.term, index: position.index.plus(-1) }
 }

@@ -2,7 +2,7 @@
 
 use ailurus_model::{Offset, ReplicaId, Term};
 use ailurus_rpc::{Content, Received};
-use ailurus_storage::{CopiedState, Piece, Position};
+use ailurus_storage::{CopiedState, LogPosition, SegmentPiece};
 
 use super::control::ControlEntry;
 use super::fields::{FieldReader, FieldWriter, Malformed};
@@ -18,9 +18,9 @@ pub(crate) struct PieceRequest {
     pub(crate) source: ReplicaId,
     /// The term of the sender. A source in a later term refuses the request (S20).
     pub(crate) term: Term,
-    pub(crate) from: Position,
+    pub(crate) from: LogPosition,
     /// The end of the wanted entries. `None` stands for the end of the source's segments.
-    pub(crate) until: Option<Position>,
+    pub(crate) until: Option<LogPosition>,
     pub(crate) bytes: u32,
 }
 
@@ -30,10 +30,10 @@ pub(crate) enum PieceResponse {
     Unavailable(String),
     /// The source has deleted the entries. Its stored entries begin at `first`, where its log has
     /// the given state, and its log start is `log_start`.
-    Deleted { first: Position, log_start: Offset, state: CopiedState },
+    Deleted { first: LogPosition, log_start: Offset, state: CopiedState },
     /// The entries. `is_last` says that the source's segments end with this piece. `state` is the
     /// state at the end of the piece, if it ends a segment and the request had no `until`.
-    Piece { piece: Piece, is_last: bool, state: Option<CopiedState> },
+    Piece { piece: SegmentPiece, is_last: bool, state: Option<CopiedState> },
 }
 
 impl PieceRequest {
@@ -84,7 +84,7 @@ impl PieceResponse {
                 state: read_state(reader)?,
             },
             PIECE => PieceResponse::Piece {
-                piece: Piece {
+                piece: SegmentPiece {
                     frames: reader.frames()?,
                     end: reader.position()?,
                     ends_segment: reader.flag()?,

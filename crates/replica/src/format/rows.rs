@@ -3,7 +3,7 @@
 
 use ailurus_model::{Index, Offset, ReplicaId, ShardId, Term};
 use ailurus_raft::{AppendEntries, AppendResponse, EntryId, LogMatch, MessageBody, TermSpan};
-use ailurus_storage::segment::{self, Frame};
+use ailurus_storage::segment::{self, SegmentFrame};
 
 use super::control::ControlEntry;
 use super::fields::{FieldReader, FieldWriter, Malformed, entry_before, require};
@@ -40,7 +40,7 @@ pub(crate) struct MessageRow {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum RowBody {
     /// A message of the consensus core, with the entries that it names.
-    Core(MessageBody, Vec<Frame>),
+    Core(MessageBody, Vec<SegmentFrame>),
     /// The follower has no space for batches now.
     Busy,
     /// The follower needs entries that have left the leader's tail, and must copy them.
@@ -91,7 +91,7 @@ impl MessageRow {
     }
 }
 
-fn write_core<'a>(out: &'a mut FieldWriter, body: &MessageBody, frames: &[Frame]) -> &'a mut FieldWriter {
+fn write_core<'a>(out: &'a mut FieldWriter, body: &MessageBody, frames: &[SegmentFrame]) -> &'a mut FieldWriter {
     match body {
         MessageBody::Heartbeat => out.u8(HEARTBEAT),
         MessageBody::HeartbeatResponse { complete } => out.u8(ALIVE).flag(*complete),
@@ -151,14 +151,18 @@ fn read_append(reader: &mut FieldReader<'_>, term: Term) -> Result<RowBody, Malf
 ///
 /// # Errors
 /// The entries do not follow `previous` and each other without a gap.
-pub(crate) fn describe(previous: EntryId, frames: &[Frame], committed: Index) -> Result<AppendEntries, Malformed> {
+pub(crate) fn describe(
+    previous: EntryId,
+    frames: &[SegmentFrame],
+    committed: Index,
+) -> Result<AppendEntries, Malformed> {
     let (mut entries, mut members, mut last) = (Vec::<TermSpan>::new(), Vec::new(), previous);
     for frame in frames {
         require(frame.index == last.index.next() && frame.term >= last.term, "entries do not follow each other")?;
         last = entry_before(frame.header().end());
         entries.pop_if(|span| span.term == last.term);
         entries.push(TermSpan { term: last.term, last: last.index });
-        if let segment::Body::Control { payload, .. } = &frame.body
+        if let segment::FrameBody::Control { payload, .. } = &frame.body
             && let ControlEntry::Members(membership) = ControlEntry::decode(payload)?
         {
             members.push((frame.index, membership.ids()));

@@ -4,8 +4,8 @@ use ailurus_model::{Index, NodeId, Offset, ReplicaId, ShardId, Term, Voter};
 use ailurus_raft::{AppendResponse, EntryId, LogMatch, MessageBody};
 use ailurus_record::BatchBuilder;
 use ailurus_rpc::{Content, Received};
-use ailurus_storage::segment::{self, Frame};
-use ailurus_storage::{CopiedState, Piece};
+use ailurus_storage::segment::{self, SegmentFrame};
+use ailurus_storage::{CopiedState, SegmentPiece};
 
 use super::control::ControlEntry;
 use super::fields::{FieldReader, FieldWriter};
@@ -16,20 +16,23 @@ use crate::transport::pulses::Pulse;
 
 const LAST: EntryId = EntryId { term: Term(2), index: Index(4) };
 
-fn frames() -> Vec<Frame> {
+fn frames() -> Vec<SegmentFrame> {
     let members = ReplicaSet::of_voters(&[Voter { node: NodeId(1), replica: ReplicaId(7) }]);
-    let control = segment::Body::Control { offset: Offset(0), payload: ControlEntry::Members(members).encode() };
+    let control = segment::FrameBody::Control { offset: Offset(0), payload: ControlEntry::Members(members).encode() };
     let mut batch = BatchBuilder::new();
     batch.push(1, None, Some(b"value"), &[]);
-    let batch = segment::Body::Batch(batch.build());
-    vec![Frame { term: Term(3), index: Index(5), body: control }, Frame { term: Term(3), index: Index(6), body: batch }]
+    let batch = segment::FrameBody::Batch(batch.build());
+    vec![
+        SegmentFrame { term: Term(3), index: Index(5), body: control },
+        SegmentFrame { term: Term(3), index: Index(6), body: batch },
+    ]
 }
 
 fn row(body: RowBody) -> MessageRow {
     MessageRow { to: ReplicaId(1), from: ReplicaId(2), term: Term(3), body }
 }
 
-fn append(frames: Vec<Frame>) -> MessageRow {
+fn append(frames: Vec<SegmentFrame>) -> MessageRow {
     row(RowBody::Core(MessageBody::AppendEntries(describe(LAST, &frames, Index(4)).unwrap()), frames))
 }
 
@@ -44,8 +47,8 @@ fn arrived(content: &Content) -> Received {
 }
 
 fn piece() -> Content {
-    let (end, below) = (segment::Position::START, Offset(3));
-    let piece = Piece {
+    let (end, below) = (segment::LogPosition::START, Offset(3));
+    let piece = SegmentPiece {
         frames: frames(),
         end,
         ends_segment: true,
@@ -92,7 +95,7 @@ fn a_heartbeat_has_the_documented_bytes() {
 #[test]
 fn batches_are_neither_copied_when_sent_nor_when_received() {
     let address = |row: &MessageRow| match &row.body {
-        RowBody::Core(_, frames) if let segment::Body::Batch(batch) = &frames[1].body => batch.as_ptr(),
+        RowBody::Core(_, frames) if let segment::FrameBody::Batch(batch) = &frames[1].body => batch.as_ptr(),
         other => panic!("{other:?}"),
     };
     let sent = append(frames());

@@ -6,13 +6,13 @@ use ailurus_base::sync::Notify;
 use ailurus_model::{Acks, Index, Offset, ReplicaId, Term};
 use ailurus_raft::RaftEvent;
 use ailurus_rt as rt;
-use ailurus_storage::{Entry, StorageError};
+use ailurus_storage::{LogEntry, StorageError};
 
 use super::{Replica, ReplicaRole};
 
 /// A batch to append. Its header has the offset [`Replica::next_offset`] and the term
 /// [`Replica::term`].
-pub type ProposedBatch = Entry;
+pub type ProposedBatch = LogEntry;
 
 /// The position of a proposed entry. Its place in the log is fixed as long as the replica leads,
 /// but it may not be committed yet.

@@ -25,7 +25,7 @@ pub(crate) fn cost(request_bytes: usize, response_bytes_max: u32) -> u64 {
 
 /// How a request ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum CallOutcome {
     /// The content is the response.
     Served,
     /// No layer of the other broker serves the channel, for example because the broker starts.
@@ -36,8 +36,9 @@ pub enum Outcome {
     Cancelled,
 }
 
-impl Outcome {
-    const ALL: [Outcome; 4] = [Outcome::Served, Outcome::Unserved, Outcome::TooLarge, Outcome::Cancelled];
+impl CallOutcome {
+    const ALL: [CallOutcome; 4] =
+        [CallOutcome::Served, CallOutcome::Unserved, CallOutcome::TooLarge, CallOutcome::Cancelled];
 
     /// Returns the number in a frame.
     pub(crate) fn code(self) -> u8 {
@@ -45,8 +46,8 @@ impl Outcome {
     }
 
     /// Returns the outcome with this number in a frame.
-    pub(crate) fn from_code(code: u8) -> Option<Outcome> {
-        Outcome::ALL.get(usize::from(code)).copied()
+    pub(crate) fn from_code(code: u8) -> Option<CallOutcome> {
+        CallOutcome::ALL.get(usize::from(code)).copied()
     }
 }
 
@@ -62,7 +63,7 @@ pub(crate) struct Calls {
 /// A request without a response.
 struct Open {
     /// `None` if the caller no longer waits.
-    caller: Option<oneshot::Sender<(Outcome, Received)>>,
+    caller: Option<oneshot::Sender<(CallOutcome, Received)>>,
     response_bytes_max: u32,
     _space: Units,
 }
@@ -80,7 +81,11 @@ impl Calls {
     }
 
     /// Registers a request. Returns its id, and the future of its response.
-    pub(crate) fn begin(&self, space: Units, response_bytes_max: u32) -> (u32, oneshot::Receiver<(Outcome, Received)>) {
+    pub(crate) fn begin(
+        &self,
+        space: Units,
+        response_bytes_max: u32,
+    ) -> (u32, oneshot::Receiver<(CallOutcome, Received)>) {
         let mut open = self.open.borrow_mut();
         while open.contains_key(&self.next_id.get()) {
             self.next_id.set(self.next_id.get().wrapping_add(1));
@@ -97,7 +102,7 @@ impl Calls {
     }
 
     /// Passes a response to its caller. Fails if no request allows this response.
-    pub(crate) fn finish(&self, id: u32, outcome: Outcome, response: Received) -> Result<(), FrameError> {
+    pub(crate) fn finish(&self, id: u32, outcome: CallOutcome, response: Received) -> Result<(), FrameError> {
         let open = self.open.borrow_mut().remove(&id);
         let open = open.ok_or(FrameError::Malformed("a response belongs to no request"))?;
         if response.bytes() as u64 > u64::from(open.response_bytes_max) {

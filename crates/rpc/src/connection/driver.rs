@@ -9,13 +9,13 @@ use ailurus_base::sync::Units;
 use ailurus_rt::{self as rt, TaskClass};
 use bytes::Bytes;
 
-use crate::connection::calls::{self, Outcome};
+use crate::connection::calls::{self, CallOutcome};
 use crate::connection::outbox::frame_bytes_max;
 use crate::connection::transport::{Reader, Stream, Writer};
 use crate::connection::{Connection, End, Progress};
 use crate::core::Core;
 use crate::handlers::Handlers;
-use crate::protocol::frame::{Content, FrameError, HEAD_BYTES, Head, Item, Kind, Received};
+use crate::protocol::frame::{Content, FrameError, HEAD_BYTES, Head, Item, ItemKind, Received};
 
 /// Number of checks within the time after which a silent connection is closed.
 const CHECKS: u32 = 4;
@@ -110,22 +110,22 @@ async fn read(connection: &Rc<Connection>, handlers: &Handlers, mut rx: Reader) 
 fn take(connection: &Rc<Connection>, handlers: &Handlers, item: Item) -> Result<(), FrameError> {
     connection.stats.items_received.add(1);
     match item.kind {
-        Kind::Message { channel } => match handlers.for_messages(channel) {
+        ItemKind::Message { channel } => match handlers.for_messages(channel) {
             Some(handle) => handle(connection, item.content),
             None => connection.stats.unserved.add(1),
         },
-        Kind::Request { channel, id, response_bytes_max } => {
+        ItemKind::Request { channel, id, response_bytes_max } => {
             begin(connection, handlers, item.content, channel, id, response_bytes_max)?;
         }
-        Kind::Response { id, outcome } => {
+        ItemKind::Response { id, outcome } => {
             let outcome =
-                Outcome::from_code(outcome).ok_or(FrameError::Malformed("a response has no known outcome"))?;
+                CallOutcome::from_code(outcome).ok_or(FrameError::Malformed("a response has no known outcome"))?;
             connection.calls.finish(id, outcome, item.content)?;
         }
-        Kind::Cancel { id } => {
+        ItemKind::Cancel { id } => {
             // A request that has just ended already has its response.
             if let Some((_task, space)) = connection.served.end(id) {
-                respond(connection, id, Outcome::Cancelled, Content::default(), space);
+                respond(connection, id, CallOutcome::Cancelled, Content::default(), space);
             }
         }
     }
@@ -148,7 +148,7 @@ fn begin(
     let space = space.ok_or(FrameError::Malformed("the requests exceed the limit for calls"))?;
     let Some((channel, handle)) = handlers.for_requests(channel) else {
         connection.stats.unserved.add(1);
-        respond(connection, id, Outcome::Unserved, Content::default(), space);
+        respond(connection, id, CallOutcome::Unserved, Content::default(), space);
         return Ok(());
     };
     // The gate closes when all connections end, so nothing waits for a response any more.
@@ -164,14 +164,14 @@ fn begin(
         let Some((task, space)) = this.served.end(id) else { return };
         task.detach();
         match response.bytes() as u64 <= u64::from(response_bytes_max) {
-            true => respond(&this, id, Outcome::Served, response, space),
-            false => respond(&this, id, Outcome::TooLarge, Content::default(), space),
+            true => respond(&this, id, CallOutcome::Served, response, space),
+            false => respond(&this, id, CallOutcome::TooLarge, Content::default(), space),
         }
     });
     let is_new = connection.served.begin(id, task, space);
     if is_new { Ok(()) } else { Err(FrameError::Malformed("two requests have the same id")) }
 }
 
-fn respond(connection: &Connection, id: u32, outcome: Outcome, response: Content, space: Units) {
-    connection.outbox.push_call(Kind::Response { id, outcome: outcome.code() }, response, Some(space));
+fn respond(connection: &Connection, id: u32, outcome: CallOutcome, response: Content, space: Units) {
+    connection.outbox.push_call(ItemKind::Response { id, outcome: outcome.code() }, response, Some(space));
 }

@@ -21,17 +21,17 @@ use ailurus_model::ShardId;
 use ailurus_rt as rt;
 
 use crate::channel::Channel;
-use crate::connection::calls::{Calls, Outcome, Served};
+use crate::connection::calls::{CallOutcome, Calls, Served};
 use crate::connection::outbox::Outbox;
-use crate::protocol::frame::{Content, FrameError, Kind, Received};
-use crate::protocol::hello::{Identity, Limits};
+use crate::protocol::frame::{Content, FrameError, ItemKind, Received};
+use crate::protocol::hello::{PeerIdentity, PeerLimits};
 use crate::stats::RpcStats;
 
 /// The other end of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remote {
     /// The broker.
-    pub broker: Identity,
+    pub broker: PeerIdentity,
     /// The shard.
     pub shard: ShardId,
 }
@@ -120,9 +120,9 @@ pub struct Connection {
     remote: Remote,
     opened: Opened,
     /// The limits that this end has announced.
-    own: Limits,
+    own: PeerLimits,
     /// The limits of the other end.
-    theirs: Limits,
+    theirs: PeerLimits,
     pub(crate) outbox: Outbox,
     pub(crate) calls: Calls,
     pub(crate) served: Served,
@@ -138,7 +138,7 @@ impl Connection {
     pub(crate) fn new(
         remote: Remote,
         opened: Opened,
-        (own, theirs): (Limits, Limits),
+        (own, theirs): (PeerLimits, PeerLimits),
         queue_bytes_max: u64,
         closer: rt::Closer,
         stats: Rc<RpcStats>,
@@ -186,7 +186,7 @@ impl Connection {
             self.stats.dropped_full.add(1);
             return Err(Unsent::Full);
         };
-        self.outbox.push_message(Kind::Message { channel: channel.code() }, message, space);
+        self.outbox.push_message(ItemKind::Message { channel: channel.code() }, message, space);
         Ok(())
     }
 
@@ -199,7 +199,7 @@ impl Connection {
         self.check(&message)?;
         let space = self.outbox.reserve(&message).await;
         self.check(&message)?;
-        self.outbox.push_message(Kind::Message { channel: channel.code() }, message, space);
+        self.outbox.push_message(ItemKind::Message { channel: channel.code() }, message, space);
         Ok(())
     }
 
@@ -238,13 +238,13 @@ impl Connection {
             return Err(CallError::Unconnected(end.to_string()));
         }
         let (id, response) = self.calls.begin(space, response_bytes_max);
-        self.outbox.push_call(Kind::Request { channel: channel.code(), id, response_bytes_max }, request, None);
+        self.outbox.push_call(ItemKind::Request { channel: channel.code(), id, response_bytes_max }, request, None);
         let _cancellation = Cancellation { connection: self, id };
         match response.await {
-            Ok((Outcome::Served, response)) => Ok(response),
-            Ok((Outcome::Unserved, _)) => Err(CallError::Unserved),
-            Ok((Outcome::TooLarge, _)) => Err(CallError::TooLarge),
-            Ok((Outcome::Cancelled, _)) => Err(CallError::Unanswered("it has cancelled the request".to_owned())),
+            Ok((CallOutcome::Served, response)) => Ok(response),
+            Ok((CallOutcome::Unserved, _)) => Err(CallError::Unserved),
+            Ok((CallOutcome::TooLarge, _)) => Err(CallError::TooLarge),
+            Ok((CallOutcome::Cancelled, _)) => Err(CallError::Unanswered("it has cancelled the request".to_owned())),
             Err(_) => {
                 let end = self.end_reason().expect("only the end of the connection drops a request without a response");
                 Err(CallError::Unanswered(end.to_string()))
@@ -271,7 +271,7 @@ impl Connection {
     }
 
     /// Returns the limits that this end has announced.
-    pub(crate) fn own_limits(&self) -> Limits {
+    pub(crate) fn own_limits(&self) -> PeerLimits {
         self.own
     }
 
@@ -290,7 +290,7 @@ struct Cancellation<'a> {
 impl Drop for Cancellation<'_> {
     fn drop(&mut self) {
         if self.connection.calls.abandon(self.id) {
-            self.connection.outbox.push_call(Kind::Cancel { id: self.id }, Content::default(), None);
+            self.connection.outbox.push_call(ItemKind::Cancel { id: self.id }, Content::default(), None);
         }
     }
 }

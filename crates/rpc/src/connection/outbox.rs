@@ -14,7 +14,7 @@ use std::rc::Rc;
 use ailurus_base::sync::{Notify, Semaphore, Units};
 use ailurus_rt as rt;
 
-use crate::protocol::frame::{Content, FrameWriter, ITEM_BYTES, Kind};
+use crate::protocol::frame::{Content, FrameWriter, ITEM_BYTES, ItemKind};
 
 /// Usual maximum length of a frame without its head. A single larger item has a frame of its own.
 pub(crate) const FRAME_BYTES: usize = 256 << 10;
@@ -48,7 +48,7 @@ struct Queues {
 }
 
 struct Waiting {
-    kind: Kind,
+    kind: ItemKind,
     content: Content,
     /// For a message its space in the queue. For a response its share of the limit for calls.
     units: Option<Units>,
@@ -89,13 +89,13 @@ impl Outbox {
         (content.bytes() as u64 + ITEM_MEMORY).min(self.space_bytes)
     }
 
-    pub(crate) fn push_message(&self, kind: Kind, content: Content, space: Units) {
+    pub(crate) fn push_message(&self, kind: ItemKind, content: Content, space: Units) {
         self.push(Waiting { kind, content, units: Some(space) }, |queues| &mut queues.messages);
     }
 
     /// Adds a request, a response or a cancellation. `units` are released when the item is taken
     /// out of the queue.
-    pub(crate) fn push_call(&self, kind: Kind, content: Content, units: Option<Units>) {
+    pub(crate) fn push_call(&self, kind: ItemKind, content: Content, units: Option<Units>) {
         self.push(Waiting { kind, content, units }, |queues| &mut queues.calls);
     }
 
@@ -185,11 +185,11 @@ mod tests {
     fn message(outbox: &Outbox, channel: u8, bytes: usize) {
         let content = Content::head(vec![0; bytes]);
         let space = outbox.try_reserve(&content).expect("there is space");
-        outbox.push_message(Kind::Message { channel }, content, space);
+        outbox.push_message(ItemKind::Message { channel }, content, space);
     }
 
     /// Returns the kinds of the items in the next frame.
-    fn next(outbox: &Outbox) -> Vec<Kind> {
+    fn next(outbox: &Outbox) -> Vec<ItemKind> {
         let frame = outbox.next_frame().writer.finish(0).concat();
         let head = Head::decode(&frame[..HEAD_BYTES], u64::MAX).expect("it is whole");
         let items = head.items(Bytes::copy_from_slice(&frame[HEAD_BYTES..])).expect("it is whole");
@@ -199,14 +199,14 @@ mod tests {
     #[test]
     fn messages_go_first_and_calls_are_not_delayed_for_ever() {
         let outbox = Outbox::new(1 << 20);
-        let response = Kind::Response { id: 7, outcome: 0 };
+        let response = ItemKind::Response { id: 7, outcome: 0 };
         outbox.push_call(response, Content::head(vec![0; 1 << 20]), None);
-        outbox.push_call(Kind::Cancel { id: 8 }, Content::default(), None);
-        let [first, second, third] = [1, 2, 3].map(|channel| Kind::Message { channel });
+        outbox.push_call(ItemKind::Cancel { id: 8 }, Content::default(), None);
+        let [first, second, third] = [1, 2, 3].map(|channel| ItemKind::Message { channel });
         (1..=3).for_each(|channel| message(&outbox, channel, 200_000));
         assert_eq!(next(&outbox), [first]);
         assert_eq!(next(&outbox), [response], "it is too long for a frame with other items");
-        assert_eq!(next(&outbox), [second, Kind::Cancel { id: 8 }]);
+        assert_eq!(next(&outbox), [second, ItemKind::Cancel { id: 8 }]);
         assert_eq!(next(&outbox), [third]);
         assert!(next(&outbox).is_empty());
     }

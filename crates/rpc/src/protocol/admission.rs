@@ -6,12 +6,12 @@ use std::ops::RangeInclusive;
 
 use ailurus_model::NodeId;
 
-use crate::protocol::hello::{Hello, Identity, MAGIC, Registration, VERSIONS};
+use crate::protocol::hello::{Hello, MAGIC, PeerIdentity, Registration, VERSIONS};
 
 /// What the accepting broker knows.
 pub(crate) struct Facts<'a> {
     /// Its own identity.
-    pub(crate) own: &'a Identity,
+    pub(crate) own: &'a PeerIdentity,
     /// Its number of shards.
     pub(crate) shards: u16,
     /// The latest registration that it knows of the broker that connects.
@@ -70,7 +70,7 @@ fn is_replaced(used: Registration, known: Option<Registration>) -> bool {
     known.is_some_and(|known| known.directory != used.directory && known.revision >= used.revision)
 }
 
-fn replaced(broker: &Identity) -> String {
+fn replaced(broker: &PeerIdentity) -> String {
     let directory = broker.registration.directory;
     format!(
         "the data directory {directory} of {} was replaced by another one: start the broker with the newer directory, \
@@ -92,7 +92,7 @@ fn spoken(versions: &RangeInclusive<u16>) -> String {
 }
 
 /// Returns the name of a broker for messages.
-pub(crate) fn name(broker: &Identity) -> String {
+pub(crate) fn name(broker: &PeerIdentity) -> String {
     match broker.node {
         Some(NodeId(node)) => format!("broker {node}"),
         None => "a broker without an id".to_owned(),
@@ -122,26 +122,26 @@ mod tests {
     use ailurus_model::{DirectoryId, Revision, ShardId};
 
     use super::*;
-    use crate::protocol::hello::{Limits, Wanted};
+    use crate::protocol::hello::{PeerLimits, Wanted};
 
     fn registration(directory: u128, revision: u64) -> Registration {
         Registration { directory: DirectoryId(directory), revision: Revision(revision) }
     }
 
-    fn broker(node: i32) -> Identity {
+    fn broker(node: i32) -> PeerIdentity {
         let registration = registration(node as u128, 10 + node as u64);
-        Identity { cluster: Some("red".into()), node: Some(NodeId(node)), registration }
+        PeerIdentity { cluster: Some("red".into()), node: Some(NodeId(node)), registration }
     }
 
     /// Broker 1 connects to shard 1 of broker 2.
     fn hello() -> Hello {
         let wanted = Wanted { node: Some(NodeId(2)), registration: Some(broker(2).registration), shard: ShardId(1) };
-        let limits = Limits { message_bytes_max: 1, calls_bytes_max: 1 };
+        let limits = PeerLimits { message_bytes_max: 1, calls_bytes_max: 1 };
         Hello { versions: VERSIONS, from: broker(1), from_shard: ShardId(0), limits, wanted }
     }
 
     /// Returns the decision of broker 2, which has two shards and knows broker 1.
-    fn judged(change: impl FnOnce(&mut Hello, &mut Identity)) -> Result<u16, String> {
+    fn judged(change: impl FnOnce(&mut Hello, &mut PeerIdentity)) -> Result<u16, String> {
         let (mut hello, mut own) = (hello(), broker(2));
         change(&mut hello, &mut own);
         judge(&hello, &Facts { own: &own, shards: 2, known: Some(broker(1).registration) })
@@ -153,7 +153,7 @@ mod tests {
         assert_eq!(judged(|hello, _| hello.versions = 0..=7), Ok(2));
         // A broker that joins has no id and no cluster yet, and knows only an address.
         let joins = |hello: &mut Hello| {
-            hello.from = Identity { cluster: None, node: None, registration: registration(9, 0) };
+            hello.from = PeerIdentity { cluster: None, node: None, registration: registration(9, 0) };
             (hello.wanted.node, hello.wanted.registration) = (None, None);
         };
         assert_eq!(judged(|hello, _| joins(hello)), Ok(2));
@@ -161,7 +161,7 @@ mod tests {
         assert_eq!(
             judged(|hello, own| (
                 joins(hello),
-                *own = Identity { registration: registration(8, 0), ..hello.from.clone() }
+                *own = PeerIdentity { registration: registration(8, 0), ..hello.from.clone() }
             )
                 .0),
             Ok(2)
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn refusals_say_what_to_do() {
-        let refused = |change: fn(&mut Hello, &mut Identity), part: &str| {
+        let refused = |change: fn(&mut Hello, &mut PeerIdentity), part: &str| {
             let reason = judged(change).expect_err(part);
             assert!(reason.contains(part), "{reason}");
         };

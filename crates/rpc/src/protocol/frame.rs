@@ -59,7 +59,7 @@ impl Received {
 
 /// The purpose of an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum ItemKind {
     /// A message without a response.
     Message {
         /// The number of the channel.
@@ -78,7 +78,7 @@ pub enum Kind {
     Response {
         /// The id of the request.
         id: u32,
-        /// The number of the [`crate::connection::calls::Outcome`].
+        /// The number of the [`crate::connection::calls::CallOutcome`].
         outcome: u8,
     },
     /// The sender no longer needs the response to this request.
@@ -92,8 +92,8 @@ pub enum Kind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Item {
     /// The purpose of the item.
-    pub kind: Kind,
-    /// Empty for [`Kind::Cancel`].
+    pub kind: ItemKind,
+    /// Empty for [`ItemKind::Cancel`].
     pub content: Received,
 }
 
@@ -197,10 +197,10 @@ impl Items {
         let response_bytes_max = fields.get_u32_le();
         let kind = match (kind, id, response_bytes_max) {
             _ if reserved != 0 => return Err(FrameError::Malformed("a reserved field is not 0")),
-            (1, 0, 0) => Kind::Message { channel: code },
-            (2, ..) => Kind::Request { channel: code, id, response_bytes_max },
-            (3, _, 0) => Kind::Response { id, outcome: code },
-            (4, _, 0) if code == 0 && head == 0 && payload == 0 => Kind::Cancel { id },
+            (1, 0, 0) => ItemKind::Message { channel: code },
+            (2, ..) => ItemKind::Request { channel: code, id, response_bytes_max },
+            (3, _, 0) => ItemKind::Response { id, outcome: code },
+            (4, _, 0) if code == 0 && head == 0 && payload == 0 => ItemKind::Cancel { id },
             _ => return Err(FrameError::Malformed("an item has an unknown kind, or fields of another kind")),
         };
         if head > self.items.len() || payload > self.payload.len() {
@@ -237,12 +237,12 @@ impl FrameWriter {
     ///
     /// # Panics
     /// Panics if a part of the content has 4 GiB or more.
-    pub fn push(&mut self, kind: Kind, content: Content) {
+    pub fn push(&mut self, kind: ItemKind, content: Content) {
         let (number, code, id, response_bytes_max) = match kind {
-            Kind::Message { channel } => (1, channel, 0, 0),
-            Kind::Request { channel, id, response_bytes_max } => (2, channel, id, response_bytes_max),
-            Kind::Response { id, outcome } => (3, outcome, id, 0),
-            Kind::Cancel { id } => (4, 0, id, 0),
+            ItemKind::Message { channel } => (1, channel, 0, 0),
+            ItemKind::Request { channel, id, response_bytes_max } => (2, channel, id, response_bytes_max),
+            ItemKind::Response { id, outcome } => (3, outcome, id, 0),
+            ItemKind::Cancel { id } => (4, 0, id, 0),
         };
         let payload_bytes: usize = content.payload.iter().map(Bytes::len).sum();
         self.items.put_u8(number);

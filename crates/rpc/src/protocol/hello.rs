@@ -36,7 +36,7 @@ pub struct Registration {
 
 /// What a broker says about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub struct PeerIdentity {
     /// The id of the cluster, or `None` before the broker has joined one.
     pub cluster: Option<String>,
     /// The id of the broker, or `None` before it has one.
@@ -47,10 +47,10 @@ pub struct Identity {
 
 /// The limits of the sender. The other end keeps them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
-    /// See [`crate::Config::message_bytes_max`].
+pub struct PeerLimits {
+    /// See [`crate::RpcConfig::message_bytes_max`].
     pub message_bytes_max: u32,
-    /// See [`crate::Config::calls_bytes_max`].
+    /// See [`crate::RpcConfig::calls_bytes_max`].
     pub calls_bytes_max: u32,
 }
 
@@ -71,11 +71,11 @@ pub struct Hello {
     /// The versions that the connecting end speaks.
     pub versions: RangeInclusive<u16>,
     /// The broker that connects.
-    pub from: Identity,
+    pub from: PeerIdentity,
     /// The shard that connects.
     pub from_shard: ShardId,
     /// The limits of the connecting end.
-    pub limits: Limits,
+    pub limits: PeerLimits,
     /// The end that it wants to reach.
     pub wanted: Wanted,
 }
@@ -86,9 +86,9 @@ pub struct Welcome {
     /// The version that both ends use from now on.
     pub version: u16,
     /// The broker that accepts.
-    pub from: Identity,
+    pub from: PeerIdentity,
     /// The limits of the accepting end.
-    pub limits: Limits,
+    pub limits: PeerLimits,
 }
 
 /// The reason why a handshake cannot be decoded.
@@ -201,7 +201,7 @@ impl Welcome {
     }
 }
 
-fn put_identity(body: &mut Vec<u8>, identity: &Identity) {
+fn put_identity(body: &mut Vec<u8>, identity: &PeerIdentity) {
     let cluster = identity.cluster.as_deref().unwrap_or_default();
     assert!(cluster.len() <= CLUSTER_BYTES_MAX, "a cluster id has 22 characters");
     body.put_u8(cluster.len() as u8);
@@ -210,7 +210,7 @@ fn put_identity(body: &mut Vec<u8>, identity: &Identity) {
     put_registration(body, Some(identity.registration));
 }
 
-fn get_identity(body: &mut Bytes) -> Result<Identity, HelloError> {
+fn get_identity(body: &mut Bytes) -> Result<PeerIdentity, HelloError> {
     let length = usize::from(body.try_get_u8()?);
     if length > CLUSTER_BYTES_MAX.min(body.len()) {
         return Err(HelloError);
@@ -219,7 +219,7 @@ fn get_identity(body: &mut Bytes) -> Result<Identity, HelloError> {
     if cluster.contains(char::is_control) {
         return Err(HelloError);
     }
-    Ok(Identity {
+    Ok(PeerIdentity {
         cluster: Some(cluster).filter(|cluster| !cluster.is_empty()),
         node: get_node(body)?,
         registration: get_registration(body)?.ok_or(HelloError)?,
@@ -242,11 +242,11 @@ fn get_registration(body: &mut Bytes) -> Result<Option<Registration>, HelloError
     Ok(Some(Registration { directory, revision }).filter(|registration| registration.directory.0 != 0))
 }
 
-fn put_limits(body: &mut Vec<u8>, limits: Limits) {
+fn put_limits(body: &mut Vec<u8>, limits: PeerLimits) {
     body.put_u32_le(limits.message_bytes_max);
     body.put_u32_le(limits.calls_bytes_max);
 }
 
-fn get_limits(body: &mut Bytes) -> Result<Limits, HelloError> {
-    Ok(Limits { message_bytes_max: body.try_get_u32_le()?, calls_bytes_max: body.try_get_u32_le()? })
+fn get_limits(body: &mut Bytes) -> Result<PeerLimits, HelloError> {
+    Ok(PeerLimits { message_bytes_max: body.try_get_u32_le()?, calls_bytes_max: body.try_get_u32_le()? })
 }

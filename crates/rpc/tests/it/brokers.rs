@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_model::{DirectoryId, NodeId, Revision};
-use ailurus_rpc::{Address, Broker, Config, Identity, Registration, Rpc, Server};
+use ailurus_rpc::{PeerAddress, PeerIdentity, Registration, RemoteBroker, Rpc, RpcConfig, Server};
 use ailurus_rt::sim::{MachineConfig, MachineId, NetworkFaults, World, WorldConfig};
 use ailurus_rt::{Lane, Listener, Sharded};
 
@@ -13,13 +13,13 @@ pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const PORT: u16 = 7000;
 
 /// Limits that are reached all the time.
-pub(crate) fn small_limits() -> Config {
-    Config { message_bytes_max: 1 << 20, queue_bytes_max: 600_000, calls_bytes_max: 1 << 20, ..Config::default() }
+pub(crate) fn small_limits() -> RpcConfig {
+    RpcConfig { message_bytes_max: 1 << 20, queue_bytes_max: 600_000, calls_bytes_max: 1 << 20, ..RpcConfig::default() }
 }
 
-pub(crate) fn identity(node: i32) -> Identity {
+pub(crate) fn identity(node: i32) -> PeerIdentity {
     let registration = Registration { directory: DirectoryId(node as u128), revision: Revision(node as u64) };
-    Identity { cluster: Some("red".to_owned()), node: Some(NodeId(node)), registration }
+    PeerIdentity { cluster: Some("red".to_owned()), node: Some(NodeId(node)), registration }
 }
 
 pub(crate) fn host(node: i32) -> String {
@@ -45,14 +45,14 @@ pub(crate) struct Running {
 pub(crate) async fn start(
     node: i32,
     brokers: i32,
-    config: Config,
+    config: RpcConfig,
     prepare: impl Fn(&Rc<Rpc>) + Clone + Send + 'static,
 ) -> Running {
     let shards = Sharded::start(move |_| Rpc::new(config.clone(), identity(node))).await;
     let introduce = move |rpc: &Rc<Rpc>| {
         for other in (1..=brokers).filter(|other| *other != node) {
-            let address = Address { host: host(other), port: PORT };
-            rpc.set_broker(NodeId(other), Broker { address, registration: Some(identity(other).registration) });
+            let address = PeerAddress { host: host(other), port: PORT };
+            rpc.set_broker(NodeId(other), RemoteBroker { address, registration: Some(identity(other).registration) });
         }
         prepare(rpc);
     };

@@ -1,9 +1,9 @@
 //! Frames and handshakes are read as they were written, and damaged ones are refused.
 
 use ailurus_model::{DirectoryId, NodeId, Revision, ShardId};
-use ailurus_rpc::protocol::frame::{Content, FrameError, FrameWriter, HEAD_BYTES, Head, Item, Kind};
-use ailurus_rpc::protocol::hello::{ENVELOPE_BYTES, Envelope, Hello, Limits, MAGIC, Wanted, Welcome};
-use ailurus_rpc::{Identity, Registration};
+use ailurus_rpc::protocol::frame::{Content, FrameError, FrameWriter, HEAD_BYTES, Head, Item, ItemKind};
+use ailurus_rpc::protocol::hello::{ENVELOPE_BYTES, Envelope, Hello, MAGIC, PeerLimits, Wanted, Welcome};
+use ailurus_rpc::{PeerIdentity, Registration};
 use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -15,16 +15,16 @@ fn decode(frame: &[u8]) -> Result<Vec<Item>, FrameError> {
     head.items(Bytes::copy_from_slice(&frame[HEAD_BYTES..]))?.collect()
 }
 
-fn kind() -> impl Strategy<Value = Kind> {
+fn kind() -> impl Strategy<Value = ItemKind> {
     prop_oneof![
-        any::<u8>().prop_map(|channel| Kind::Message { channel }),
-        any::<(u8, u32, u32)>().prop_map(|(channel, id, response_bytes_max)| Kind::Request {
+        any::<u8>().prop_map(|channel| ItemKind::Message { channel }),
+        any::<(u8, u32, u32)>().prop_map(|(channel, id, response_bytes_max)| ItemKind::Request {
             channel,
             id,
             response_bytes_max
         }),
-        any::<(u32, u8)>().prop_map(|(id, outcome)| Kind::Response { id, outcome }),
-        any::<u32>().prop_map(|id| Kind::Cancel { id }),
+        any::<(u32, u8)>().prop_map(|(id, outcome)| ItemKind::Response { id, outcome }),
+        any::<u32>().prop_map(|id| ItemKind::Cancel { id }),
     ]
 }
 
@@ -33,9 +33,9 @@ fn content() -> impl Strategy<Value = Content> {
     (bytes(), vec(bytes(), 0..4)).prop_map(|(head, payload)| Content { head, payload })
 }
 
-fn item() -> impl Strategy<Value = (Kind, Content)> {
+fn item() -> impl Strategy<Value = (ItemKind, Content)> {
     (kind(), content()).prop_map(|(kind, content)| match kind {
-        Kind::Cancel { .. } => (kind, Content::default()),
+        ItemKind::Cancel { .. } => (kind, Content::default()),
         _ => (kind, content),
     })
 }
@@ -74,8 +74,8 @@ proptest! {
         let (oldest, newest, from_shard, shard, message_bytes_max, calls_bytes_max, directory, revision) = ids;
         let registration = Registration { directory: DirectoryId(directory | 1), revision: Revision(revision) };
         let node = node.map(NodeId);
-        let from = Identity { cluster, node, registration };
-        let limits = Limits { message_bytes_max, calls_bytes_max };
+        let from = PeerIdentity { cluster, node, registration };
+        let limits = PeerLimits { message_bytes_max, calls_bytes_max };
         let hello = Hello {
             versions: oldest..=newest,
             from: from.clone(),
@@ -125,7 +125,7 @@ fn a_refusal_is_one_line_of_text() {
 #[test]
 fn a_frame_that_is_too_long_is_refused_by_its_head() {
     let mut writer = FrameWriter::default();
-    writer.push(Kind::Message { channel: 1 }, Content::head(vec![0; FRAME_BYTES_MAX as usize]));
+    writer.push(ItemKind::Message { channel: 1 }, Content::head(vec![0; FRAME_BYTES_MAX as usize]));
     let frame = writer.finish(0).concat();
     let expected = FrameError::TooLong { bytes: FRAME_BYTES_MAX + 20, max: FRAME_BYTES_MAX };
     assert_eq!(Head::decode(&frame[..HEAD_BYTES], FRAME_BYTES_MAX), Err(expected));

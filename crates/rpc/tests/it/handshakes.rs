@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_model::{DirectoryId, NodeId, Revision, ShardId};
-use ailurus_rpc::{Address, Broker, Channel, Content, Identity, Registration, Rpc};
+use ailurus_rpc::{Channel, Content, PeerAddress, PeerIdentity, Registration, RemoteBroker, Rpc};
 use ailurus_rt::{self as rt, Lane};
 use rt::sim::{NetworkFaults, World};
 
@@ -51,10 +51,10 @@ fn the_reason_of_a_refusal_reaches_the_other_end() {
         until(|| peer.connection().is_some()).await;
         let cases = [
             (
-                Identity { cluster: Some("blue".into()), ..identity(1) },
+                PeerIdentity { cluster: Some("blue".into()), ..identity(1) },
                 "belongs to cluster blue, and broker 2 to cluster red",
             ),
-            (Identity { node: Some(NodeId(2)), ..identity(1) }, "two brokers have the id 2"),
+            (PeerIdentity { node: Some(NodeId(2)), ..identity(1) }, "two brokers have the id 2"),
             (identity(2), "leads back to the broker that connects"),
         ];
         for (identity, part) in cases {
@@ -72,8 +72,8 @@ fn a_broker_that_joins_knows_only_an_address() {
     with_broker_2(|running| async move {
         let rpc = running.shards.local();
         let registration = Registration { directory: DirectoryId(77), revision: Revision(0) };
-        rpc.set_identity(Identity { cluster: None, node: None, registration });
-        let peer = rpc.peer_at(Address { host: host(2), port: PORT });
+        rpc.set_identity(PeerIdentity { cluster: None, node: None, registration });
+        let peer = rpc.peer_at(PeerAddress { host: host(2), port: PORT });
         until(|| peer.connection().is_some()).await;
         let remote = peer.connection().expect("it is open").remote().clone();
         assert_eq!((remote.broker, remote.shard), (identity(2), ShardId(0)));
@@ -87,7 +87,8 @@ fn a_broker_that_joins_knows_only_an_address() {
 fn the_address_of_a_broker_is_resolved_at_each_attempt() {
     with_broker_2(|running| async move {
         let rpc = running.shards.local();
-        let broker = |host: &str| Broker { address: Address { host: host.into(), port: PORT }, registration: None };
+        let broker =
+            |host: &str| RemoteBroker { address: PeerAddress { host: host.into(), port: PORT }, registration: None };
         let peer = rpc.peer(NodeId(2), ShardId(1));
         rpc.set_broker(NodeId(2), broker("nowhere"));
         until(|| peer.problem().is_some_and(|problem| problem.contains("host `nowhere` cannot be resolved"))).await;
@@ -107,8 +108,8 @@ fn the_earlier_directory_of_a_broker_is_shut_out() {
         let peer = rpc.peer(NodeId(2), ShardId(0));
         until(|| peer.connection().is_some()).await;
         let newer = Registration { directory: DirectoryId(99), revision: Revision(99) };
-        let address = Address { host: host(2), port: PORT };
-        rpc.set_broker(NodeId(2), Broker { address, registration: Some(newer) });
+        let address = PeerAddress { host: host(2), port: PORT };
+        rpc.set_broker(NodeId(2), RemoteBroker { address, registration: Some(newer) });
         assert!(peer.connection().is_none());
         until(|| peer.problem().is_some_and(|problem| problem.contains("of broker 2 was replaced by another one")))
             .await;
@@ -134,7 +135,7 @@ fn a_stopped_broker_has_no_connections() {
 #[test]
 fn a_change_during_the_handshake_applies_to_its_connection() {
     let changes: [fn(&Rpc); 3] = [
-        |rpc| rpc.set_identity(Identity { cluster: Some("blue".into()), ..identity(1) }),
+        |rpc| rpc.set_identity(PeerIdentity { cluster: Some("blue".into()), ..identity(1) }),
         |rpc| rpc.set_broker(NodeId(2), with_new_directory(2)),
         |rpc| rpc.remove_broker(NodeId(2)),
     ];
@@ -154,9 +155,9 @@ fn a_change_during_the_handshake_applies_to_its_connection() {
     }
 }
 
-fn with_new_directory(node: i32) -> Broker {
+fn with_new_directory(node: i32) -> RemoteBroker {
     let registration = Some(Registration { directory: DirectoryId(99), revision: Revision(99) });
-    Broker { address: Address { host: host(node), port: PORT }, registration }
+    RemoteBroker { address: PeerAddress { host: host(node), port: PORT }, registration }
 }
 
 #[test]
@@ -179,7 +180,10 @@ fn a_broker_that_is_removed_and_added_again_has_one_connection() {
         let rpc = running.shards.local();
         let kept = rpc.peer(NodeId(2), ShardId(0));
         rpc.remove_broker(NodeId(2));
-        rpc.set_broker(NodeId(2), Broker { address: Address { host: host(2), port: PORT }, registration: None });
+        rpc.set_broker(
+            NodeId(2),
+            RemoteBroker { address: PeerAddress { host: host(2), port: PORT }, registration: None },
+        );
         let peers = [kept, rpc.peer(NodeId(2), ShardId(0))];
         for _ in 0..50 {
             peers.iter().for_each(|peer| drop(peer.connection()));

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ailurus_model::{NodeId, ShardId};
-use ailurus_rpc::protocol::frame::{FrameWriter, Kind};
-use ailurus_rpc::protocol::hello::{Hello, Limits, VERSIONS, Wanted};
+use ailurus_rpc::protocol::frame::{FrameWriter, ItemKind};
+use ailurus_rpc::protocol::hello::{Hello, PeerLimits, VERSIONS, Wanted};
 use ailurus_rpc::{Channel, Content, Rpc, Unsent};
 use ailurus_rt::{self as rt, Conn, ConnRx, ConnTx, TaskClass};
 use bytes::Bytes;
@@ -65,7 +65,7 @@ async fn connect() -> (ConnRx, ConnTx) {
 }
 
 /// Connects as shard 0 of broker 3 to shard 0 of broker 2.
-async fn connect_as_broker(limits: Limits) -> (ConnRx, ConnTx) {
+async fn connect_as_broker(limits: PeerLimits) -> (ConnRx, ConnTx) {
     let (mut rx, mut tx) = connect().await;
     let wanted = Wanted { node: None, registration: None, shard: ShardId(0) };
     let hello = Hello { versions: VERSIONS, from: identity(3), from_shard: ShardId(0), limits, wanted };
@@ -77,7 +77,7 @@ async fn connect_as_broker(limits: Limits) -> (ConnRx, ConnTx) {
     (rx, tx)
 }
 
-const LIMITS: Limits = Limits { message_bytes_max: 1 << 20, calls_bytes_max: 1 << 20 };
+const LIMITS: PeerLimits = PeerLimits { message_bytes_max: 1 << 20, calls_bytes_max: 1 << 20 };
 
 /// Waits until the other end closes the connection. Returns how long that took.
 async fn until_closed(mut rx: ConnRx) -> Duration {
@@ -86,7 +86,7 @@ async fn until_closed(mut rx: ConnRx) -> Duration {
     begun.elapsed()
 }
 
-fn frame(items: &[(Kind, usize)]) -> Vec<u8> {
+fn frame(items: &[(ItemKind, usize)]) -> Vec<u8> {
     let mut writer = FrameWriter::default();
     for (kind, bytes) in items {
         writer.push(*kind, Content { head: Bytes::from("head"), payload: vec![vec![7; *bytes].into()] });
@@ -134,19 +134,19 @@ fn many_silent_connections_keep_nobody_out() {
 
 #[test]
 fn frames_that_break_the_rules_end_the_connection() {
-    let request = |id, response_bytes_max| Kind::Request { channel: 3, id, response_bytes_max };
+    let request = |id, response_bytes_max| ItemKind::Request { channel: 3, id, response_bytes_max };
     let mut cases: Vec<(&str, Vec<u8>)> = vec![
         ("zeros", vec![0; 24]),
         ("text", b"this is no frame, but it is long enough".to_vec()),
-        ("a frame beyond the limit", frame(&[(Kind::Message { channel: 1 }, 2 << 20)])),
+        ("a frame beyond the limit", frame(&[(ItemKind::Message { channel: 1 }, 2 << 20)])),
         ("a request beyond the limit for calls", frame(&[(request(1, u32::MAX), 1)])),
         ("many requests beyond the limit for calls", frame(&[(request(1, 600_000), 1), (request(2, 600_000), 1)])),
         ("two requests with one id", frame(&[(request(1, 1), 1), (request(1, 1), 1)])),
-        ("a response to no request", frame(&[(Kind::Response { id: 7, outcome: 0 }, 1)])),
-        ("an unknown outcome", frame(&[(Kind::Response { id: 7, outcome: 99 }, 1)])),
-        ("a cancellation with content", frame(&[(Kind::Cancel { id: 7 }, 1)])),
+        ("a response to no request", frame(&[(ItemKind::Response { id: 7, outcome: 0 }, 1)])),
+        ("an unknown outcome", frame(&[(ItemKind::Response { id: 7, outcome: 99 }, 1)])),
+        ("a cancellation with content", frame(&[(ItemKind::Cancel { id: 7 }, 1)])),
     ];
-    let mut damaged = frame(&[(Kind::Message { channel: 1 }, 10)]);
+    let mut damaged = frame(&[(ItemKind::Message { channel: 1 }, 10)]);
     damaged[30] ^= 1;
     cases.push(("a damaged item", damaged));
     during_an_attack(1, move || async move {
@@ -165,7 +165,7 @@ fn a_peer_that_sends_little_of_a_frame_loses_its_connection() {
     during_an_attack(1, || async {
         let (rx, mut tx) = connect_as_broker(LIMITS).await;
         let closed = rt::spawn(TaskClass::Kafka, until_closed(rx));
-        let whole = frame(&[(Kind::Message { channel: 1 }, 1_000_000)]);
+        let whole = frame(&[(ItemKind::Message { channel: 1 }, 1_000_000)]);
         for byte in whole {
             if closed.is_finished() || tx.write(vec![Bytes::from(vec![byte])]).await.is_err() {
                 break;
@@ -201,7 +201,7 @@ fn a_peer_that_stops_reading_costs_limited_memory_and_time() {
                 tx.write(vec![welcome.encode()]).await.expect("it reads");
                 std::future::pending::<()>().await;
             };
-            listener.serve_here(rt::Lane::Raft, rt::Abort::new(), deaf).await;
+            listener.serve_here(rt::Lane::Raft, rt::StopRequest::new(), deaf).await;
         });
         let run = world.start(machines[0], || async {
             let running = start(1, 2, small_limits(), |_| {}).await;
@@ -236,10 +236,10 @@ fn a_response_beyond_the_limit_of_its_request_ends_the_connection() {
             let welcome = ailurus_rpc::protocol::hello::Welcome { version: 2, from: identity(2), limits: LIMITS };
             tx.write(vec![welcome.encode()]).await.expect("it reads");
             rt::sleep(SECOND / 2).await;
-            tx.write(vec![frame(&[(Kind::Response { id: 0, outcome: 0 }, 100)]).into()]).await.expect("it reads");
+            tx.write(vec![frame(&[(ItemKind::Response { id: 0, outcome: 0 }, 100)]).into()]).await.expect("it reads");
             std::future::pending::<()>().await;
         };
-        listener.serve_here(rt::Lane::Raft, rt::Abort::new(), verbose).await;
+        listener.serve_here(rt::Lane::Raft, rt::StopRequest::new(), verbose).await;
     });
     let run = world.start(machines[0], || async {
         let running = start(1, 2, small_limits(), |_| {}).await;

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_model::{NodeId, ShardId};
-use ailurus_rpc::{Address, Broker, Channel, Config, Content, Rpc, Server};
+use ailurus_rpc::{Channel, Content, PeerAddress, RemoteBroker, Rpc, RpcConfig, Server};
 use ailurus_rt::{self as rt, Backend, Lane, Listener, Sharded, TaskClass};
 use bytes::Bytes;
 
@@ -13,7 +13,7 @@ use crate::brokers::{SECOND, identity};
 
 /// Starts broker `node` on all shards of this process.
 async fn start_broker(node: i32) -> (Sharded<Rpc>, Server) {
-    let shards = Sharded::start(move |_| Rpc::new(Config::default(), identity(node))).await;
+    let shards = Sharded::start(move |_| Rpc::new(RpcConfig::default(), identity(node))).await;
     let listener = Listener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).await.expect("a free port");
     (shards, Server::start(shards, listener))
 }
@@ -24,11 +24,11 @@ fn with_two_brokers<F: Future<Output = ()> + 'static>(
 ) {
     for backend in [Backend::Auto, Backend::Epoll] {
         let test = test.clone();
-        let run = rt::run(rt::Config { backend, ..rt::Config::small() }, || async move {
+        let run = rt::run(rt::RuntimeConfig { backend, ..rt::RuntimeConfig::small() }, || async move {
             let (first, second) = (start_broker(1).await, start_broker(2).await);
-            let address = Address { host: "localhost".to_owned(), port: second.1.local_addr().port() };
+            let address = PeerAddress { host: "localhost".to_owned(), port: second.1.local_addr().port() };
             let introduce = move |rpc: &Rc<Rpc>| {
-                rpc.set_broker(NodeId(2), Broker { address: address.clone(), registration: None });
+                rpc.set_broker(NodeId(2), RemoteBroker { address: address.clone(), registration: None });
             };
             first.0.map(Lane::Raft, introduce).await;
             test(first.0, second.0).await;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use ailurus_model::{NodeId, ShardId};
-use ailurus_rpc::{Config, Protection};
+use ailurus_rpc::{Protection, RpcConfig};
 use ailurus_rt::{self as rt, sim::NetworkFaults};
-use ailurus_security::tls::{Context, Identity, Peers, Pem, ServerOptions, Tls};
+use ailurus_security::tls::{Context, Peers, Pem, ServerOptions, Tls, TlsIdentity};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, PKCS_ED25519};
 
 use crate::brokers::{SECOND, small_limits, start, world};
@@ -35,7 +35,7 @@ impl Ca {
         let peers = Peers::Brokers { subjects: subjects.into() };
         let options = ServerOptions { peers, protocols: vec!["TLSv1.3".into()], cipher_suites: Vec::new() };
         let (identity, trusted) =
-            (Identity::parse(&pem, &pem).expect("PEM"), [self, other].map(|ca| ca.0.der().clone()));
+            (TlsIdentity::parse(&pem, &pem).expect("PEM"), [self, other].map(|ca| ca.0.der().clone()));
         Tls::new(Context::new(&options, &identity, &trusted, rt::unix_ms).expect("a broker's certificate"))
     }
 }
@@ -44,12 +44,12 @@ impl Ca {
 fn connect(from: Protection, to: Protection) -> Result<(), String> {
     let (mut world, machines) = world(1, 2, NetworkFaults::default());
     world.start(machines[1], move || async move {
-        let _running = start(2, 2, Config { protection: to, ..small_limits() }, |_| {}).await;
+        let _running = start(2, 2, RpcConfig { protection: to, ..small_limits() }, |_| {}).await;
         std::future::pending::<()>().await;
     });
     let run = world.start(machines[0], || async {
         rt::sleep(SECOND).await;
-        let running = start(1, 2, Config { protection: from, ..small_limits() }, |_| {}).await;
+        let running = start(1, 2, RpcConfig { protection: from, ..small_limits() }, |_| {}).await;
         let peer = running.shards.local().peer(NodeId(2), ShardId(1));
         while peer.problem().is_some_and(|problem| problem.contains("being opened")) {
             rt::sleep(Duration::from_millis(5)).await;

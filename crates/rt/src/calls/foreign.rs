@@ -68,7 +68,7 @@ unsafe impl<T> Send for Shipped<T> {}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Config, Lane, Sharded};
+    use crate::{Lane, RuntimeConfig, Sharded};
     use ailurus_model::ShardId;
     use std::rc::Rc;
 
@@ -87,6 +87,6 @@ mod tests {
             drop(service.on(ShardId(1), Lane::Kafka, |part| Foreign::new(Rc::clone(&**part))).await);
             assert!(notifies());
         };
-        crate::run(Config::small(), case).unwrap();
+        crate::run(RuntimeConfig::small(), case).unwrap();
     }
 }

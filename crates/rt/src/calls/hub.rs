@@ -7,7 +7,7 @@
 use crate::calls::crossing::Return;
 use crate::calls::lane::LANES;
 use crate::calls::ring::Padded;
-use crate::config::Config;
+use crate::config::RuntimeConfig;
 use crate::fs::space::Space;
 use crate::reactor::pinning::state::AtomicPinState;
 use crate::reactor::shard::Shard;
@@ -31,7 +31,7 @@ type OutsideJob = Box<dyn FnOnce(&Rc<Shard>) + Send>;
 
 /// The state of one runtime, shared by its shards and its other threads.
 pub(crate) struct Hub {
-    pub(crate) config: Config,
+    pub(crate) config: RuntimeConfig,
     pub(crate) inboxes: Vec<Arc<Inbox>>,
     /// Credit counters, at `lanes[from * shards + to]`.
     lanes: Vec<Padded<Lanes>>,
@@ -101,7 +101,7 @@ impl Hub {
     /// # Errors
     /// See [`Pool::new`].
     pub(crate) fn new(
-        config: Config,
+        config: RuntimeConfig,
         shards: u16,
         spin_max_ns: u64,
         space: Space,

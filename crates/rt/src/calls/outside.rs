@@ -29,7 +29,7 @@ pub struct Outside {
 /// The reason why a call from another thread was not completed. The caller should report it to its
 /// client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
+pub enum CallRefused {
     /// The queue of the shard is full.
     #[error("too many requests wait")]
     Overloaded,
@@ -60,7 +60,7 @@ impl Outside {
         service: Sharded<S>,
         to: ShardId,
         f: impl FnOnce(Rc<S>) -> LocalBoxFuture<R> + Send + 'static,
-    ) -> Result<OutsideCall<R>, Refused> {
+    ) -> Result<OutsideCall<R>, CallRefused> {
         let (sender, receiver) = oneshot::channel();
         let job = move |shard: &Rc<Shard>| {
             let Some(part) = service.try_local() else { return };
@@ -71,11 +71,11 @@ impl Outside {
             })
             .detach();
         };
-        let inbox = self.hub.inboxes.get(usize::from(to.0)).ok_or(Refused::Stopped)?;
+        let inbox = self.hub.inboxes.get(usize::from(to.0)).ok_or(CallRefused::Stopped)?;
         if self.hub.phase.is_stopping() || inbox.closed.load(Ordering::Acquire) {
-            return Err(Refused::Stopped);
+            return Err(CallRefused::Stopped);
         }
-        inbox.outside.push(Box::new(job)).map_err(|_| Refused::Overloaded)?;
+        inbox.outside.push(Box::new(job)).map_err(|_| CallRefused::Overloaded)?;
         inbox.wake_if_parked();
         Ok(OutsideCall(Waiting::Unpolled(Some(receiver))))
     }
@@ -108,17 +108,17 @@ impl<R> OutsideCall<R> {
     /// # Panics
     /// Panics on a shard, because a shard must never block. Also panics if the call has already
     /// been polled.
-    pub fn wait(self) -> Result<R, Refused> {
+    pub fn wait(self) -> Result<R, CallRefused> {
         assert!(Shard::try_with(|_| ()).is_none(), "a shard never blocks");
         match self.0 {
-            Waiting::Unpolled(Some(receiver)) => receiver.recv().map_err(|_| Refused::Stopped),
+            Waiting::Unpolled(Some(receiver)) => receiver.recv().map_err(|_| CallRefused::Stopped),
             _ => panic!("a call is either polled or waited for"),
         }
     }
 }
 
 impl<R> Future for OutsideCall<R> {
-    type Output = Result<R, Refused>;
+    type Output = Result<R, CallRefused>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         if let Waiting::Unpolled(receiver) = &mut self.0 {
@@ -126,7 +126,7 @@ impl<R> Future for OutsideCall<R> {
             self.0 = Waiting::Polled(receiver.into_future());
         }
         match &mut self.0 {
-            Waiting::Polled(receiver) => Pin::new(receiver).poll(context).map_err(|_| Refused::Stopped),
+            Waiting::Polled(receiver) => Pin::new(receiver).poll(context).map_err(|_| CallRefused::Stopped),
             Waiting::Unpolled(_) => unreachable!("the call was just marked as polled"),
         }
     }

@@ -28,7 +28,7 @@ use std::sync::Arc;
 
 /// An entry of a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
+pub struct DirectoryEntry {
     /// The name, without the path of the directory.
     pub name: OsString,
     /// True if the entry is a directory.
@@ -141,7 +141,7 @@ pub async fn rename(from: &Path, to: &Path) -> io::Result<()> {
 ///
 /// # Errors
 /// Returns the error of the operating system.
-pub async fn read_dir(path: &Path) -> io::Result<Vec<Entry>> {
+pub async fn read_dir(path: &Path) -> io::Result<Vec<DirectoryEntry>> {
     let path = path.to_path_buf();
     let real = {
         let path = path.clone();
@@ -149,17 +149,19 @@ pub async fn read_dir(path: &Path) -> io::Result<Vec<Entry>> {
     };
     on_machine!(machine => machine.name_op(|disk| {
         let entries = disk.read_dir(&path)?;
-        Ok(entries.into_iter().map(|entry| Entry { name: entry.name, is_dir: entry.is_dir, len: entry.len }).collect())
+        Ok(entries.into_iter().map(|entry| DirectoryEntry { name: entry.name, is_dir: entry.is_dir, len: entry.len }).collect())
     }).await, real)
 }
 
 #[allow(clippy::disallowed_methods, reason = "rt implements the effects")]
-fn read_dir_real(path: &Path) -> io::Result<Vec<Entry>> {
+fn read_dir_real(path: &Path) -> io::Result<Vec<DirectoryEntry>> {
     let mut entries = Vec::new();
     for entry in std::fs::read_dir(path)? {
         let entry = entry?;
         match entry.metadata() {
-            Ok(about) => entries.push(Entry { name: entry.file_name(), is_dir: about.is_dir(), len: about.len() }),
+            Ok(about) => {
+                entries.push(DirectoryEntry { name: entry.file_name(), is_dir: about.is_dir(), len: about.len() })
+            }
             // The entry was removed after the directory was read.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
@@ -279,7 +281,7 @@ pub struct Space {
 }
 
 /// Returns the disk space of the file system of `path`, limited by
-/// [`crate::Config::disk_space_max`].
+/// [`crate::RuntimeConfig::disk_space_max`].
 ///
 /// # Errors
 /// Returns the error of the operating system.

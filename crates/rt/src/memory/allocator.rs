@@ -7,7 +7,7 @@ unsafe extern "C" {
     safe fn mi_collect(force: bool);
 }
 
-/// Returns this thread's free pages of mimalloc, for [`crate::Config::trim_allocator`]. mimalloc
+/// Returns this thread's free pages of mimalloc, for [`crate::RuntimeConfig::trim_allocator`]. mimalloc
 /// does this by itself only during later allocations, which an idle shard does not make.
 ///
 /// A program that uses this function must link mimalloc. Other programs need not, because an inline

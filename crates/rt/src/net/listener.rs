@@ -11,7 +11,7 @@ use crate::reactor::driver::Driver;
 use crate::reactor::shard::Shard;
 #[cfg(feature = "sim")]
 use crate::sim::SimListener;
-use crate::task::gate::Abort;
+use crate::task::gate::StopRequest;
 use crate::task::spawn;
 use crate::time::{now, sleep};
 use ailurus_model::ShardId;
@@ -123,7 +123,7 @@ impl Listener {
     pub async fn serve<F: Future<Output = ()> + 'static>(
         self,
         lane: Lane,
-        stop: Abort,
+        stop: StopRequest,
         serve: impl Fn(Conn) -> F + Clone + Send + 'static,
     ) {
         self.accept(stop, with_the_fewest, |socket, counted| {
@@ -140,7 +140,7 @@ impl Listener {
     pub async fn serve_here<F: Future<Output = ()> + 'static>(
         self,
         lane: Lane,
-        stop: Abort,
+        stop: StopRequest,
         serve: impl Fn(Conn) -> F,
     ) {
         self.accept(stop, |shard| &shard.inbox, |socket, counted| begin(lane, socket, counted, &serve)).await;
@@ -148,7 +148,12 @@ impl Listener {
 
     /// Accepts connections until `stop` is requested. Each connection is counted on the shard that
     /// `choose` returns, and then passed to `take`.
-    async fn accept(self, stop: Abort, choose: impl Fn(&Shard) -> &Arc<Inbox>, take: impl Fn(Connected, Counted)) {
+    async fn accept(
+        self,
+        stop: StopRequest,
+        choose: impl Fn(&Shard) -> &Arc<Inbox>,
+        take: impl Fn(Connected, Counted),
+    ) {
         let Listener { socket, addr, most } = self;
         let acceptor = Acceptor::new(socket);
         let mut requested = pin!(stop.requested());

@@ -4,7 +4,7 @@ use super::count::Counted;
 use super::frame::{Memory, SMALL_FRAME};
 use super::kernel::{driver, listen, new_socket, socket_addr};
 use super::*;
-use crate::{Abort, Backend, Config, Lane, Sharded, TaskClass, run, sleep, spawn, timeout};
+use crate::{Backend, Lane, RuntimeConfig, Sharded, StopRequest, TaskClass, run, sleep, spawn, timeout};
 use ailurus_base::sync::Watch;
 use bytes::Bytes;
 use socket2::SockAddr;
@@ -18,7 +18,7 @@ use std::time::Duration;
 #[test]
 fn a_listener_survives_unknown_errors() {
     for backend in [Backend::Auto, Backend::Epoll] {
-        let config = Config { shards: 1, pin: crate::Pinning::Never, backend, ..Config::default() };
+        let config = RuntimeConfig { shards: 1, pin: crate::Pinning::Never, backend, ..RuntimeConfig::default() };
         run(config, || async {
             let driver = driver();
             let any = SocketAddr::from(([127, 0, 0, 1], 0));
@@ -27,7 +27,7 @@ fn a_listener_survives_unknown_errors() {
             let addr = socket_addr(socket.local_addr().expect("bound")).expect("an IP address");
             let same = socket.try_clone().expect("a second handle");
             let listener = Listener::from_kernel(socket, addr);
-            let stop = Abort::new();
+            let stop = StopRequest::new();
             let echo = |conn: Conn| async move {
                 let (mut rx, mut tx) = conn.split();
                 let byte = rx.read(1).await.expect("a byte").expect("not closed");
@@ -75,7 +75,7 @@ fn two_shards_cannot_both_take_the_last_place() {
             counted
         }
     };
-    let counted = run(Config::small(), || async {
+    let counted = run(RuntimeConfig::small(), || async {
         let service = Sharded::start(|_| ()).await;
         let counted = service.map_async(Lane::Admin, count).await;
         service.stop().await;
@@ -120,9 +120,9 @@ async fn drip(conn: Conn, total: usize) {
 fn bytes_that_have_not_arrived_are_awaited_in_the_kernel() {
     const TOTAL: usize = 1 << 20;
     for backend in [Backend::Auto, Backend::Epoll] {
-        let machine = run(Config { shards: 1, backend, ..Config::small() }, || async {
+        let machine = run(RuntimeConfig { shards: 1, backend, ..RuntimeConfig::small() }, || async {
             let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
-            let (addr, stop) = (listener.local_addr(), Abort::new());
+            let (addr, stop) = (listener.local_addr(), StopRequest::new());
             let serving = spawn(TaskClass::Kafka, listener.serve(Lane::Kafka, stop.clone(), |conn| drip(conn, TOTAL)));
             let (mut rx, _tx) = Conn::connect(addr).await.expect("it listens").split();
             let (mut read, mut rounds, mut complete) = (0, 0, 0);
@@ -156,9 +156,9 @@ fn bytes_that_have_not_arrived_are_awaited_in_the_kernel() {
 fn the_read_ahead_buffer_grows_only_for_frames_that_then_fit_into_it() {
     const FRAMES: [(usize, usize); 4] =
         [(100, READ_AHEAD), (READ_AHEAD_MAX + 1, READ_AHEAD), (1100, READ_AHEAD_MAX), (100, READ_AHEAD_MAX)];
-    let machine = run(Config { shards: 1, ..Config::small() }, || async {
+    let machine = run(RuntimeConfig { shards: 1, ..RuntimeConfig::small() }, || async {
         let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
-        let (addr, stop, total) = (listener.local_addr(), Abort::new(), FRAMES.iter().map(|(len, _)| len).sum());
+        let (addr, stop, total) = (listener.local_addr(), StopRequest::new(), FRAMES.iter().map(|(len, _)| len).sum());
         let serve = move |conn| drip(conn, total);
         let serving = spawn(TaskClass::Kafka, listener.serve(Lane::Kafka, stop.clone(), serve));
         let ((mut rx, _tx), mut read) = (Conn::connect(addr).await.expect("it listens").split(), 0);
@@ -197,9 +197,9 @@ fn small_writes_keep_their_order_when_the_socket_is_full() {
             sleep(Duration::from_micros(50)).await;
         }
     };
-    let machine = run(Config { shards: 1, ..Config::small() }, move || async move {
+    let machine = run(RuntimeConfig { shards: 1, ..RuntimeConfig::small() }, move || async move {
         let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
-        let (addr, stop, full_at) = (listener.local_addr(), Abort::new(), Rc::new(Watch::new(None)));
+        let (addr, stop, full_at) = (listener.local_addr(), StopRequest::new(), Rc::new(Watch::new(None)));
         let of_sender = full_at.clone();
         let serving = listener.serve_here(Lane::Kafka, stop.clone(), move |conn| send(conn, of_sender.clone()));
         let serving = spawn(TaskClass::Kafka, serving);

@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::rc::Rc;
 
-use crate::task::gate::Abort;
+use crate::task::gate::StopRequest;
 
 /// The connections that are not authenticated yet.
 #[derive(Default)]
 pub struct Unauthenticated {
     /// The connections of each source, by ascending ticket. No source is without connections.
-    sources: RefCell<BTreeMap<IpAddr, BTreeMap<u64, Abort>>>,
+    sources: RefCell<BTreeMap<IpAddr, BTreeMap<u64, StopRequest>>>,
     count: Cell<usize>,
     next_ticket: Cell<u64>,
 }
@@ -30,7 +30,7 @@ pub struct Newcomer {
 impl Unauthenticated {
     /// Counts a connection from `address`, and displaces others until there are at most `most`.
     /// `end` is requested when the connection is displaced itself.
-    pub fn enter(self: &Rc<Self>, address: IpAddr, end: Abort, most: usize) -> Newcomer {
+    pub fn enter(self: &Rc<Self>, address: IpAddr, end: StopRequest, most: usize) -> Newcomer {
         let (source, ticket) = (source_of(address), self.next_ticket.get());
         self.next_ticket.set(ticket + 1);
         self.sources.borrow_mut().entry(source).or_default().insert(ticket, end);
@@ -47,7 +47,7 @@ impl Unauthenticated {
     }
 
     fn displace_one(&self) {
-        let oldest = |(source, connections): (&IpAddr, &BTreeMap<u64, Abort>)| {
+        let oldest = |(source, connections): (&IpAddr, &BTreeMap<u64, StopRequest>)| {
             Some((connections.len(), std::cmp::Reverse(*connections.first_key_value()?.0), *source))
         };
         let victim = self.sources.borrow().iter().filter_map(oldest).max();
@@ -55,7 +55,7 @@ impl Unauthenticated {
         self.remove(source, ticket.0).expect("the connection was just found").request();
     }
 
-    fn remove(&self, source: IpAddr, ticket: u64) -> Option<Abort> {
+    fn remove(&self, source: IpAddr, ticket: u64) -> Option<StopRequest> {
         let mut sources = self.sources.borrow_mut();
         let connections = sources.get_mut(&source)?;
         let end = connections.remove(&ticket)?;
@@ -96,7 +96,7 @@ mod tests {
     /// Lets connections from these addresses enter. Returns the positions of the displaced ones.
     fn displaced(most: usize, addresses: &[&str]) -> Vec<usize> {
         let all = Rc::new(Unauthenticated::default());
-        let enter = |address: &&str| all.enter(address.parse().unwrap(), Abort::new(), most);
+        let enter = |address: &&str| all.enter(address.parse().unwrap(), StopRequest::new(), most);
         let newcomers: Vec<Newcomer> = addresses.iter().map(enter).collect();
         assert_eq!(all.count(), most.min(addresses.len()));
         let displaced = (0..).zip(newcomers).filter_map(|(place, it)| (!it.leave()).then_some(place)).collect();

@@ -4,7 +4,7 @@
 //! Invariant: each thread of a contained runtime has that runtime's [`Containment`], because a new
 //! thread inherits it from the thread that starts it. All other threads have none.
 
-use crate::config::Error;
+use crate::config::RuntimeError;
 use crate::process::failure::FatalPayload;
 use crossbeam_queue::SegQueue;
 use rustix::fs::FlockOperation;
@@ -29,7 +29,7 @@ pub(crate) struct Containment {
 #[derive(Default)]
 struct Findings {
     /// The first failure. Later ones are usually its consequences.
-    failure: OnceLock<Error>,
+    failure: OnceLock<RuntimeError>,
     locks: SegQueue<Weak<OwnedFd>>,
 }
 
@@ -54,10 +54,12 @@ impl Containment {
     /// Records a panic or a call of [`crate::fatal()`] as the failure of the runtime.
     pub(crate) fn record_failure(&self, payload: &(dyn Any + Send)) {
         self.findings.failure.get_or_init(|| match payload.downcast_ref::<FatalPayload>() {
-            Some(FatalPayload(why)) => Error::Fatal(*why),
+            Some(FatalPayload(why)) => RuntimeError::Fatal(*why),
             None => {
                 let text = payload.downcast_ref::<String>().map(String::as_str);
-                Error::Panicked(text.or(payload.downcast_ref::<&str>().copied()).unwrap_or("no message").to_owned())
+                RuntimeError::Panicked(
+                    text.or(payload.downcast_ref::<&str>().copied()).unwrap_or("no message").to_owned(),
+                )
             }
         });
     }
@@ -71,14 +73,14 @@ impl Containment {
 
 /// Runs `f` in a new containment, and waits until all threads that it has started have ended.
 /// Returns the first failure, or else the result of `f`.
-pub(crate) fn contain<T>(f: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+pub(crate) fn contain<T>(f: impl FnOnce() -> Result<T, RuntimeError>) -> Result<T, RuntimeError> {
     let (alive, ended) = mpsc::channel();
     let mut findings = Arc::<Findings>::default();
     let containment = Containment { findings: findings.clone(), _alive: alive };
     let guarded = || std::panic::catch_unwind(std::panic::AssertUnwindSafe(f));
     let result = Containment::enter(Some(containment.clone()), guarded).unwrap_or_else(|payload| {
         containment.record_failure(&*payload);
-        Err(Error::Lost)
+        Err(RuntimeError::Lost)
     });
     drop(containment);
     #[allow(clippy::disallowed_methods, reason = "this thread is no shard")]

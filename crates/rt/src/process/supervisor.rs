@@ -7,7 +7,7 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 
 /// A message to the service manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Service {
+pub enum ServiceStatus {
     /// The process is ready. Units that depend on it may start.
     Ready,
     /// The process is shutting down.
@@ -20,15 +20,15 @@ pub enum Service {
 /// # Errors
 /// Returns an error if the message could not be sent. The service manager may then wait until its
 /// own timeout.
-pub fn notify_supervisor(service: Service) -> io::Result<()> {
+pub fn notify_supervisor(service: ServiceStatus) -> io::Result<()> {
     let Some(path) = std::env::var_os("NOTIFY_SOCKET") else { return Ok(()) };
     let address = match path.as_bytes() {
         [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
         _ => SocketAddr::from_pathname(&path)?,
     };
     let message: &[u8] = match service {
-        Service::Ready => b"READY=1",
-        Service::Stopping => b"STOPPING=1",
+        ServiceStatus::Ready => b"READY=1",
+        ServiceStatus::Stopping => b"STOPPING=1",
     };
     #[allow(clippy::disallowed_methods, reason = "rt is where sockets come from")]
     let socket = UnixDatagram::unbound()?;

@@ -18,7 +18,7 @@
 use crate::calls::crossing::{Crossing, connect};
 use crate::calls::hub::{BARRIERS, Hub, Inbound};
 use crate::calls::sharded::Lane;
-use crate::config::{Config, Error, Spin};
+use crate::config::{RuntimeConfig, RuntimeError, Spin};
 use crate::fs::space::Space;
 use crate::process::containment::contain;
 use crate::random::generator::{mix, seed_from_kernel};
@@ -77,7 +77,7 @@ const TRIM_PERIOD_NS: u64 = 5_000_000_000;
 ///
 /// # Panics
 /// If a task panics on any shard, all shards stop immediately and the panic is resumed here.
-pub fn run<T, F>(config: Config, main: impl FnOnce() -> F + Send + 'static) -> Result<T, Error>
+pub fn run<T, F>(config: RuntimeConfig, main: impl FnOnce() -> F + Send + 'static) -> Result<T, RuntimeError>
 where
     T: Send + 'static,
     F: Future<Output = T> + 'static,
@@ -93,7 +93,7 @@ where
     let space = space(&config)?;
     let pin_state = cpus.first_state(config.pin, shards);
     let hub = Hub::new(config, shards, spin_max_ns, space, cpus.set)
-        .map_err(|error| Error::NoDriver(format!("no eventfd for blocking work: {error}")))?;
+        .map_err(|error| RuntimeError::NoDriver(format!("no eventfd for blocking work: {error}")))?;
     hub.pin_state.set(pin_state);
     let pool = ClosingPool(hub.pool.clone());
     let (result, results) = mpsc::channel();
@@ -123,7 +123,7 @@ where
         };
         let first = if id == 0 { main.take() } else { None };
         let thread = start_thread_on(None, &format!("shard-{id}"), move || birth.live(first))
-            .map_err(|source| Error::Thread { shard: id as u16, source });
+            .map_err(|source| RuntimeError::Thread { shard: id as u16, source });
         match thread {
             Ok(thread) => threads.push((thread, go)),
             // The threads that were already started see their channel close, and end.
@@ -133,10 +133,10 @@ where
     drop(ready);
     for _ in 0..shards {
         #[allow(clippy::disallowed_methods, reason = "this thread is no shard")]
-        readies.recv().unwrap_or(Err(Error::Lost))?;
+        readies.recv().unwrap_or(Err(RuntimeError::Lost))?;
     }
     let pinner = Pinner::new(&hub, cpus);
-    let _watchdog = Watchdog::start(hub, pinner).map_err(|source| Error::Thread { shard: shards, source })?;
+    let _watchdog = Watchdog::start(hub, pinner).map_err(|source| RuntimeError::Thread { shard: shards, source })?;
     let result = finish(threads, || results.try_recv().ok());
     // Blocking work that is still running may write to files. It must end before the next runtime
     // in this process uses them.
@@ -151,8 +151,8 @@ where
 /// [`crate::start_thread`], and its locks are released. The program must unwind on panics.
 ///
 /// # Errors
-/// The errors of [`run`], [`Error::Fatal`] and [`Error::Panicked`].
-pub fn run_contained<T, F>(config: Config, main: impl FnOnce() -> F + Send + 'static) -> Result<T, Error>
+/// The errors of [`run`], [`RuntimeError::Fatal`] and [`RuntimeError::Panicked`].
+pub fn run_contained<T, F>(config: RuntimeConfig, main: impl FnOnce() -> F + Send + 'static) -> Result<T, RuntimeError>
 where
     T: Send + 'static,
     F: Future<Output = T> + 'static,
@@ -171,7 +171,10 @@ impl Drop for ClosingPool {
 
 /// Lets all shards start their main loops, waits until they have ended, and resumes a panic of any
 /// of them.
-fn finish<T>(threads: Vec<(JoinHandle<()>, mpsc::Sender<()>)>, result: impl FnOnce() -> Option<T>) -> Result<T, Error> {
+fn finish<T>(
+    threads: Vec<(JoinHandle<()>, mpsc::Sender<()>)>,
+    result: impl FnOnce() -> Option<T>,
+) -> Result<T, RuntimeError> {
     let mut panic: Option<Box<dyn Any + Send>> = None;
     let threads: Vec<JoinHandle<()>> = threads
         .into_iter()
@@ -188,30 +191,31 @@ fn finish<T>(threads: Vec<(JoinHandle<()>, mpsc::Sender<()>)>, result: impl FnOn
     }
     match panic {
         Some(payload) => resume_unwind(payload),
-        None => result().ok_or(Error::Lost),
+        None => result().ok_or(RuntimeError::Lost),
     }
 }
 
-fn shard_count(config: &Config, cpus: &Cpus) -> Result<u16, Error> {
+fn shard_count(config: &RuntimeConfig, cpus: &Cpus) -> Result<u16, RuntimeError> {
     let shards = if config.shards == 0 { cpus.usable } else { config.shards };
     match u16::try_from(shards) {
         Ok(shards) if shards <= 1024 => Ok(shards),
-        _ => Err(Error::Config(format!("{shards} shards: at most 1024"))),
+        _ => Err(RuntimeError::Config(format!("{shards} shards: at most 1024"))),
     }
 }
 
-fn space(config: &Config) -> Result<Space, Error> {
+fn space(config: &RuntimeConfig) -> Result<Space, RuntimeError> {
     match (config.disk_space_max, &config.disk_space_root) {
         (None, _) => Ok(Space::unlimited()),
         (Some(max), Some(root)) => {
-            let wrong = |error| Error::Config(format!("no space can be counted below {}: {error}", root.display()));
+            let wrong =
+                |error| RuntimeError::Config(format!("no space can be counted below {}: {error}", root.display()));
             Space::new(max, root).map_err(wrong)
         }
-        (Some(_), None) => Err(Error::Config("a limit of disk space needs the directory that it is for".into())),
+        (Some(_), None) => Err(RuntimeError::Config("a limit of disk space needs the directory that it is for".into())),
     }
 }
 
-fn spin_max_ns(config: &Config, shards: u16, cpus: &Cpus) -> u64 {
+fn spin_max_ns(config: &RuntimeConfig, shards: u16, cpus: &Cpus) -> u64 {
     let max = match config.spin {
         Spin::Off => Duration::ZERO,
         Spin::Adaptive { max } => max,
@@ -229,7 +233,7 @@ struct Birth {
     seed: u64,
     hash_seed: u64,
     cpu: Option<usize>,
-    ready: mpsc::Sender<Result<(), Error>>,
+    ready: mpsc::Sender<Result<(), RuntimeError>>,
     going: mpsc::Receiver<()>,
 }
 

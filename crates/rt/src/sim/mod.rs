@@ -45,7 +45,7 @@ pub(crate) use machine::SimMachine;
 pub use machine_id::MachineId;
 pub use network::{NetworkFaults, SimNetwork};
 pub(crate) use network::{SimListener, SimSocket, own_address, resolve};
-pub use process::{Outcome, Run};
+pub use process::{Outcome, ProcessHandle};
 pub use seeds::seeds;
 pub use single::{Sim, SimConfig};
 pub use world::{World, WorldConfig};

@@ -2,7 +2,7 @@
 
 use crate::calls::crossing::connect;
 use crate::calls::hub::Hub;
-use crate::config::Config;
+use crate::config::RuntimeConfig;
 use crate::fs::space::Space;
 use crate::process::fatal::Fatal;
 use crate::random::generator::mix;
@@ -58,12 +58,12 @@ pub(crate) enum Life {
 
 /// A handle to a process that was started with [`crate::sim::World::start`]. Dropping it does not
 /// end the process.
-pub struct Run<T> {
+pub struct ProcessHandle<T> {
     pub(crate) life: Rc<Cell<Life>>,
     pub(crate) value: Rc<RefCell<Option<T>>>,
 }
 
-impl<T> Run<T> {
+impl<T> ProcessHandle<T> {
     /// Returns true until the process has ended.
     pub fn is_running(&self) -> bool {
         matches!(self.life.get(), Life::Runs | Life::Returned)
@@ -108,14 +108,14 @@ impl Process {
     pub(crate) fn start(machine: &Rc<SimMachine>, config: &MachineConfig, seed: u64, life: Rc<Cell<Life>>) -> Process {
         let number = machine.begin_process(config.shards);
         let seed = mix(seed ^ mix(u64::from(number)));
-        let settings = Config {
+        let settings = RuntimeConfig {
             shards: usize::from(config.shards),
             memory: config.memory,
             decompression_memory: config.memory / 2,
             lane_credits: config.lane_credits,
             stall: Duration::MAX,
             blocking_threads: 1,
-            ..Config::default()
+            ..RuntimeConfig::default()
         };
         let hub = Hub::new(settings, config.shards, 0, Space::unlimited(), None).expect("an eventfd for blocking work");
         let seats = connect(config.shards, config.lane_credits).into_iter().enumerate().map(|(id, crossing)| {

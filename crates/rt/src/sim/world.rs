@@ -17,7 +17,7 @@ use crate::sim::disk::SimDisk;
 use crate::sim::machine::{MachineConfig, SimMachine};
 use crate::sim::machine_id::MachineId;
 use crate::sim::network::{NetworkFaults, SimNetwork};
-use crate::sim::process::{Life, Process, Run, Seat};
+use crate::sim::process::{Life, Process, ProcessHandle, Seat};
 use crate::sim::shared::{Event, Place, Shared};
 use crate::task::class::TaskClass;
 use crate::task::spawn;
@@ -178,8 +178,8 @@ impl World {
         &mut self,
         machine: MachineId,
         main: impl FnOnce() -> F + 'static,
-    ) -> Run<T> {
-        let run = Run { life: Rc::new(Cell::new(Life::Runs)), value: Rc::new(RefCell::new(None)) };
+    ) -> ProcessHandle<T> {
+        let run = ProcessHandle { life: Rc::new(Cell::new(Life::Runs)), value: Rc::new(RefCell::new(None)) };
         let (life, value) = (run.life.clone(), run.value.clone());
         let seed = self.seed_of(machine);
         let node = self.node_mut(machine);

@@ -1,4 +1,4 @@
-//! Orderly shutdown of tasks: a [`Gate`] counts the tasks that are working, and an [`Abort`] asks
+//! Orderly shutdown of tasks: a [`Gate`] counts the tasks that are working, and an [`StopRequest`] asks
 //! tasks to stop.
 
 use ailurus_base::sync::{Notify, Watch};
@@ -64,7 +64,7 @@ impl Drop for Pass {
 
 /// A request to stop, shared by all clones on the shard.
 #[derive(Clone, Default)]
-pub struct Abort(Rc<AbortState>);
+pub struct StopRequest(Rc<AbortState>);
 
 #[derive(Default)]
 struct AbortState {
@@ -72,8 +72,8 @@ struct AbortState {
     changed: Notify,
 }
 
-impl Abort {
-    /// Creates an `Abort` that has not been requested.
+impl StopRequest {
+    /// Creates an `StopRequest` that has not been requested.
     pub fn new() -> Self {
         Self::default()
     }

@@ -5,22 +5,26 @@
 use super::{Dir, both};
 use ailurus_model::ShardId;
 use ailurus_rt as rt;
-use rt::{Abort, Backend, Config, Conn, DmaBuf, File, IoClass, Lane, Listener, OpenOptions, Rung, Sharded, TaskClass};
+use rt::{
+    Backend, Conn, DmaBuf, File, IoClass, Lane, Listener, OpenOptions, Rung, RuntimeConfig, Sharded, StopRequest,
+    TaskClass,
+};
 use std::cell::Cell;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 /// Returns one configuration per I/O backend that this kernel supports. The submission queue is so
 /// short that it is always full.
-fn machines() -> Vec<Config> {
+fn machines() -> Vec<RuntimeConfig> {
     let rungs = [Rung::UringDeferred, Rung::UringCooperative, Rung::UringPlain, Rung::Epoll];
-    let config = |rung| Config { backend: Backend::Exactly(rung), shards: 3, ring_entries: 16, ..Config::small() };
-    let granted = |config: &Config| match rt::run(config.clone(), || async { rt::backend().rung }) {
+    let config =
+        |rung| RuntimeConfig { backend: Backend::Exactly(rung), shards: 3, ring_entries: 16, ..RuntimeConfig::small() };
+    let granted = |config: &RuntimeConfig| match rt::run(config.clone(), || async { rt::backend().rung }) {
         Ok(rung) => config.backend == Backend::Exactly(rung),
-        Err(rt::Error::NoDriver(_)) => false,
+        Err(rt::RuntimeError::NoDriver(_)) => false,
         Err(error) => panic!("{error}"),
     };
-    let machines: Vec<Config> = rungs.into_iter().map(config).filter(granted).collect();
+    let machines: Vec<RuntimeConfig> = rungs.into_iter().map(config).filter(granted).collect();
     assert!(machines.iter().any(|config| config.backend == Backend::Exactly(Rung::Epoll)), "epoll is everywhere");
     // CI sets this variable if its kernel supports io_uring. Otherwise a defect in the backend
     // could not be distinguished from a kernel without io_uring.
@@ -31,11 +35,11 @@ fn machines() -> Vec<Config> {
     machines
 }
 
-fn why_not(backend: Backend) -> Option<rt::Error> {
-    rt::run(Config { backend, ..Config::small() }, || async {}).err()
+fn why_not(backend: Backend) -> Option<rt::RuntimeError> {
+    rt::run(RuntimeConfig { backend, ..RuntimeConfig::small() }, || async {}).err()
 }
 
-fn rung_name(config: &Config) -> String {
+fn rung_name(config: &RuntimeConfig) -> String {
     format!("{:?}", config.backend).replace(['(', ')'], "-")
 }
 
@@ -140,7 +144,7 @@ fn more_parts_than_one_operation_takes_are_all_written() {
 
 /// Starts a listener. Each of its connections waits for the client to send a byte, and then echoes
 /// it.
-async fn silent_listener(stop: &Abort) -> (SocketAddr, rt::Task<()>) {
+async fn silent_listener(stop: &StopRequest) -> (SocketAddr, rt::Task<()>) {
     let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
     let addr = listener.local_addr();
     let serving = listener.serve(Lane::Kafka, stop.clone(), |conn: Conn| async move {
@@ -158,7 +162,7 @@ async fn silent_listener(stop: &Abort) -> (SocketAddr, rt::Task<()>) {
 fn many_cancellations_at_once_all_take_effect() {
     for config in machines() {
         rt::run(config, || async {
-            let stop = Abort::new();
+            let stop = StopRequest::new();
             let (addr, serving) = silent_listener(&stop).await;
             let service = Sharded::start(|_| ()).await;
             for _ in 0..5 {
@@ -202,7 +206,7 @@ fn the_runtime_stops_with_operations_in_progress() {
             let dir = Dir::new(&format!("end-{}-{round}", rung_name(&config)));
             let path = dir.file("data");
             rt::run(config, move || async move {
-                let stop = Abort::new();
+                let stop = StopRequest::new();
                 let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
                 let addr = listener.local_addr();
                 let deaf = |conn: Conn| async move {

@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ailurus_model::ShardId;
-use ailurus_rt::{self as rt, Config, Error, Fatal, Lane, Sharded, TaskClass};
+use ailurus_rt::{self as rt, Fatal, Lane, RuntimeConfig, RuntimeError, Sharded, TaskClass};
 
-fn failure_of<F: Future<Output = ()> + 'static>(main: impl FnOnce() -> F + Send + 'static) -> Error {
-    rt::run_contained(Config::small(), main).expect_err("the runtime fails")
+fn failure_of<F: Future<Output = ()> + 'static>(main: impl FnOnce() -> F + Send + 'static) -> RuntimeError {
+    rt::run_contained(RuntimeConfig::small(), main).expect_err("the runtime fails")
 }
 
 /// Calls its function when it is dropped.
@@ -28,10 +28,10 @@ fn fatal_is_an_error_on_any_thread() {
         let error = failure_of(move || async move {
             Sharded::start(|_| ()).await.on(shard, Lane::Kafka, |_| rt::fatal(Fatal::DiskFailed)).await
         });
-        assert!(matches!(error, Error::Fatal(Fatal::DiskFailed)), "{error}");
+        assert!(matches!(error, RuntimeError::Fatal(Fatal::DiskFailed)), "{error}");
     }
     let error = failure_of(|| rt::run_blocking(|| rt::fatal(Fatal::DiskFull)));
-    assert!(matches!(error, Error::Fatal(Fatal::DiskFull)), "{error}");
+    assert!(matches!(error, RuntimeError::Fatal(Fatal::DiskFull)), "{error}");
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn the_first_panic_is_reported_although_destructors_panic_too() {
         let service = Sharded::start(|_| OnDrop(|| panic!("another consequence"))).await;
         service.on(ShardId(1), Lane::Kafka, |_| panic!("broken invariant")).await
     });
-    assert!(matches!(&error, Error::Panicked(message) if message == "broken invariant"), "{error}");
+    assert!(matches!(&error, RuntimeError::Panicked(message) if message == "broken invariant"), "{error}");
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn a_lock_in_a_cycle_of_references_is_released() {
             cycle.itself.replace(Some(cycle.clone()));
             rt::fatal(Fatal::DiskFailed)
         });
-        assert!(matches!(error, Error::Fatal(Fatal::DiskFailed)), "{error}");
+        assert!(matches!(error, RuntimeError::Fatal(Fatal::DiskFailed)), "{error}");
     }
     std::fs::remove_file(path).expect("the file exists");
 }

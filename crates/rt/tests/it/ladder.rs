@@ -3,7 +3,7 @@
 
 use super::{Dir, network, real};
 use ailurus_rt as rt;
-use rt::{Backend, Config, File, OpenOptions, Rung};
+use rt::{Backend, File, OpenOptions, Rung, RuntimeConfig};
 use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter, SeccompRule,
 };
@@ -79,14 +79,15 @@ fn io_uring_without_timeouts_is_refused() {
 
 #[test]
 fn a_required_io_uring_that_is_missing_is_an_error() {
-    let config = Config { backend: Backend::Uring, ..Config::small() };
+    let config = RuntimeConfig { backend: Backend::Uring, ..RuntimeConfig::small() };
     let error = without_uring(|| rt::run(config, || async {}).expect_err("refused"));
     assert!(error.to_string().contains("io_uring"), "{error}");
 }
 
 #[test]
 fn epoll_can_be_configured() {
-    let rung = rt::run(Config { backend: Backend::Epoll, ..Config::small() }, || async { rt::backend().rung });
+    let rung =
+        rt::run(RuntimeConfig { backend: Backend::Epoll, ..RuntimeConfig::small() }, || async { rt::backend().rung });
     assert_eq!(rung.expect("the machine runs"), Rung::Epoll);
 }
 
@@ -104,7 +105,7 @@ fn files_are_buffered_if_direct_io_is_refused() {
             file.write_at(rt::IoClass::Raft, 1, rt::DmaBuf::from_slice(b"odd")).await.0.expect("written");
         });
     });
-    let direct_off = Config { direct_io: false, ..Config::small() };
+    let direct_off = RuntimeConfig { direct_io: false, ..RuntimeConfig::small() };
     let path = dir.file("other");
     rt::run(direct_off, move || async move {
         assert!(!File::open(&path, options).await.expect("opens").is_direct());

@@ -13,13 +13,13 @@ mod world;
 
 use ailurus_base::sync::Watch;
 use ailurus_model::ShardId;
-use ailurus_rt::{self as rt, Call, Config, Lane, Sharded};
+use ailurus_rt::{self as rt, Call, Lane, RuntimeConfig, Sharded};
 use std::path::PathBuf;
 use std::task::Poll;
 
 /// Runs `main` on a small runtime with two shards.
 fn on_machine<T: Send + 'static, F: Future<Output = T> + 'static>(main: impl FnOnce() -> F + Send + 'static) -> T {
-    rt::run(Config::small(), main).expect("the machine runs")
+    rt::run(RuntimeConfig::small(), main).expect("the machine runs")
 }
 
 /// A directory for one test, which is removed at the end of the test.

@@ -5,7 +5,7 @@ use ailurus_model::ShardId;
 use ailurus_rt as rt;
 use bytes::Bytes;
 use rt::sim::{NetworkFaults, Sim, SimConfig, seeds};
-use rt::{Abort, Backend, Closer, Config, Conn, ConnRx, ConnTx, Lane, Listener, Sharded, Task, TaskClass};
+use rt::{Backend, Closer, Conn, ConnRx, ConnTx, Lane, Listener, RuntimeConfig, Sharded, StopRequest, Task, TaskClass};
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::rc::Rc;
@@ -18,7 +18,7 @@ const ANY: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST
 /// buffers.
 pub(super) fn everywhere<F: Future<Output = ()> + 'static>(case: impl FnOnce() -> F + Clone + Send + 'static) {
     for backend in [Backend::Auto, Backend::Epoll] {
-        rt::run(Config { backend, ..Config::small() }, case.clone()).expect("the machine runs");
+        rt::run(RuntimeConfig { backend, ..RuntimeConfig::small() }, case.clone()).expect("the machine runs");
     }
     for seed in seeds(9) {
         let buffer_bytes = [4000, 70_000, 1 << 20][(seed % 3) as usize];
@@ -30,7 +30,7 @@ pub(super) fn everywhere<F: Future<Output = ()> + 'static>(case: impl FnOnce() -
 /// Returns both ends of a new connection: the client's and the server's.
 pub(super) async fn pair() -> (Conn, Conn) {
     let listener = Listener::bind(ANY).await.expect("a free port");
-    let (addr, stop) = (listener.local_addr(), Abort::new());
+    let (addr, stop) = (listener.local_addr(), StopRequest::new());
     let (tell, told) = ailurus_base::sync::oneshot::channel();
     let tell = Rc::new(std::cell::Cell::new(Some(tell)));
     let accept = move |conn| {
@@ -78,7 +78,7 @@ fn an_echo_goes_through_both_shards() {
 pub(crate) async fn echo() {
     let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
     let addr = listener.local_addr();
-    let stop = Abort::new();
+    let stop = StopRequest::new();
     let serving = rt::spawn(
         TaskClass::Kafka,
         listener.serve(Lane::Kafka, stop.clone(), |conn: Conn| async move {
@@ -122,9 +122,9 @@ fn serve_here_keeps_connections_on_their_shard() {
     everywhere(|| async {
         let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
         let addr = listener.local_addr();
-        let service = Sharded::start(|_| Abort::new()).await;
+        let service = Sharded::start(|_| StopRequest::new()).await;
         // The listener is bound on this shard and serves on the other one.
-        let serve = move |stop: Rc<Abort>| async move {
+        let serve = move |stop: Rc<StopRequest>| async move {
             let tell = async |conn: Conn| {
                 let (mut rx, mut tx) = conn.split();
                 tx.write(vec![Bytes::copy_from_slice(&rt::this_shard().0.to_be_bytes())]).await.expect("it reads");
@@ -142,7 +142,7 @@ fn serve_here_keeps_connections_on_their_shard() {
             assert_eq!(rt::connection_count(), 2 * held);
         }
         drop(open);
-        service.on(ShardId(1), Lane::Admin, |stop: &Rc<Abort>| stop.request()).await;
+        service.on(ShardId(1), Lane::Admin, |stop: &Rc<StopRequest>| stop.request()).await;
         serving.await;
         service.stop().await;
     });
@@ -152,7 +152,7 @@ fn serve_here_keeps_connections_on_their_shard() {
 fn a_connection_moves_to_the_shard_that_its_first_byte_names() {
     everywhere(|| async {
         let listener = Listener::bind(ANY).await.expect("a free port");
-        let (addr, stop) = (listener.local_addr(), Abort::new());
+        let (addr, stop) = (listener.local_addr(), StopRequest::new());
         let serve = async |conn: Conn| {
             let (mut rx, tx) = conn.split();
             let shard = rx.read(1).await.expect("a byte").expect("it is open")[0];
@@ -188,7 +188,7 @@ fn a_closer_ends_a_pending_read() {
     everywhere(|| async {
         let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
         let addr = listener.local_addr();
-        let stop = Abort::new();
+        let stop = StopRequest::new();
         let serving = rt::spawn(
             TaskClass::Kafka,
             listener.serve(Lane::Kafka, stop.clone(), |conn: Conn| async move {
@@ -214,7 +214,7 @@ fn all_reads_fail_after_a_dropped_read() {
     everywhere(|| async {
         let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
         let addr = listener.local_addr();
-        let stop = Abort::new();
+        let stop = StopRequest::new();
         let serving = rt::spawn(
             TaskClass::Kafka,
             listener.serve(Lane::Kafka, stop.clone(), |conn: Conn| async move {
@@ -234,7 +234,7 @@ fn all_reads_fail_after_a_dropped_read() {
 fn a_listener_closes_connections_beyond_its_limit() {
     everywhere(|| async {
         let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.expect("a free port");
-        let (addr, stop) = (listener.local_addr(), Abort::new());
+        let (addr, stop) = (listener.local_addr(), StopRequest::new());
         let greet = |conn: Conn| async move {
             let (mut rx, mut tx) = conn.split();
             tx.write(vec![Bytes::from_static(b"x")]).await.expect("it reads");

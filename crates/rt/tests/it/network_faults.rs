@@ -2,8 +2,8 @@
 
 use ailurus_rt as rt;
 use bytes::Bytes;
-use rt::sim::{MachineConfig, MachineId, NetworkFaults, Outcome, Run, World, WorldConfig, seeds};
-use rt::{Abort, Conn, ConnRx, ConnTx, Instant, Lane, Listener, TaskClass};
+use rt::sim::{MachineConfig, MachineId, NetworkFaults, Outcome, ProcessHandle, World, WorldConfig, seeds};
+use rt::{Conn, ConnRx, ConnTx, Instant, Lane, Listener, StopRequest, TaskClass};
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -31,7 +31,7 @@ impl Net {
     fn start_server(&mut self) {
         _ = self.world.start(self.server, || async {
             let listener = Listener::bind(SocketAddr::from((Ipv4Addr::UNSPECIFIED, PORT))).await.expect("it is free");
-            listener.serve(Lane::Kafka, Abort::new(), echo).await;
+            listener.serve(Lane::Kafka, StopRequest::new(), echo).await;
         });
         self.world.run_for(SECOND);
     }
@@ -40,7 +40,7 @@ impl Net {
     fn connected<T: 'static, F: Future<Output = T> + 'static>(
         &mut self,
         then: impl FnOnce(ConnRx, ConnTx) -> F + 'static,
-    ) -> Run<T> {
+    ) -> ProcessHandle<T> {
         let run = self.world.start(self.client, || async {
             let (rx, tx) = connect().await.expect("the server listens").split();
             then(rx, tx).await
@@ -50,7 +50,7 @@ impl Net {
     }
 
     /// Runs until the process ends. Returns its result, and how long it took.
-    fn end_of<T>(&mut self, run: &Run<T>) -> (T, Duration) {
+    fn end_of<T>(&mut self, run: &ProcessHandle<T>) -> (T, Duration) {
         let begun = self.world.now();
         assert!(self.world.run_until(begun + 20_000 * SECOND, || !run.is_running()), "the process ends");
         (run.outcome().expect("it has ended").finished(), self.world.now() - begun)
@@ -179,7 +179,7 @@ fn a_process_that_ends_closes_its_connections() {
             let _held = conn;
             std::future::pending().await
         };
-        rt::spawn(TaskClass::Kafka, listener.serve(Lane::Kafka, Abort::new(), keep)).detach();
+        rt::spawn(TaskClass::Kafka, listener.serve(Lane::Kafka, StopRequest::new(), keep)).detach();
         rt::sleep(3 * SECOND).await;
     });
     let run = net.world.start(net.client, || async {

@@ -3,7 +3,10 @@
 use super::{Dir, both, on_machine};
 use ailurus_model::ShardId;
 use ailurus_rt as rt;
-use rt::{Abort, Config, DmaBuf, File, Foreign, IoClass, Lane, OpenOptions, Outside, Refused, Sharded, TaskClass};
+use rt::{
+    CallRefused, DmaBuf, File, Foreign, IoClass, Lane, OpenOptions, Outside, RuntimeConfig, Sharded, StopRequest,
+    TaskClass,
+};
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
@@ -145,7 +148,7 @@ fn calls_from_other_threads_fail_if_the_queue_is_full() {
         });
         begins.recv().expect("it blocks");
         let calls: Vec<_> = (0..1000).map(|_| outside.call(service, ShardId(1), bump(1))).collect();
-        let refused = calls.iter().filter(|call| matches!(call, Err(Refused::Overloaded))).count();
+        let refused = calls.iter().filter(|call| matches!(call, Err(CallRefused::Overloaded))).count();
         assert_eq!(refused, 1000 - 256);
         release.send(()).expect("it waits");
         block.expect("space").wait().expect("done");
@@ -163,7 +166,7 @@ fn calls_from_other_threads_fail_if_the_queue_is_full() {
     let outside = asker.join().expect("the asker is content");
     let service: Sharded<Cell<u32>> = on_machine(|| Sharded::start(|_| Cell::new(0)));
     let late = outside.call(service, ShardId(0), |_| Box::pin(async {}));
-    assert_eq!(late.err(), Some(Refused::Stopped));
+    assert_eq!(late.err(), Some(CallRefused::Stopped));
 }
 
 #[test]
@@ -195,7 +198,7 @@ fn an_idle_shard_sleeps() {
 
 #[test]
 fn a_stall_is_counted_and_background_yields() {
-    let config = Config { shards: 1, stall: Duration::from_millis(5), ..Config::small() };
+    let config = RuntimeConfig { shards: 1, stall: Duration::from_millis(5), ..RuntimeConfig::small() };
     rt::run(config, || async {
         let hog = rt::spawn(TaskClass::Admin, async {
             use_cpu(Duration::from_millis(20));
@@ -258,15 +261,16 @@ fn the_space_limit_works_with_a_relative_path() {
 
 #[test]
 fn a_space_limit_needs_its_directory() {
-    let config = Config { disk_space_max: Some(1), ..Config::small() };
-    assert!(matches!(rt::run(config, || async {}), Err(rt::Error::Config(_))));
+    let config = RuntimeConfig { disk_space_max: Some(1), ..RuntimeConfig::small() };
+    assert!(matches!(rt::run(config, || async {}), Err(rt::RuntimeError::Config(_))));
 }
 
 /// Tests the limit with files in `root`. `limited` is a path of the same directory, with which the
 /// limit is configured.
 fn files_grow_to_the_limit(limited: std::path::PathBuf, root: std::path::PathBuf) {
     std::fs::write(root.join("old"), [0; 1000]).expect("written");
-    let config = Config { disk_space_max: Some(101_000), disk_space_root: Some(limited), ..Config::small() };
+    let config =
+        RuntimeConfig { disk_space_max: Some(101_000), disk_space_root: Some(limited), ..RuntimeConfig::small() };
     rt::run(config, || async move {
         assert_eq!(rt::fs::free_space(&root).await.expect("known"), 100_000);
         let options = OpenOptions { create: true, write: true, ..OpenOptions::default() };
@@ -292,7 +296,8 @@ fn files_grow_to_the_limit(limited: std::path::PathBuf, root: std::path::PathBuf
 fn failed_operations_use_no_space() {
     let dir = Dir::new("space-failed");
     let root = dir.file("");
-    let config = Config { disk_space_max: Some(101_000), disk_space_root: Some(root.clone()), ..Config::small() };
+    let config =
+        RuntimeConfig { disk_space_max: Some(101_000), disk_space_root: Some(root.clone()), ..RuntimeConfig::small() };
     rt::run(config, || async move {
         std::fs::write(root.join("file"), [0; 1000]).expect("written");
         let options = OpenOptions { create: true, write: true, ..OpenOptions::default() };
@@ -370,7 +375,7 @@ fn blocking_work_runs_on_the_pool_and_its_panic_is_resumed() {
 #[test]
 fn no_blocking_job_is_lost() {
     for threads in [1, 3] {
-        let config = Config { blocking_threads: threads, ..Config::small() };
+        let config = RuntimeConfig { blocking_threads: threads, ..RuntimeConfig::small() };
         let done = rt::run(config, || async {
             let mut done = 0;
             for round in 0..3_000 {
@@ -391,7 +396,7 @@ fn no_blocking_job_is_lost() {
 #[test]
 fn gates_aborts_and_permits() {
     on_machine(|| async {
-        let (gate, abort) = (rt::Gate::new(), Abort::new());
+        let (gate, abort) = (rt::Gate::new(), StopRequest::new());
         let worker = rt::spawn(TaskClass::Kafka, {
             let (pass, abort) = (gate.enter().expect("open"), abort.clone());
             async move {
@@ -494,7 +499,7 @@ fn every_credit_is_returned() {
     });
     // The credits of one lane cannot be used by another. A caller that gets no credit must get its
     // closure back.
-    let config = Config { spin: rt::Spin::Off, ..Config::small() };
+    let config = RuntimeConfig { spin: rt::Spin::Off, ..RuntimeConfig::small() };
     rt::run(config, || async {
         let service = Sharded::start(|_| ()).await;
         let (release, released) = std::sync::mpsc::channel::<()>();
@@ -549,7 +554,7 @@ fn spin(time: Duration) {
 #[test]
 fn calls_from_other_threads_are_charged_bounded_and_monitored() {
     const CALLS: u64 = 100;
-    let config = Config { lane_credits: 256, stall: Duration::from_millis(20), ..Config::small() };
+    let config = RuntimeConfig { lane_credits: 256, stall: Duration::from_millis(20), ..RuntimeConfig::small() };
     rt::run(config, || async {
         let service = Sharded::start(|_| ()).await;
         // All of these calls are in the queue at once, and each takes longer than the time that one
@@ -599,7 +604,7 @@ fn other_threads_may_use_all_cpus() {
     let all = cpus();
     let usable = std::thread::available_parallelism().expect("the system returns the CPUs").get();
     let filled = usable == all.count() as usize;
-    rt::run(Config { shards: 0, pin: rt::Pinning::Always, ..Config::small() }, move || async move {
+    rt::run(RuntimeConfig { shards: 0, pin: rt::Pinning::Always, ..RuntimeConfig::small() }, move || async move {
         assert_eq!(
             cpus().count() as usize,
             if filled { 1 } else { all.count() as usize },
@@ -611,14 +616,20 @@ fn other_threads_may_use_all_cpus() {
     })
     .expect("the machine runs");
     // If the number of shards differs from the number of CPUs, the kernel must place the shards.
-    rt::run(Config { shards: usable + 1, pin: rt::Pinning::Always, ..Config::small() }, move || async move {
-        assert_eq!(cpus(), all);
-    })
+    rt::run(
+        RuntimeConfig { shards: usable + 1, pin: rt::Pinning::Always, ..RuntimeConfig::small() },
+        move || async move {
+            assert_eq!(cpus(), all);
+        },
+    )
     .expect("the machine runs");
     if usable > 1 {
-        rt::run(Config { shards: usable - 1, pin: rt::Pinning::Always, ..Config::small() }, move || async move {
-            assert_eq!(cpus(), all);
-        })
+        rt::run(
+            RuntimeConfig { shards: usable - 1, pin: rt::Pinning::Always, ..RuntimeConfig::small() },
+            move || async move {
+                assert_eq!(cpus(), all);
+            },
+        )
         .expect("the machine runs");
     }
 }
@@ -646,7 +657,7 @@ fn shards_are_not_pinned_beside_other_processes() {
     let cpus = || rustix::thread::sched_getaffinity(None).expect("the system returns the CPUs");
     let all = cpus();
     let _neighbours: Vec<_> = (0..all.count().div_ceil(4)).map(|_| Neighbour::start()).collect();
-    rt::run(Config { shards: 0, pin: rt::Pinning::Auto, ..Config::small() }, move || async move {
+    rt::run(RuntimeConfig { shards: 0, pin: rt::Pinning::Auto, ..RuntimeConfig::small() }, move || async move {
         let begun = rt::now();
         // With a single CPU there is nothing to decide.
         while all.count() > 1 && rt::pin_state().is_pinned() {
@@ -664,7 +675,7 @@ fn shards_are_not_pinned_beside_other_processes() {
 fn urgent_operations_overtake_blocking_work() {
     let dir = Dir::new("urgent");
     let path = dir.file("data");
-    let config = Config { backend: rt::Backend::Epoll, blocking_threads: 2, ..Config::small() };
+    let config = RuntimeConfig { backend: rt::Backend::Epoll, blocking_threads: 2, ..RuntimeConfig::small() };
     rt::run(config, || async move {
         let options = OpenOptions { create: true, write: true, ..OpenOptions::default() };
         let file = File::open(&path, options).await.expect("opens");

@@ -2,7 +2,7 @@
 
 use ailurus_model::ShardId;
 use ailurus_rt as rt;
-use rt::sim::{DiskOp, MachineConfig, MachineId, Outcome, Run, World, WorldConfig, seeds};
+use rt::sim::{DiskOp, MachineConfig, MachineId, Outcome, ProcessHandle, World, WorldConfig, seeds};
 use rt::{Fatal, Lane, Sharded, TaskClass};
 use std::cell::{Cell, RefCell};
 use std::path::Path;
@@ -20,7 +20,7 @@ fn three_machines(seed: u64) -> (World, [MachineId; 3]) {
 }
 
 /// Runs `world` until the process has ended.
-fn end_of<T>(world: &mut World, run: &Run<T>) -> Outcome<T> {
+fn end_of<T>(world: &mut World, run: &ProcessHandle<T>) -> Outcome<T> {
     let deadline = world.now() + 60 * SECOND;
     assert!(world.run_until(deadline, || !run.is_running()), "the process ends within a minute");
     run.outcome().expect("it has ended")

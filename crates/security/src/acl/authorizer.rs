@@ -9,7 +9,7 @@
 use std::fmt;
 
 use super::index::Caller;
-use super::network::Network;
+use super::network::AddressRange;
 use super::operation::{Operation, Operations, ResourceType};
 use super::rule::{Acl, Grantee, Pattern, WILDCARD};
 use super::store::Acls;
@@ -23,7 +23,7 @@ pub struct Authorizer {
 
 /// The rule that decides about one operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reason<'a> {
+pub enum AccessReason<'a> {
     /// The client is a super user.
     SuperUser,
     /// This ACL allows or denies the operation.
@@ -83,9 +83,9 @@ impl Authorizer {
         operation: Operation,
         resource_type: ResourceType,
         name: &str,
-    ) -> Reason<'a> {
+    ) -> AccessReason<'a> {
         if self.is_super_user(caller) {
-            return Reason::SuperUser;
+            return AccessReason::SuperUser;
         }
         let covers = |acl: &&Acl| acl.resource_type == resource_type && acl.covers(name);
         let is_relevant = |acl: &&Acl| {
@@ -94,9 +94,9 @@ impl Authorizer {
         };
         let mut covering = acls.all().iter().filter(covers).peekable();
         if covering.peek().is_none() {
-            return if self.allows_without_acl { Reason::Open } else { Reason::Closed };
+            return if self.allows_without_acl { AccessReason::Open } else { AccessReason::Closed };
         }
-        covering.filter(is_relevant).min_by_key(|acl| acl.allows).map_or(Reason::NotGranted, Reason::Acl)
+        covering.filter(is_relevant).min_by_key(|acl| acl.allows).map_or(AccessReason::NotGranted, AccessReason::Acl)
     }
 
     fn granted(&self, acls: &Acls, caller: Caller<'_>, resource_type: ResourceType, name: &str) -> Operations {
@@ -127,28 +127,29 @@ fn applies_to(acl: &Acl, caller: Caller<'_>, acls: &Acls) -> bool {
         Grantee::Principal(principal) => principal == caller.principal,
         Grantee::Role(role) => acls.roles_of(caller.principal).iter().any(|own| own == role),
     };
-    is_grantee && (acl.host == WILDCARD || Network::parse(&acl.host).is_some_and(|hosts| hosts.contains(caller.host)))
+    is_grantee
+        && (acl.host == WILDCARD || AddressRange::parse(&acl.host).is_some_and(|hosts| hosts.contains(caller.host)))
 }
 
-impl Reason<'_> {
+impl AccessReason<'_> {
     /// Returns whether the operation is allowed.
     pub fn allows(self) -> bool {
         match self {
-            Reason::SuperUser | Reason::Open => true,
-            Reason::Acl(acl) => acl.allows,
-            Reason::Closed | Reason::NotGranted => false,
+            AccessReason::SuperUser | AccessReason::Open => true,
+            AccessReason::Acl(acl) => acl.allows,
+            AccessReason::Closed | AccessReason::NotGranted => false,
         }
     }
 }
 
-impl fmt::Display for Reason<'_> {
+impl fmt::Display for AccessReason<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Reason::SuperUser => f.write_str("the principal is in super.users"),
-            Reason::Acl(acl) => write!(f, "an ACL says: {acl}"),
-            Reason::Open => f.write_str("the resource has no ACL, and allow.everyone.if.no.acl.found is true"),
-            Reason::Closed => f.write_str("the resource has no ACL, and allow.everyone.if.no.acl.found is false"),
-            Reason::NotGranted => f.write_str("no ACL of the resource allows this operation to this client"),
+            AccessReason::SuperUser => f.write_str("the principal is in super.users"),
+            AccessReason::Acl(acl) => write!(f, "an ACL says: {acl}"),
+            AccessReason::Open => f.write_str("the resource has no ACL, and allow.everyone.if.no.acl.found is true"),
+            AccessReason::Closed => f.write_str("the resource has no ACL, and allow.everyone.if.no.acl.found is false"),
+            AccessReason::NotGranted => f.write_str("no ACL of the resource allows this operation to this client"),
         }
     }
 }

@@ -6,7 +6,7 @@ use super::rule::Acl;
 /// The conditions that a selected ACL meets. `None` selects every value. Other values are compared
 /// as they are written, so the principal `User:*` selects only ACLs that name `User:*`.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Filter<'a> {
+pub struct AclFilter<'a> {
     /// The type of the resources.
     pub resource_type: Option<ResourceType>,
     /// The name or prefix.
@@ -54,7 +54,7 @@ impl PatternFilter {
     }
 }
 
-impl Filter<'_> {
+impl AclFilter<'_> {
     /// Returns whether `acl` meets all conditions.
     pub fn selects(&self, acl: &Acl) -> bool {
         self.resource_type.is_none_or(|resource_type| resource_type == acl.resource_type)

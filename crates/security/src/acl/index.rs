@@ -5,10 +5,10 @@ use std::net::IpAddr;
 
 use ailurus_base::HashMap;
 
-use super::network::Network;
+use super::network::AddressRange;
 use super::operation::{Operation, ResourceType};
 use super::patterns::Patterns;
-use super::rule::{Acl, Grantee, Membership, Pattern, Rights, WILDCARD};
+use super::rule::{Acl, Grantee, Pattern, Rights, RoleMembership, WILDCARD};
 
 /// A client whose rights are checked.
 #[derive(Clone, Copy, Debug)]
@@ -42,9 +42,9 @@ struct ByGrantee {
 #[derive(Clone, Debug, Default)]
 struct ByHost {
     anywhere: Patterns,
-    /// The ACLs for addresses and ranges, grouped by [`Network::free_bits`]. An address is in at
+    /// The ACLs for addresses and ranges, grouped by [`AddressRange::free_bits`]. An address is in at
     /// most one range of each size.
-    by_size: Vec<(u32, HashMap<Network, Patterns>)>,
+    by_size: Vec<(u32, HashMap<AddressRange, Patterns>)>,
 }
 
 impl Index {
@@ -100,12 +100,12 @@ impl Index {
     }
 
     /// Adds a membership that is not in the index.
-    pub(super) fn join(&mut self, Membership { role, member }: &Membership) {
+    pub(super) fn join(&mut self, RoleMembership { role, member }: &RoleMembership) {
         self.roles_of.entry(member.clone()).or_default().push(role.clone());
     }
 
     /// Removes a membership that is in the index.
-    pub(super) fn leave(&mut self, Membership { role, member }: &Membership) {
+    pub(super) fn leave(&mut self, RoleMembership { role, member }: &RoleMembership) {
         let roles = self.roles_of.get_mut(member).expect("the membership is in the index");
         roles.retain(|each| each != role);
         if roles.is_empty() {
@@ -135,7 +135,7 @@ impl ByHost {
     fn visit(&self, host: IpAddr, visitor: &mut impl FnMut(&Patterns)) {
         visitor(&self.anywhere);
         for (free_bits, networks) in &self.by_size {
-            if let Some(patterns) = networks.get(&Network::around(host, *free_bits)) {
+            if let Some(patterns) = networks.get(&AddressRange::around(host, *free_bits)) {
                 visitor(patterns);
             }
         }
@@ -145,7 +145,7 @@ impl ByHost {
         if host == WILDCARD {
             return edit(&mut self.anywhere);
         }
-        let Some(network) = Network::parse(host) else { return };
+        let Some(network) = AddressRange::parse(host) else { return };
         let position = self.by_size.iter().position(|(free_bits, _)| *free_bits == network.free_bits());
         let position = position.unwrap_or_else(|| {
             self.by_size.push((network.free_bits(), HashMap::default()));

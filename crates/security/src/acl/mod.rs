@@ -25,10 +25,10 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub use authorizer::{Authorizer, Reason};
-pub use filter::{Filter, PatternFilter};
+pub use authorizer::{AccessReason, Authorizer};
+pub use filter::{AclFilter, PatternFilter};
 pub use index::Caller;
-pub use network::Network;
+pub use network::AddressRange;
 pub use operation::{Operation, Operations, ResourceType};
-pub use rule::{Acl, CLUSTER_NAME, Membership, WILDCARD};
-pub use store::{Acls, Change, Command};
+pub use rule::{Acl, CLUSTER_NAME, RoleMembership, WILDCARD};
+pub use store::{AclAlteration, AclChange, Acls};

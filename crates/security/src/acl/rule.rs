@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::network::Network;
+use super::network::AddressRange;
 use super::operation::{Operation, Operations, ResourceType};
 use crate::capacity::NameLimit;
 
@@ -93,7 +93,7 @@ impl Acl {
             Err(format!("the name of the cluster is always {CLUSTER_NAME}"))
         } else if !self.principal.contains(':') {
             Err(format!("the principal '{0}' has no type: write User:{0}", self.principal))
-        } else if self.host.contains('/') && Network::parse(&self.host).is_none() {
+        } else if self.host.contains('/') && AddressRange::parse(&self.host).is_none() {
             Err(format!("'{}' is not a range of addresses like 10.0.0.0/8 or 2001:db8::/32", self.host))
         } else {
             Ok(())
@@ -152,14 +152,14 @@ impl fmt::Display for Acl {
 
 /// The fact that a principal is a member of a role. A role exists as long as it has members.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Membership {
+pub struct RoleMembership {
     /// The name of the role, without `Role:`.
     pub role: String,
     /// The principal, for example `User:alice`.
     pub member: String,
 }
 
-impl Membership {
+impl RoleMembership {
     /// Checks that the membership may be stored.
     ///
     /// # Errors

@@ -7,52 +7,52 @@ use serde::{Deserialize, Serialize};
 use ailurus_rt::Limit;
 
 use super::index::Index;
-use super::rule::{Acl, Membership};
+use super::rule::{Acl, RoleMembership};
 use crate::capacity::Capacity;
-use crate::refusal::Refusal;
+use crate::refusal::SecurityRefusal;
 
 /// A request to change the ACLs or roles. A command whose result exists already changes nothing.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Command {
+pub enum AclAlteration {
     /// Add an ACL.
     Create(Acl),
     /// Remove an ACL.
     Delete(Acl),
     /// Add a member to a role.
-    Join(Membership),
+    Join(RoleMembership),
     /// Remove a member from a role.
-    Leave(Membership),
+    Leave(RoleMembership),
 }
 
-impl Command {
+impl AclAlteration {
     /// Returns whether the command adds an ACL that allows, or removes one that denies.
     pub fn grants(&self) -> bool {
         match self {
-            Command::Create(acl) => acl.allows,
-            Command::Delete(acl) => !acl.allows,
-            Command::Join(_) | Command::Leave(_) => false,
+            AclAlteration::Create(acl) => acl.allows,
+            AclAlteration::Delete(acl) => !acl.allows,
+            AclAlteration::Join(_) | AclAlteration::Leave(_) => false,
         }
     }
 }
 
 /// One change of the ACLs or roles. New variants are only added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Change {
+pub enum AclChange {
     /// An ACL was added.
     Added(Acl),
     /// An ACL was removed.
     Removed(Acl),
     /// A member was added to a role.
-    Joined(Membership),
+    Joined(RoleMembership),
     /// A member was removed from a role.
-    Left(Membership),
+    Left(RoleMembership),
 }
 
 /// All ACLs and roles of the cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Acls {
     all: BTreeSet<Acl>,
-    memberships: BTreeSet<Membership>,
+    memberships: BTreeSet<RoleMembership>,
     text_bytes: usize,
     memory_bytes: usize,
     index: Index,
@@ -74,7 +74,7 @@ impl Acls {
     }
 
     /// Returns the members of all roles, ordered by role.
-    pub fn memberships(&self) -> &BTreeSet<Membership> {
+    pub fn memberships(&self) -> &BTreeSet<RoleMembership> {
         &self.memberships
     }
 
@@ -92,33 +92,39 @@ impl Acls {
         &self.index
     }
 
-    pub(crate) fn decide(&self, command: Command, capacity: &Capacity) -> Result<Vec<Change>, Refusal> {
+    pub(crate) fn decide(
+        &self,
+        command: AclAlteration,
+        capacity: &Capacity,
+    ) -> Result<Vec<AclChange>, SecurityRefusal> {
         let change = match command {
-            Command::Create(acl) if !self.all.contains(&acl) => {
-                acl.validate(capacity.names).map_err(Refusal::Invalid)?;
+            AclAlteration::Create(acl) if !self.all.contains(&acl) => {
+                acl.validate(capacity.names).map_err(SecurityRefusal::Invalid)?;
                 self.check_room(acl.text_bytes(), capacity)?;
                 self.check_memory(acl.memory_bytes(), capacity.acl_memory_bytes)?;
-                Change::Added(acl)
+                AclChange::Added(acl)
             }
-            Command::Join(membership) if !self.memberships.contains(&membership) => {
-                membership.validate(capacity.names).map_err(Refusal::Invalid)?;
+            AclAlteration::Join(membership) if !self.memberships.contains(&membership) => {
+                membership.validate(capacity.names).map_err(SecurityRefusal::Invalid)?;
                 self.check_room(membership.text_bytes(), capacity)?;
                 self.check_memory(membership.memory_bytes(), capacity.acl_memory_bytes)?;
                 let roles_max = capacity.principal_roles;
                 if self.roles_of(&membership.member).len() >= roles_max {
                     let why = format!("a principal may have at most {roles_max} roles; raise max.principal.roles");
-                    return Err(Refusal::full(Limit::MemberRoles, why));
+                    return Err(SecurityRefusal::full(Limit::MemberRoles, why));
                 }
-                Change::Joined(membership)
+                AclChange::Joined(membership)
             }
-            Command::Delete(acl) if self.all.contains(&acl) => Change::Removed(acl),
-            Command::Leave(membership) if self.memberships.contains(&membership) => Change::Left(membership),
-            Command::Create(_) | Command::Join(_) | Command::Delete(_) | Command::Leave(_) => return Ok(Vec::new()),
+            AclAlteration::Delete(acl) if self.all.contains(&acl) => AclChange::Removed(acl),
+            AclAlteration::Leave(membership) if self.memberships.contains(&membership) => AclChange::Left(membership),
+            AclAlteration::Create(_) | AclAlteration::Join(_) | AclAlteration::Delete(_) | AclAlteration::Leave(_) => {
+                return Ok(Vec::new());
+            }
         };
         Ok(vec![change])
     }
 
-    fn check_room(&self, text_bytes: usize, capacity: &Capacity) -> Result<(), Refusal> {
+    fn check_room(&self, text_bytes: usize, capacity: &Capacity) -> Result<(), SecurityRefusal> {
         let (count_max, bytes_max) = (capacity.acls, capacity.acl_text_bytes());
         if self.all.len() + self.memberships.len() < count_max && self.text_bytes + text_bytes <= bytes_max {
             return Ok(());
@@ -127,10 +133,10 @@ impl Acls {
             "a cluster may have {count_max} ACLs and members of roles, with {bytes_max} bytes of names; \
              raise max.acls, or replace ACLs by prefixes and roles"
         );
-        Err(Refusal::full(Limit::Acls, why))
+        Err(SecurityRefusal::full(Limit::Acls, why))
     }
 
-    fn check_memory(&self, bytes: usize, bytes_max: usize) -> Result<(), Refusal> {
+    fn check_memory(&self, bytes: usize, bytes_max: usize) -> Result<(), SecurityRefusal> {
         if self.memory_bytes + bytes <= bytes_max {
             return Ok(());
         }
@@ -138,30 +144,30 @@ impl Acls {
             "the memory for ACLs and roles is used up ({bytes_max} bytes on each shard); \
              raise memory.bytes and max.acls, or replace ACLs by prefixes and roles"
         );
-        Err(Refusal::full(Limit::AclMemory, why))
+        Err(SecurityRefusal::full(Limit::AclMemory, why))
     }
 
-    pub(crate) fn apply(&mut self, change: &Change) {
+    pub(crate) fn apply(&mut self, change: &AclChange) {
         match change {
-            Change::Added(acl) => {
+            AclChange::Added(acl) => {
                 assert!(self.all.insert(acl.clone()), "the ACL was added twice");
                 self.text_bytes += acl.text_bytes();
                 self.memory_bytes += acl.memory_bytes();
                 self.index.insert(acl);
             }
-            Change::Removed(acl) => {
+            AclChange::Removed(acl) => {
                 assert!(self.all.remove(acl), "the removed ACL does not exist");
                 self.text_bytes -= acl.text_bytes();
                 self.memory_bytes -= acl.memory_bytes();
                 self.index.remove(acl);
             }
-            Change::Joined(membership) => {
+            AclChange::Joined(membership) => {
                 assert!(self.memberships.insert(membership.clone()), "the member was added twice");
                 self.text_bytes += membership.text_bytes();
                 self.memory_bytes += membership.memory_bytes();
                 self.index.join(membership);
             }
-            Change::Left(membership) => {
+            AclChange::Left(membership) => {
                 assert!(self.memberships.remove(membership), "the removed member does not exist");
                 self.text_bytes -= membership.text_bytes();
                 self.memory_bytes -= membership.memory_bytes();
@@ -170,7 +176,7 @@ impl Acls {
         }
     }
 
-    pub(crate) fn snapshot(&self) -> impl Iterator<Item = Change> {
-        self.all.iter().cloned().map(Change::Added).chain(self.memberships.iter().cloned().map(Change::Joined))
+    pub(crate) fn snapshot(&self) -> impl Iterator<Item = AclChange> {
+        self.all.iter().cloned().map(AclChange::Added).chain(self.memberships.iter().cloned().map(AclChange::Joined))
     }
 }

@@ -10,7 +10,7 @@ use super::Operation::*;
 use super::ResourceType::{Cluster, Group, Topic};
 use super::*;
 use crate::Capacity;
-use crate::refusal::Refusal;
+use crate::refusal::SecurityRefusal;
 
 /// Parses `allow|deny PRINCIPAL HOST OPERATION TOPIC`. A topic that ends with `..` is a prefix.
 fn acl(text: &str) -> Acl {
@@ -28,19 +28,19 @@ fn acl(text: &str) -> Acl {
     }
 }
 
-fn membership(role: &str, member: &str) -> Membership {
-    Membership { role: role.into(), member: member.into() }
+fn membership(role: &str, member: &str) -> RoleMembership {
+    RoleMembership { role: role.into(), member: member.into() }
 }
 
-fn run(acls: &mut Acls, command: Command) -> Result<(), Refusal> {
+fn run(acls: &mut Acls, command: AclAlteration) -> Result<(), SecurityRefusal> {
     acls.decide(command, &Capacity::default()).map(|changes| changes.iter().for_each(|change| acls.apply(change)))
 }
 
 /// Returns the ACLs of `texts`, with `User:a` as a member of the role `r`.
 fn stored(texts: &[&str]) -> Acls {
     let mut acls = Acls::default();
-    texts.iter().for_each(|text| run(&mut acls, Command::Create(acl(text))).unwrap());
-    run(&mut acls, Command::Join(membership("r", "User:a"))).unwrap();
+    texts.iter().for_each(|text| run(&mut acls, AclAlteration::Create(acl(text))).unwrap());
+    run(&mut acls, AclAlteration::Join(membership("r", "User:a"))).unwrap();
     acls
 }
 
@@ -111,11 +111,11 @@ fn hosts_are_compared_as_addresses() {
 fn super_users_are_never_denied_and_any_acl_closes_a_resource() {
     let acls = stored(&["deny User:* * All secret", "allow User:b nowhere Write t.."]);
     let reason = |authorizer: Authorizer, name| authorizer.explain(&acls, user_a("::1"), Read, Topic, name);
-    assert_eq!(reason(Authorizer::new("User:b; User:a ;", false), "secret"), Reason::SuperUser);
-    assert_eq!(reason(Authorizer::new("User:*", true), "secret"), Reason::Acl(&acl("deny User:* * All secret")));
-    assert_eq!(reason(Authorizer::new("", true), "t1"), Reason::NotGranted);
-    assert_eq!(reason(Authorizer::new("", true), "other"), Reason::Open);
-    assert_eq!(reason(Authorizer::new("", false), "other"), Reason::Closed);
+    assert_eq!(reason(Authorizer::new("User:b; User:a ;", false), "secret"), AccessReason::SuperUser);
+    assert_eq!(reason(Authorizer::new("User:*", true), "secret"), AccessReason::Acl(&acl("deny User:* * All secret")));
+    assert_eq!(reason(Authorizer::new("", true), "t1"), AccessReason::NotGranted);
+    assert_eq!(reason(Authorizer::new("", true), "other"), AccessReason::Open);
+    assert_eq!(reason(Authorizer::new("", false), "other"), AccessReason::Closed);
 }
 
 #[test]
@@ -131,20 +131,20 @@ fn authorized_operations_have_the_bits_of_kafka() {
 #[test]
 fn filters_compare_texts_unless_they_ask_for_matching_patterns() {
     let all = ["orders", "orders..", "ord..", "ord", "*"].map(|name| acl(&format!("allow User:* * Read {name}")));
-    let selected = |filter: Filter| all.each_ref().map(|acl| u8::from(filter.selects(acl)));
-    let named = |pattern| Filter { name: Some("orders"), pattern, ..Filter::default() };
+    let selected = |filter: AclFilter| all.each_ref().map(|acl| u8::from(filter.selects(acl)));
+    let named = |pattern| AclFilter { name: Some("orders"), pattern, ..AclFilter::default() };
     assert_eq!(selected(named(PatternFilter::Any)), [1, 1, 0, 0, 0]);
     assert_eq!(selected(named(PatternFilter::Match)), [1, 1, 1, 0, 1]);
     assert_eq!(selected(named(PatternFilter::Literal)), [1, 0, 0, 0, 0]);
     assert_eq!(selected(named(PatternFilter::Prefixed)), [0, 1, 0, 0, 0]);
-    assert_eq!(selected(Filter { pattern: PatternFilter::Prefixed, ..Filter::default() }), [0, 1, 1, 0, 0]);
-    assert_eq!(selected(Filter { principal: Some("User:*"), host: Some("*"), ..Filter::default() }), [1; 5]);
+    assert_eq!(selected(AclFilter { pattern: PatternFilter::Prefixed, ..AclFilter::default() }), [0, 1, 1, 0, 0]);
+    assert_eq!(selected(AclFilter { principal: Some("User:*"), host: Some("*"), ..AclFilter::default() }), [1; 5]);
     for filter in [
-        Filter { principal: Some("User:a"), ..Filter::default() },
-        Filter { host: Some("::1"), ..Filter::default() },
-        Filter { operation: Some(Describe), ..Filter::default() },
-        Filter { allows: Some(false), ..Filter::default() },
-        Filter { resource_type: Some(Group), ..Filter::default() },
+        AclFilter { principal: Some("User:a"), ..AclFilter::default() },
+        AclFilter { host: Some("::1"), ..AclFilter::default() },
+        AclFilter { operation: Some(Describe), ..AclFilter::default() },
+        AclFilter { allows: Some(false), ..AclFilter::default() },
+        AclFilter { resource_type: Some(Group), ..AclFilter::default() },
     ] {
         assert_eq!(selected(filter), [0; 5], "{filter:?}");
     }
@@ -163,22 +163,25 @@ fn malformed_rules_are_refused() {
         Acl { host: "::ffff:10.0.0.0/8".into(), ..valid.clone() },
     ];
     let members = [("", "User:a"), ("Role:r", "User:a"), ("r", "a"), ("r", "User:*"), ("r", "Role:q")];
-    let joins = members.map(|(role, member)| Command::Join(membership(role, member)));
-    for command in acls.map(Command::Create).into_iter().chain(joins) {
-        assert!(matches!(run(&mut Acls::default(), command.clone()), Err(Refusal::Invalid(_))), "{command:?}");
+    let joins = members.map(|(role, member)| AclAlteration::Join(membership(role, member)));
+    for command in acls.map(AclAlteration::Create).into_iter().chain(joins) {
+        assert!(matches!(run(&mut Acls::default(), command.clone()), Err(SecurityRefusal::Invalid(_))), "{command:?}");
     }
 }
 
 #[test]
 fn rules_are_limited_in_number_and_size() {
-    let accepted = |command: &dyn Fn(usize) -> Command| {
+    let accepted = |command: &dyn Fn(usize) -> AclAlteration| {
         let mut acls = Acls::default();
-        (0..).find(|n| matches!(run(&mut acls, command(*n)), Err(Refusal::Full(_)))).unwrap()
+        (0..).find(|n| matches!(run(&mut acls, command(*n)), Err(SecurityRefusal::Full(_)))).unwrap()
     };
-    assert_eq!(accepted(&|n| Command::Join(membership(&n.to_string(), "User:a"))), Capacity::default().principal_roles);
-    assert_eq!(accepted(&|n| Command::Join(membership("r", &format!("User:{n}")))), 50_000);
     assert_eq!(
-        accepted(&|n| Command::Create(acl(&format!("allow User:{n:01017} * Read t")))),
+        accepted(&|n| AclAlteration::Join(membership(&n.to_string(), "User:a"))),
+        Capacity::default().principal_roles
+    );
+    assert_eq!(accepted(&|n| AclAlteration::Join(membership("r", &format!("User:{n}")))), 50_000);
+    assert_eq!(
+        accepted(&|n| AclAlteration::Create(acl(&format!("allow User:{n:01017} * Read t")))),
         Capacity::default().acl_text_bytes() / 1024
     );
 }
@@ -188,12 +191,12 @@ fn rules_beyond_the_memory_are_refused_but_can_be_removed() {
     let (first, second) = (acl("allow User:a * Read t"), acl("allow User:a * Read u"));
     let mut acls = stored(&["allow User:a * Read t"]);
     let full = acls.memory_bytes();
-    for addition in [Command::Create(second.clone()), Command::Join(membership("r", "User:b"))] {
-        assert!(matches!(acls.decide(addition, &with_memory(full)), Err(Refusal::Full(_))));
+    for addition in [AclAlteration::Create(second.clone()), AclAlteration::Join(membership("r", "User:b"))] {
+        assert!(matches!(acls.decide(addition, &with_memory(full)), Err(SecurityRefusal::Full(_))));
     }
-    assert_eq!(acls.decide(Command::Create(first.clone()), &with_memory(0)), Ok(Vec::new()));
-    acls.decide(Command::Delete(first), &with_memory(0)).unwrap().iter().for_each(|change| acls.apply(change));
-    assert!(acls.decide(Command::Create(second), &with_memory(full)).is_ok());
+    assert_eq!(acls.decide(AclAlteration::Create(first.clone()), &with_memory(0)), Ok(Vec::new()));
+    acls.decide(AclAlteration::Delete(first), &with_memory(0)).unwrap().iter().for_each(|change| acls.apply(change));
+    assert!(acls.decide(AclAlteration::Create(second), &with_memory(full)).is_ok());
 }
 
 /// Each host that random ACLs have, with the clients in [`CLIENTS`] to which it applies.
@@ -236,7 +239,7 @@ fn reference(acls: &Acls, is_open: bool, client: usize, operation: Operation, na
     is_allowed && !has(false, &[All, operation])
 }
 
-fn random_command() -> impl Strategy<Value = Command> {
+fn random_command() -> impl Strategy<Value = AclAlteration> {
     let name = prop_oneof![
         9 => prop::collection::vec(select(&["a", "b", "ab"][..]), 1..4).prop_map(|parts| parts.concat()),
         1 => Just("*".to_owned()),
@@ -247,16 +250,24 @@ fn random_command() -> impl Strategy<Value = Command> {
     let parts = (select(&[Topic, Topic, Group][..]), name, any::<bool>(), principal, host, operation, 0..4);
     let create = parts.prop_map(|(resource_type, name, is_prefix, principal, host, operation, permission)| {
         let (principal, host) = (principal.into(), host.into());
-        Command::Create(Acl { resource_type, name, is_prefix, principal, host, operation, allows: permission > 0 })
+        AclAlteration::Create(Acl {
+            resource_type,
+            name,
+            is_prefix,
+            principal,
+            host,
+            operation,
+            allows: permission > 0,
+        })
     });
     let member = (select(&["r", "q"][..]), select(&["User:a", "User:b"][..]));
-    prop_oneof![9 => create, 1 => member.prop_map(|(role, member)| Command::Join(membership(role, member)))]
+    prop_oneof![9 => create, 1 => member.prop_map(|(role, member)| AclAlteration::Join(membership(role, member)))]
 }
 
-fn undoing(command: &Command) -> Command {
+fn undoing(command: &AclAlteration) -> AclAlteration {
     match command.clone() {
-        Command::Create(acl) => Command::Delete(acl),
-        Command::Join(membership) => Command::Leave(membership),
+        AclAlteration::Create(acl) => AclAlteration::Delete(acl),
+        AclAlteration::Join(membership) => AclAlteration::Leave(membership),
         other => panic!("{other:?} adds nothing"),
     }
 }

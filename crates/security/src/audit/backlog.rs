@@ -7,7 +7,7 @@
 //! Invariants:
 //! - Each event is counted in exactly one record: its own kind's, or one that reports drops.
 //! - An accepted event is never displaced by a later one.
-//! - The record of an event's [`Ticket`] has equal fields. It counts the event, or an equal one
+//! - The record of an event's [`AuditTicket`] has equal fields. It counts the event, or an equal one
 //!   that happened less than one window earlier.
 //!
 //! A client chooses its client id, and could fill its room by varying it. Once a source holds half
@@ -20,8 +20,8 @@ use std::time::Duration;
 use ailurus_base::HashMap;
 
 use super::category::Category;
-use super::event::{Actor, Event, Fields};
-use super::record::{Occurrences, Record, Stream};
+use super::event::{Actor, AuditEvent, Fields};
+use super::record::{AuditRecord, Occurrences, Stream};
 use super::room::Room;
 
 /// Memory of an entry without its texts: its slots in the table and in both queues, which may be
@@ -36,7 +36,7 @@ const DROP_SOURCES_MAX: usize = 16;
 
 /// The present time on both clocks.
 #[derive(Clone, Copy, Debug)]
-pub struct Now {
+pub struct AuditTime {
     /// Milliseconds since 1970, for records.
     pub unix_ms: i64,
     /// Time since any fixed moment, for windows.
@@ -45,15 +45,15 @@ pub struct Now {
 
 /// The place of a record in the order in which a backlog's records are written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Ticket(u64);
+pub struct AuditTicket(u64);
 
 /// Records that are written together.
 #[derive(Debug)]
 pub struct Batch {
     /// The records. There is at least one.
-    pub records: Vec<Record>,
+    pub records: Vec<AuditRecord>,
     /// This batch and the earlier ones contain the records of all tickets up to this one.
-    pub upto: Ticket,
+    pub upto: AuditTicket,
 }
 
 /// The encoded fields of an event.
@@ -65,7 +65,7 @@ struct Entry {
     source: Option<Rc<str>>,
     unreported: Occurrences,
     is_due: bool,
-    ticket: Ticket,
+    ticket: AuditTicket,
     /// The time of the latest event.
     latest_at: Duration,
     /// The time of the latest event that a record counts.
@@ -80,8 +80,8 @@ pub struct Backlog {
     /// In the order of their tickets.
     due: VecDeque<Key>,
     /// The time at which each record was taken, its ticket and its entry.
-    resting: VecDeque<(Duration, Ticket, Key)>,
-    issued: Ticket,
+    resting: VecDeque<(Duration, AuditTicket, Key)>,
+    issued: AuditTicket,
     rooms: [Room; Category::ALL.len()],
     drops: Drops,
     /// The fields of the latest event. Kept so that a repeated event allocates nothing.
@@ -97,7 +97,7 @@ impl Backlog {
             entries: HashMap::default(),
             due: VecDeque::new(),
             resting: VecDeque::new(),
-            issued: Ticket::default(),
+            issued: AuditTicket::default(),
             rooms: Category::ALL.map(|category| Room::new(category, bytes)),
             drops: Drops::default(),
             fields: Vec::new(),
@@ -110,14 +110,14 @@ impl Backlog {
     }
 
     /// Returns whether [`Backlog::add`] would accept `event` as a new entry.
-    pub fn has_room_for(&mut self, event: &Event<'_>) -> bool {
+    pub fn has_room_for(&mut self, event: &AuditEvent<'_>) -> bool {
         event.encode(&mut self.fields);
         let source = event.source();
         self.rooms[event.category() as usize].fits(&source, size_of_entry(&self.fields, &source))
     }
 
     /// Adds an event. Returns `None` if there is no room for it; it is then counted as dropped.
-    pub fn add(&mut self, event: &Event<'_>, now: Now) -> Option<Ticket> {
+    pub fn add(&mut self, event: &AuditEvent<'_>, now: AuditTime) -> Option<AuditTicket> {
         event.encode(&mut self.fields);
         if let Some(entry) = self.entries.get_mut(&self.fields[..]) {
             entry.unreported.add(now.unix_ms);
@@ -131,7 +131,7 @@ impl Backlog {
         let (category, source) = (event.category(), event.source());
         let (room, bytes) = (&mut self.rooms[category as usize], size_of_entry(&self.fields, &source));
         if event.actor.client_id.is_some() && category != Category::Change && !room.fits_in_half(&source, bytes) {
-            return self.add(&Event { actor: Actor { client_id: None, ..event.actor }, ..*event }, now);
+            return self.add(&AuditEvent { actor: Actor { client_id: None, ..event.actor }, ..*event }, now);
         }
         if !room.fits(&source, bytes) {
             self.drops.add(category, &source, now);
@@ -143,13 +143,13 @@ impl Backlog {
     }
 
     /// Adds a note of the broker, which has only a type. Each type may be used once.
-    pub fn add_note(&mut self, kind: &'static str, now: Now) {
+    pub fn add_note(&mut self, kind: &'static str, now: AuditTime) {
         self.fields.clear();
         Fields(&mut self.fields).value("type", kind);
         self.insert(Category::Change, None, now);
     }
 
-    fn insert(&mut self, category: Category, source: Option<Rc<str>>, now: Now) -> Ticket {
+    fn insert(&mut self, category: Category, source: Option<Rc<str>>, now: AuditTime) -> AuditTicket {
         let (key, mut unreported) = (Key::from(&self.fields[..]), Occurrences::default());
         unreported.add(now.unix_ms);
         let (ticket, at) = (self.issued, now.steady);
@@ -158,7 +158,7 @@ impl Backlog {
         self.make_due(key)
     }
 
-    fn make_due(&mut self, key: Key) -> Ticket {
+    fn make_due(&mut self, key: Key) -> AuditTicket {
         self.issued.0 += 1;
         let entry = self.entries.get_mut(&key).expect("only entries become due");
         (entry.is_due, entry.ticket) = (true, self.issued);
@@ -182,7 +182,7 @@ impl Backlog {
     }
 
     /// Returns the next records. The caller must write batches in the order in which it takes them.
-    pub fn take(&mut self, now: Now) -> Option<Batch> {
+    pub fn take(&mut self, now: AuditTime) -> Option<Batch> {
         self.end_windows(now);
         let (mut records, mut bytes) = (Vec::new(), 0);
         if self.drops.since.is_some_and(|since| now.steady >= since + self.window) {
@@ -195,11 +195,11 @@ impl Backlog {
             bytes += record.json.len();
             records.push(record);
         }
-        let upto = Ticket(self.issued.0 - self.due.len() as u64);
+        let upto = AuditTicket(self.issued.0 - self.due.len() as u64);
         (!records.is_empty()).then_some(Batch { records, upto })
     }
 
-    fn report(&mut self, key: Key, now: Now) -> Record {
+    fn report(&mut self, key: Key, now: AuditTime) -> AuditRecord {
         let entry = self.entries.get_mut(&key).expect("due entries are not removed");
         (entry.is_due, entry.reported_at) = (false, entry.latest_at);
         let record = self.stream.record(entry.category, &key, std::mem::take(&mut entry.unreported));
@@ -211,7 +211,7 @@ impl Backlog {
         record
     }
 
-    fn end_windows(&mut self, now: Now) {
+    fn end_windows(&mut self, now: AuditTime) {
         while let Some((_, ticket, key)) = self.resting.pop_front_if(|(at, ..)| now.steady >= *at + self.window) {
             // An entry with another ticket has become due again before its rest had ended.
             match self.entries.get(&key).filter(|entry| entry.ticket == ticket) {
@@ -243,7 +243,7 @@ struct Drops {
 }
 
 impl Drops {
-    fn add(&mut self, category: Category, source: &str, now: Now) {
+    fn add(&mut self, category: Category, source: &str, now: AuditTime) {
         self.since.get_or_insert(now.steady);
         let mut key = (category, Some(source.to_owned()));
         let sources = || self.by_source.range((category, None)..).take_while(|((of, _), _)| *of == category).count();
@@ -253,7 +253,7 @@ impl Drops {
         self.by_source.entry(key).or_default().add(now.unix_ms);
     }
 
-    fn into_records(self, stream: &mut Stream) -> Vec<Record> {
+    fn into_records(self, stream: &mut Stream) -> Vec<AuditRecord> {
         let record = |((category, source), seen): ((Category, Option<String>), Occurrences)| {
             let mut fields = Vec::new();
             let mut members = Fields(&mut fields);

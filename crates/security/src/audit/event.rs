@@ -21,11 +21,11 @@ const DETAILS_BYTES_MAX: usize = 16 << 10;
 
 /// Something that a client did or attempted.
 #[derive(Clone, Copy, Debug)]
-pub struct Event<'a> {
+pub struct AuditEvent<'a> {
     /// The client.
     pub actor: Actor<'a>,
     /// The action.
-    pub action: Action<'a>,
+    pub action: AuditAction<'a>,
 }
 
 /// The client that caused an event. It has no port, so that the events of reconnects are equal.
@@ -45,7 +45,7 @@ pub struct Actor<'a> {
 
 /// The content of an event.
 #[derive(Clone, Copy, Debug)]
-pub enum Action<'a> {
+pub enum AuditAction<'a> {
     /// An attempt to prove an identity.
     Authentication {
         /// The SASL mechanism, `TLS`, or the scheme of an HTTP request.
@@ -56,14 +56,14 @@ pub enum Action<'a> {
         failure: Option<&'a str>,
     },
     /// A decision about a right.
-    Authorization(Operation, ResourceType, &'a str, Verdict),
+    Authorization(Operation, ResourceType, &'a str, AccessDecision),
     /// A step of a change. The number is the same in all steps of one change.
-    Change(u64, &'a Alteration, Progress<'a>),
+    Change(u64, &'a AuditedChange, ChangeStage<'a>),
 }
 
 /// The result of checking a right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum AccessDecision {
     /// The client has the right.
     Allowed,
     /// The client lacks the right.
@@ -74,7 +74,7 @@ pub enum Verdict {
 
 /// A change of one resource. It must not contain secrets.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Alteration {
+pub struct AuditedChange {
     /// The kind of change, for example `Create`.
     pub operation: &'static str,
     /// The kind of resource, for example `Topic`.
@@ -87,7 +87,7 @@ pub struct Alteration {
 
 /// The state of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress<'a> {
+pub enum ChangeStage<'a> {
     /// The change is about to be made.
     Requested,
     /// The change has been made.
@@ -98,28 +98,28 @@ pub enum Progress<'a> {
     Unknown,
 }
 
-impl Event<'_> {
+impl AuditEvent<'_> {
     /// Returns the category of the event.
     pub fn category(&self) -> Category {
         match self.action {
-            Action::Authentication { failure: None, .. } => Category::Authentication,
-            Action::Authentication { .. } => Category::FailedAuthentication,
-            Action::Authorization(.., Verdict::Denied | Verdict::WouldDeny) => Category::Refusal,
-            Action::Authorization(operation, ..) => match operation {
+            AuditAction::Authentication { failure: None, .. } => Category::Authentication,
+            AuditAction::Authentication { .. } => Category::FailedAuthentication,
+            AuditAction::Authorization(.., AccessDecision::Denied | AccessDecision::WouldDeny) => Category::Refusal,
+            AuditAction::Authorization(operation, ..) => match operation {
                 Operation::Read => Category::Consume,
                 Operation::Write | Operation::IdempotentWrite | Operation::TwoPhaseCommit => Category::Produce,
                 Operation::Describe | Operation::DescribeConfigs | Operation::DescribeTokens => Category::Describe,
                 _ => Category::Management,
             },
-            Action::Change(..) => Category::Change,
+            AuditAction::Change(..) => Category::Change,
         }
     }
 
     /// Returns the topic that the event is about.
     pub(super) fn topic(&self) -> Option<&str> {
         match self.action {
-            Action::Authorization(_, ResourceType::Topic, name, _) => Some(name),
-            Action::Change(_, Alteration { resource_type: "Topic", resource, .. }, _) => Some(resource),
+            AuditAction::Authorization(_, ResourceType::Topic, name, _) => Some(name),
+            AuditAction::Change(_, AuditedChange { resource_type: "Topic", resource, .. }, _) => Some(resource),
             _ => None,
         }
     }
@@ -149,34 +149,34 @@ impl Event<'_> {
     }
 }
 
-impl Action<'_> {
+impl AuditAction<'_> {
     fn kind_and_outcome(&self) -> (&'static str, &'static str) {
         match self {
-            Action::Authentication { failure: None, .. } => ("authentication", "succeeded"),
-            Action::Authentication { .. } => ("authentication", "failed"),
-            Action::Authorization(.., Verdict::Allowed) => ("authorization", "allowed"),
-            Action::Authorization(.., Verdict::Denied) => ("authorization", "denied"),
-            Action::Authorization(.., Verdict::WouldDeny) => ("authorization", "would_deny"),
-            Action::Change(.., Progress::Requested) => ("change", "requested"),
-            Action::Change(.., Progress::Succeeded) => ("change", "succeeded"),
-            Action::Change(.., Progress::Failed(_)) => ("change", "failed"),
-            Action::Change(.., Progress::Unknown) => ("change", "unknown"),
+            AuditAction::Authentication { failure: None, .. } => ("authentication", "succeeded"),
+            AuditAction::Authentication { .. } => ("authentication", "failed"),
+            AuditAction::Authorization(.., AccessDecision::Allowed) => ("authorization", "allowed"),
+            AuditAction::Authorization(.., AccessDecision::Denied) => ("authorization", "denied"),
+            AuditAction::Authorization(.., AccessDecision::WouldDeny) => ("authorization", "would_deny"),
+            AuditAction::Change(.., ChangeStage::Requested) => ("change", "requested"),
+            AuditAction::Change(.., ChangeStage::Succeeded) => ("change", "succeeded"),
+            AuditAction::Change(.., ChangeStage::Failed(_)) => ("change", "failed"),
+            AuditAction::Change(.., ChangeStage::Unknown) => ("change", "unknown"),
         }
     }
 
     fn encode(&self, fields: &mut Fields<'_>) {
         match *self {
-            Action::Authentication { mechanism, user, failure } => {
+            AuditAction::Authentication { mechanism, user, failure } => {
                 fields.text("mechanism", Some(mechanism)).text("user", user).text("reason", failure);
             }
-            Action::Authorization(operation, resource_type, name, _) => {
+            AuditAction::Authorization(operation, resource_type, name, _) => {
                 fields.value("operation", &operation).value("resource_type", &resource_type);
                 fields.text("resource", Some(name));
             }
-            Action::Change(number, change, progress) => {
+            AuditAction::Change(number, change, progress) => {
                 fields.value("operation", change.operation).value("resource_type", change.resource_type);
                 fields.text("resource", Some(&change.resource)).details(&change.details);
-                if let Progress::Failed(reason) = progress {
+                if let ChangeStage::Failed(reason) = progress {
                     fields.text("reason", Some(reason));
                 }
                 fields.value("change", &format_args!("{number:016x}"));

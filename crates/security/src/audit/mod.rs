@@ -18,11 +18,11 @@ mod room;
 #[cfg(test)]
 mod tests;
 
-pub use backlog::{Backlog, Batch, Now, Ticket};
+pub use backlog::{AuditTicket, AuditTime, Backlog, Batch};
 pub use category::Category;
-pub use event::{Action, Actor, Alteration, Event, Progress, Verdict};
-pub use policy::Policy;
-pub use record::{Record, Stream};
+pub use event::{AccessDecision, Actor, AuditAction, AuditEvent, AuditedChange, ChangeStage};
+pub use policy::AuditPolicy;
+pub use record::{AuditRecord, Stream};
 
 /// Name of the topic that stores the audit log.
 pub const TOPIC: &str = "__audit_log";

@@ -4,25 +4,25 @@ use std::collections::BTreeSet;
 
 use super::TOPIC;
 use super::category::Category;
-use super::event::{Action, Event};
+use super::event::{AuditAction, AuditEvent};
 
 /// The operator's choice of events.
 ///
 /// Invariant: changes of the audit topic and of brokers are always selected. The settings of the
 /// audit log belong to brokers, so each change of them has a record.
 #[derive(Debug)]
-pub struct Policy {
+pub struct AuditPolicy {
     selected: [bool; Category::ALL.len()],
     excluded_principals: BTreeSet<String>,
     excluded_topics: BTreeSet<String>,
     excluded_prefixes: Vec<String>,
 }
 
-impl Policy {
+impl AuditPolicy {
     /// Creates the policy from the values of the settings. A topic that ends with `*` is a prefix.
-    pub fn new<'a>(classes: &[String], principals: impl Iterator<Item = &'a str>, topics: &[String]) -> Policy {
+    pub fn new<'a>(classes: &[String], principals: impl Iterator<Item = &'a str>, topics: &[String]) -> AuditPolicy {
         let is_selected = |category: Category| classes.iter().any(|class| category.classes().contains(&&**class));
-        Policy {
+        AuditPolicy {
             selected: Category::ALL.map(is_selected),
             excluded_principals: principals.map(str::to_owned).collect(),
             excluded_topics: topics.iter().cloned().collect(),
@@ -31,8 +31,8 @@ impl Policy {
     }
 
     /// Returns whether `event` is recorded.
-    pub fn selects(&self, event: &Event<'_>) -> bool {
-        if let Action::Change(_, change, _) = event.action
+    pub fn selects(&self, event: &AuditEvent<'_>) -> bool {
+        if let AuditAction::Change(_, change, _) = event.action
             && (change.resource_type == "Broker" || event.topic() == Some(TOPIC))
         {
             return true;

@@ -7,7 +7,7 @@ use super::event::Fields;
 
 /// One record of the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Record {
+pub struct AuditRecord {
     /// The category of its events.
     pub category: Category,
     /// A JSON object in one line.
@@ -49,7 +49,7 @@ impl Stream {
     }
 
     /// Returns the next record. `fields` are members of an object, each with a comma before it.
-    pub(super) fn record(&mut self, category: Category, fields: &[u8], seen: Occurrences) -> Record {
+    pub(super) fn record(&mut self, category: Category, fields: &[u8], seen: Occurrences) -> AuditRecord {
         let mut json = format!("{{\"time\":\"{}\"", time(seen.first_unix_ms)).into_bytes();
         json.extend_from_slice(fields);
         Fields(&mut json)
@@ -59,7 +59,7 @@ impl Stream {
             .value("id", &format_args!("{:016x}-{}-{}", self.run, self.shard, self.next));
         json.push(b'}');
         self.next += 1;
-        Record { category, json }
+        AuditRecord { category, json }
     }
 }
 

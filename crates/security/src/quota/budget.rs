@@ -60,13 +60,13 @@ pub struct Account {
     pub limit: Limit,
     /// The clients that share the budget. An empty entity means all clients.
     pub holder: Entity,
-    /// See [`Budget::for_first_requests`].
+    /// See [`QuotaBudget::for_first_requests`].
     pub is_for_first_requests: bool,
 }
 
 /// An account with its terms. The unit is that of the limit, with seconds for CPU time.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Budget {
+pub struct QuotaBudget {
     /// The account.
     pub account: Arc<Account>,
     /// Units per second, above 0.
@@ -75,11 +75,11 @@ pub struct Budget {
     pub burst: f64,
 }
 
-impl Budget {
-    pub(super) fn new(limit: Limit, holder: Entity, rate: f64, burst_seconds: f64) -> Budget {
+impl QuotaBudget {
+    pub(super) fn new(limit: Limit, holder: Entity, rate: f64, burst_seconds: f64) -> QuotaBudget {
         assert!(rate > 0.0, "a debt is repaid eventually");
         let account = Arc::new(Account { limit, holder, is_for_first_requests: false });
-        Budget { account, rate, burst: rate * burst_seconds }
+        QuotaBudget { account, rate, burst: rate * burst_seconds }
     }
 
     /// Returns a second budget of the same rate, to which the first request of each connection is
@@ -88,14 +88,14 @@ impl Budget {
     /// A client waits after its request, so it could avoid all waits by using a new connection each
     /// time. New connections therefore wait before their request while this budget is in debt. They
     /// cannot wait for the main budget, because busy connections keep that one in debt forever.
-    pub fn for_first_requests(&self) -> Budget {
+    pub fn for_first_requests(&self) -> QuotaBudget {
         let extra = match self.account.limit {
             Limit::Quota(Key::RequestPercentage, _) => FIRST_SECONDS_EXTRA,
             Limit::Quota(Key::ControllerMutationRate, _) => FIRST_PARTITIONS_EXTRA,
             _ => FIRST_BYTES_EXTRA,
         };
         let account = Arc::new(Account { is_for_first_requests: true, ..Account::clone(&self.account) });
-        Budget { account, rate: self.rate, burst: self.burst + extra }
+        QuotaBudget { account, rate: self.rate, burst: self.burst + extra }
     }
 
     /// Returns the rate in the unit in which operators configure it.

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::capacity::NameLimit;
-use crate::refusal::Refusal;
+use crate::refusal::SecurityRefusal;
 
 /// The entity type of users.
 pub const USER: &str = "user";
@@ -44,8 +44,8 @@ impl Entity {
     pub fn parse<'a>(
         components: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
         names: NameLimit,
-    ) -> Result<Entity, Refusal> {
-        let invalid = |text: &str| Err(Refusal::Invalid(text.to_owned()));
+    ) -> Result<Entity, SecurityRefusal> {
+        let invalid = |text: &str| Err(SecurityRefusal::Invalid(text.to_owned()));
         let mut entity = Entity::default();
         for (entity_type, name) in components {
             let component = match entity_type {
@@ -75,19 +75,20 @@ impl Entity {
     }
 }
 
-fn parse_name(entity_type: &str, name: Option<&str>, bytes_max: usize) -> Result<Name, Refusal> {
+fn parse_name(entity_type: &str, name: Option<&str>, bytes_max: usize) -> Result<Name, SecurityRefusal> {
     let Some(name) = name else { return Ok(Name::Default) };
     if !(1..=bytes_max).contains(&name.len()) {
         let why = format!("the name of the {entity_type} must have 1 to {bytes_max} bytes");
         if !name.is_empty() {
             ailurus_rt::Limit::NameBytes.reached(&why);
         }
-        return Err(Refusal::Invalid(why));
+        return Err(SecurityRefusal::Invalid(why));
     }
     if entity_type != IP {
         return Ok(Name::Exact(name.to_owned()));
     }
-    let invalid = |_| Refusal::Invalid(format!("{name} is not a valid IP address; host names are not resolved"));
+    let invalid =
+        |_| SecurityRefusal::Invalid(format!("{name} is not a valid IP address; host names are not resolved"));
     name.parse().map(|address| Name::Exact(address_name(address))).map_err(invalid)
 }
 

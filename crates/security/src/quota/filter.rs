@@ -26,16 +26,16 @@ pub enum FilterError {
 
 /// Conditions for an entity, at most one for each type.
 #[derive(Debug)]
-pub struct Filter {
+pub struct QuotaFilter {
     components: Vec<(&'static str, Match)>,
     is_strict: bool,
 }
 
-impl Filter {
+impl QuotaFilter {
     /// Returns a filter without conditions. A strict filter refuses entities that have a component
     /// for which it has no condition.
-    pub fn new(is_strict: bool) -> Filter {
-        Filter { components: Vec::new(), is_strict }
+    pub fn new(is_strict: bool) -> QuotaFilter {
+        QuotaFilter { components: Vec::new(), is_strict }
     }
 
     /// Adds a condition.

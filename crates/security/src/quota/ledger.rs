@@ -14,7 +14,7 @@ use std::time::Duration;
 use ailurus_base::HashMap;
 
 use super::bucket::Bucket;
-use super::budget::{Account, Budget, Limit};
+use super::budget::{Account, Limit, QuotaBudget};
 use super::entity::{Entity, Name};
 use super::shares::Shares;
 
@@ -56,7 +56,7 @@ impl Throttling {
 /// One entry of a report: the use of one budget on one shard since its previous report.
 #[derive(Clone, Debug)]
 pub struct Usage {
-    budget: Budget,
+    budget: QuotaBudget,
     amount: f64,
     throttling: Option<Throttling>,
 }
@@ -67,7 +67,7 @@ pub struct Ledger {
     buckets: HashMap<Arc<Account>, Bucket>,
     broker_in: Shares,
     broker_out: Shares,
-    throttled: HashMap<Arc<Account>, (Budget, Throttling)>,
+    throttled: HashMap<Arc<Account>, (QuotaBudget, Throttling)>,
     /// All waits since the start, by the name of the limit.
     totals: BTreeMap<&'static str, Throttling>,
     unreported: HashMap<Arc<Account>, Usage>,
@@ -75,7 +75,7 @@ pub struct Ledger {
 
 impl Ledger {
     /// Returns the time until `budget` is out of debt, which is zero within its burst.
-    pub fn debt(&mut self, budget: &Budget, now: Duration) -> Duration {
+    pub fn debt(&mut self, budget: &QuotaBudget, now: Duration) -> Duration {
         let account = self.account_for(budget);
         let level = match self.shares(&account) {
             Some(shares) => shares.level(&account, now),
@@ -87,25 +87,25 @@ impl Ledger {
 
     /// Like [`Ledger::debt`], but the wait ends at most `step` after the budget's latest wait. Its
     /// clients together can therefore make one request per `step`, however small the budget is.
-    pub fn paced_debt(&mut self, budget: &Budget, step: Duration, now: Duration) -> Duration {
+    pub fn paced_debt(&mut self, budget: &QuotaBudget, step: Duration, now: Duration) -> Duration {
         let others = self.throttled.get(&self.account_for(budget));
         let others = others.map_or(Duration::ZERO, |(_, throttling)| throttling.until.saturating_sub(now));
         self.debt(budget, now).min(others + step)
     }
 
     /// Returns the part of the burst that one request should spend at most.
-    pub fn portion(&mut self, budget: &Budget) -> f64 {
+    pub fn portion(&mut self, budget: &QuotaBudget) -> f64 {
         budget.burst / self.shares(&budget.account).map_or(1, |shares| shares.len().max(1)) as f64
     }
 
     /// Records that `amount` was spent.
-    pub fn charge(&mut self, budget: &Budget, amount: f64, now: Duration) {
+    pub fn charge(&mut self, budget: &QuotaBudget, amount: f64, now: Duration) {
         let account = self.enter(budget, amount, None, now);
         self.unreported(account, budget).amount += amount;
     }
 
     /// Records that a client must wait because of `budget`.
-    pub fn note_wait(&mut self, budget: &Budget, wait: Duration, now: Duration) {
+    pub fn note_wait(&mut self, budget: &QuotaBudget, wait: Duration, now: Duration) {
         let throttling = Throttling { since: now, until: now + wait, count: 1, time: wait };
         let account = self.enter(budget, 0.0, Some(throttling), now);
         let usage = self.unreported(account, budget);
@@ -161,7 +161,7 @@ impl Ledger {
     }
 
     /// Returns the budgets whose clients wait or have waited recently.
-    pub fn throttled(&self) -> impl Iterator<Item = &(Budget, Throttling)> {
+    pub fn throttled(&self) -> impl Iterator<Item = &(QuotaBudget, Throttling)> {
         self.throttled.values()
     }
 
@@ -171,7 +171,7 @@ impl Ledger {
     }
 
     /// Enters an amount and waits. Returns the account that got them.
-    fn enter(&mut self, budget: &Budget, amount: f64, waits: Option<Throttling>, now: Duration) -> Arc<Account> {
+    fn enter(&mut self, budget: &QuotaBudget, amount: f64, waits: Option<Throttling>, now: Duration) -> Arc<Account> {
         let account = self.account_for(budget);
         match self.shares(&account) {
             Some(shares) => shares.add(&account, amount, budget.rate, now),
@@ -182,16 +182,16 @@ impl Ledger {
             self.totals.insert(name, waits.join(self.total(name)));
             let earlier = self.throttled.get(&account).map(|(_, earlier)| *earlier);
             if earlier.is_some() || self.throttled.len() < ACCOUNTS_MAX {
-                let budget = Budget { account: account.clone(), ..*budget };
+                let budget = QuotaBudget { account: account.clone(), ..*budget };
                 self.throttled.insert(account.clone(), (budget, waits.join(earlier)));
             }
         }
         account
     }
 
-    fn unreported(&mut self, account: Arc<Account>, budget: &Budget) -> &mut Usage {
+    fn unreported(&mut self, account: Arc<Account>, budget: &QuotaBudget) -> &mut Usage {
         let blank = |account: &Arc<Account>| {
-            let budget = Budget { account: account.clone(), ..*budget };
+            let budget = QuotaBudget { account: account.clone(), ..*budget };
             Usage { budget, amount: 0.0, throttling: None }
         };
         self.unreported.entry(account).or_insert_with_key(blank)
@@ -206,7 +206,7 @@ impl Ledger {
     }
 
     /// Returns the account of `budget`, or a shared one if there is no space for it.
-    fn account_for(&self, Budget { account, .. }: &Budget) -> Arc<Account> {
+    fn account_for(&self, QuotaBudget { account, .. }: &QuotaBudget) -> Arc<Account> {
         let exists = || {
             self.buckets.contains_key(account) || self.broker_in.contains(account) || self.broker_out.contains(account)
         };

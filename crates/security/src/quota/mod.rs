@@ -19,9 +19,9 @@ mod stored;
 #[cfg(test)]
 mod tests;
 
-pub use budget::{Account, Budget, Limit};
+pub use budget::{Account, Limit, QuotaBudget};
 pub use entity::{CLIENT_ID, Entity, IP, Name, USER};
-pub use filter::{Filter, FilterError, Match};
+pub use filter::{FilterError, Match, QuotaFilter};
 pub use ledger::{ACCOUNTS_MAX, Ledger, Throttling, Usage};
 pub use rules::{Budgets, Rules};
-pub use stored::{Change, Command, Key, Quotas, Rate};
+pub use stored::{Key, QuotaAlteration, QuotaChange, Quotas, Rate};

@@ -13,7 +13,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::budget::{Budget, Limit};
+use super::budget::{Limit, QuotaBudget};
 use super::entity::{Entity, NAME_BYTES, Name, address_name};
 use super::stored::{Key, Quotas};
 use crate::capacity::NameLimit;
@@ -44,13 +44,13 @@ pub struct Rules {
 #[derive(Debug, Default, PartialEq)]
 pub struct Budgets {
     /// For the bytes of Produce requests: the client's quota and the broker's limit.
-    pub produce: Vec<Budget>,
+    pub produce: Vec<QuotaBudget>,
     /// For the bytes of responses with records: the client's quota and the broker's limit.
-    pub fetch: Vec<Budget>,
+    pub fetch: Vec<QuotaBudget>,
     /// For CPU time.
-    pub time: Option<Budget>,
+    pub time: Option<QuotaBudget>,
     /// For partitions that are created or deleted.
-    pub mutations: Option<Budget>,
+    pub mutations: Option<QuotaBudget>,
 }
 
 impl Rules {
@@ -82,7 +82,8 @@ impl Rules {
             true => Entity { client_id, ..Entity::default() },
             false => Entity { user, ..Entity::default() },
         };
-        let share = |limit, rate: Option<f64>| Some(Budget::new(limit, holder.clone(), rate?, BROKER_BURST_SECONDS));
+        let share =
+            |limit, rate: Option<f64>| Some(QuotaBudget::new(limit, holder.clone(), rate?, BROKER_BURST_SECONDS));
         Budgets {
             produce: quota(Key::ProducerByteRate).into_iter().chain(share(Limit::BrokerIn, self.broker_in)).collect(),
             fetch: quota(Key::ConsumerByteRate).into_iter().chain(share(Limit::BrokerOut, self.broker_out)).collect(),
@@ -92,7 +93,7 @@ impl Rules {
     }
 
     /// Returns the budget for new connections from `address`.
-    pub fn address_budget(&self, address: IpAddr) -> Option<Budget> {
+    pub fn address_budget(&self, address: IpAddr) -> Option<QuotaBudget> {
         if self.quotas.is_empty() {
             return None;
         }
@@ -103,9 +104,10 @@ impl Rules {
 
     /// Returns the budget for `rate` new connections per second, of a listener or of the broker. As
     /// in Kafka, a rate of 0 still admits one connection per second.
-    pub fn connections_budget(&self, listener: Option<&str>, rate: i32) -> Option<Budget> {
+    pub fn connections_budget(&self, listener: Option<&str>, rate: i32) -> Option<QuotaBudget> {
         let limit = || Limit::Connections(listener.map(str::to_owned));
-        (rate < i32::MAX).then(|| Budget::new(limit(), Entity::default(), rate.max(1).into(), self.burst.as_secs_f64()))
+        (rate < i32::MAX)
+            .then(|| QuotaBudget::new(limit(), Entity::default(), rate.max(1).into(), self.burst.as_secs_f64()))
     }
 
     /// Returns whether `limit` exists. The rules do not know the settings for new connections, so
@@ -120,7 +122,7 @@ impl Rules {
     }
 
     /// Returns the budget of `client` under the first of `candidates` that has a quota for `key`.
-    fn first_quota(&self, key: Key, candidates: &[Entity], client: &Entity) -> Option<Budget> {
+    fn first_quota(&self, key: Key, candidates: &[Entity], client: &Entity) -> Option<QuotaBudget> {
         let mut stored = candidates.iter().filter_map(|candidate| self.quotas.of(candidate));
         let (entity, rate) = stored.find_map(|(entity, values)| Some((entity, values.get(&key)?.get())))?;
         let holder = Entity {
@@ -133,6 +135,6 @@ impl Rules {
             Key::ControllerMutationRate => (rate, self.mutation_burst),
             _ => (rate, self.burst),
         };
-        Some(Budget::new(Limit::Quota(key, entity.clone()), holder, rate, burst.as_secs_f64()))
+        Some(QuotaBudget::new(Limit::Quota(key, entity.clone()), holder, rate, burst.as_secs_f64()))
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::entity::Entity;
-use crate::refusal::Refusal;
+use crate::refusal::SecurityRefusal;
 
 /// The kind of a quota. New variants are only added at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -75,13 +75,13 @@ impl Rate {
 
 /// A request to set and remove quotas of one entity.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Command {
+pub struct QuotaAlteration {
     entity: Entity,
     /// `None` removes the quota.
     values: BTreeMap<Key, Option<Rate>>,
 }
 
-impl Command {
+impl QuotaAlteration {
     /// Returns the command with these pairs of a key and a value. A missing value removes the
     /// quota. As in Kafka, the removal of an unknown key has no effect.
     ///
@@ -90,7 +90,7 @@ impl Command {
     pub fn parse<'a>(
         entity: Entity,
         operations: impl IntoIterator<Item = (&'a str, Option<f64>)>,
-    ) -> Result<Command, Refusal> {
+    ) -> Result<QuotaAlteration, SecurityRefusal> {
         let fits = |key: &Key| (*key == Key::ConnectionCreationRate) == entity.ip.is_some();
         let mut values = BTreeMap::new();
         for (name, value) in operations {
@@ -99,14 +99,17 @@ impl Command {
                 None if value.is_none() => continue,
                 None => {
                     let keys: Vec<_> = Key::ALL.into_iter().filter(fits).map(Key::name).collect();
-                    return Err(Refusal::Invalid(format!("the quotas of such an entity are {}", keys.join(", "))));
+                    return Err(SecurityRefusal::Invalid(format!(
+                        "the quotas of such an entity are {}",
+                        keys.join(", ")
+                    )));
                 }
             };
             if values.insert(key, value.map(|value| parse_rate(key, value)).transpose()?).is_some() {
-                return Err(Refusal::Invalid(format!("{name} is named more than once")));
+                return Err(SecurityRefusal::Invalid(format!("{name} is named more than once")));
             }
         }
-        Ok(Command { entity, values })
+        Ok(QuotaAlteration { entity, values })
     }
 
     /// Returns the entity whose quotas change.
@@ -120,10 +123,11 @@ impl Command {
     }
 }
 
-fn parse_rate(key: Key, value: f64) -> Result<Rate, Refusal> {
+fn parse_rate(key: Key, value: f64) -> Result<Rate, SecurityRefusal> {
     /// The protocol has only floating-point values. Kafka tolerates this error in whole numbers.
     const ROUNDING_MAX: f64 = 1e-6;
-    let invalid = |expected: &str| Err(Refusal::Invalid(format!("{} must be {expected}, not {value:?}", key.name())));
+    let invalid =
+        |expected: &str| Err(SecurityRefusal::Invalid(format!("{} must be {expected}, not {value:?}", key.name())));
     match key.integer_max() {
         _ if !value.is_finite() || value <= 0.0 => invalid("a number greater than 0"),
         Some(most) if (value - value.round()).abs() > ROUNDING_MAX || !(1.0..=most).contains(&value.round()) => {
@@ -136,7 +140,7 @@ fn parse_rate(key: Key, value: f64) -> Result<Rate, Refusal> {
 
 /// All quotas of one entity after a change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Change {
+pub struct QuotaChange {
     /// The entity.
     pub entity: Entity,
     /// The quotas. If there are none, the entity is removed.
@@ -168,9 +172,9 @@ impl Quotas {
 
     pub(crate) fn decide(
         &self,
-        Command { entity, values: wanted }: Command,
+        QuotaAlteration { entity, values: wanted }: QuotaAlteration,
         entities_max: usize,
-    ) -> Result<Vec<Change>, Refusal> {
+    ) -> Result<Vec<QuotaChange>, SecurityRefusal> {
         let before = self.by_entity.get(&entity).cloned().unwrap_or_default();
         let mut values = before.clone();
         for (key, value) in wanted {
@@ -186,12 +190,12 @@ impl Quotas {
             let why = format!(
                 "{entities_max} entities have quotas already; raise max.quota.entities, or use a default quota"
             );
-            return Err(Refusal::full(ailurus_rt::Limit::Quotas, why));
+            return Err(SecurityRefusal::full(ailurus_rt::Limit::Quotas, why));
         }
-        Ok(vec![Change { entity, values }])
+        Ok(vec![QuotaChange { entity, values }])
     }
 
-    pub(crate) fn apply(&mut self, Change { entity, values }: &Change) {
+    pub(crate) fn apply(&mut self, QuotaChange { entity, values }: &QuotaChange) {
         let by_entity = Arc::make_mut(&mut self.by_entity);
         match values.is_empty() {
             true => by_entity.remove(entity),
@@ -199,7 +203,7 @@ impl Quotas {
         };
     }
 
-    pub(crate) fn snapshot(&self) -> impl Iterator<Item = Change> {
-        self.iter().map(|(entity, values)| Change { entity: entity.clone(), values: values.clone() })
+    pub(crate) fn snapshot(&self) -> impl Iterator<Item = QuotaChange> {
+        self.iter().map(|(entity, values)| QuotaChange { entity: entity.clone(), values: values.clone() })
     }
 }

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use super::*;
-use crate::{Principal, Refusal};
+use crate::{Principal, SecurityRefusal};
 
 const SECOND: Duration = Duration::from_secs(1);
 
 const ENTITIES_MAX: usize = 10_000;
 
 /// Parses `user=a,client-id`, where a type without a name is the default.
-fn parse(text: &str) -> Result<Entity, Refusal> {
+fn parse(text: &str) -> Result<Entity, SecurityRefusal> {
     let components = text.split(',').filter(|part| !part.is_empty());
     Entity::parse(
         components.map(|part| part.split_once('=').map_or((part, None), |(of, name)| (of, Some(name)))),
@@ -18,8 +18,8 @@ fn parse(text: &str) -> Result<Entity, Refusal> {
     )
 }
 
-fn alter(quotas: &mut Quotas, entity: &str, operations: &[(&str, Option<f64>)]) -> Result<usize, Refusal> {
-    let changes = quotas.decide(Command::parse(parse(entity)?, operations.iter().copied())?, ENTITIES_MAX)?;
+fn alter(quotas: &mut Quotas, entity: &str, operations: &[(&str, Option<f64>)]) -> Result<usize, SecurityRefusal> {
+    let changes = quotas.decide(QuotaAlteration::parse(parse(entity)?, operations.iter().copied())?, ENTITIES_MAX)?;
     changes.iter().for_each(|change| quotas.apply(change));
     Ok(changes.len())
 }
@@ -33,7 +33,7 @@ fn producers(entities: &[&str]) -> Rules {
     rules
 }
 
-fn budget(rules: &Rules, user: &str, client_id: &str) -> Budget {
+fn budget(rules: &Rules, user: &str, client_id: &str) -> QuotaBudget {
     rules.budgets(&Principal::user(user), client_id).produce.remove(0)
 }
 
@@ -79,7 +79,7 @@ fn changes_keep_other_keys_and_the_number_of_entities_is_limited() {
     for number in 0..ENTITIES_MAX {
         assert_eq!(alter(&mut quotas, &format!("user={number}"), &set), Ok(1));
     }
-    assert!(matches!(alter(&mut quotas, "user=a", &set), Err(Refusal::Full(_))));
+    assert!(matches!(alter(&mut quotas, "user=a", &set), Err(SecurityRefusal::Full(_))));
     assert_eq!(alter(&mut quotas, "user=a", &remove), Ok(0));
     assert_eq!(alter(&mut quotas, "user=0", &set), Ok(0));
     assert_eq!(alter(&mut quotas, "user=0", &[("request_percentage", Some(1.0))]), Ok(1));
@@ -106,7 +106,7 @@ fn filters_select_by_component() {
         (vec![(IP, exact("0:0:0:0:0:0:0:1"))], true, "4"),
     ];
     for (conditions, is_strict, expected) in cases {
-        let mut filter = Filter::new(is_strict);
+        let mut filter = QuotaFilter::new(is_strict);
         conditions.into_iter().for_each(|(of, condition)| filter.require(of, condition).unwrap());
         let found = (0..entities.len()).filter(|place| filter.matches(&parse(entities[*place]).unwrap()));
         assert_eq!(found.map(|place| place.to_string()).collect::<String>(), expected, "{filter:?}");
@@ -145,7 +145,7 @@ fn a_debt_begins_after_the_burst_and_is_repaid_at_the_rate() {
         ledger.charge(&budget, bytes.into(), at * SECOND);
         assert_eq!(ledger.debt(&budget, at * SECOND), debt * SECOND, "at {at}");
     }
-    let raised = Budget { rate: 2000.0, burst: 20_000.0, ..budget };
+    let raised = QuotaBudget { rate: 2000.0, burst: 20_000.0, ..budget };
     assert_eq!(ledger.debt(&raised, 1000 * SECOND), Duration::ZERO);
     ledger.sweep(1012 * SECOND);
     assert!(!ledger.is_empty(), "repaid charges must still be reported");
@@ -247,7 +247,7 @@ fn the_limit_of_a_broker_is_shared_equally_and_nothing_of_it_is_wasted() {
 fn a_raised_limit_lets_a_long_client_id_have_its_own_quota() {
     let (long, names) = ("c".repeat(1000), crate::NameLimit(1000));
     let entity = Entity::parse([(CLIENT_ID, Some(&*long))], names).unwrap();
-    let command = Command::parse(entity, [("producer_byte_rate", Some(1000.0))]).unwrap();
+    let command = QuotaAlteration::parse(entity, [("producer_byte_rate", Some(1000.0))]).unwrap();
     let mut rules = Rules { names, ..Rules::default() };
     rules.quotas.decide(command, ENTITIES_MAX).unwrap().iter().for_each(|change| rules.quotas.apply(change));
     let has_quota = |client_id: &str| !rules.budgets(&crate::Principal::ANONYMOUS, client_id).produce.is_empty();

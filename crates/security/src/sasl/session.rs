@@ -49,7 +49,7 @@ pub enum RequestKind {
 }
 
 /// The result of a message of the client.
-pub enum Step {
+pub enum SaslStep {
     /// Send this message, and wait for the next one.
     Challenge(Vec<u8>),
     /// Verify the proof, then call [`Session::succeed`] or [`Session::fail`].
@@ -166,15 +166,25 @@ impl Session {
     ///
     /// # Errors
     /// The reason for [`Session::fail`].
-    pub fn step(&mut self, message: &[u8], users: &Users, names: NameLimit, random: [u8; 24]) -> Result<Step, Failure> {
+    pub fn step(
+        &mut self,
+        message: &[u8],
+        users: &Users,
+        names: NameLimit,
+        random: [u8; 24],
+    ) -> Result<SaslStep, Failure> {
         match std::mem::replace(&mut self.state, State::Failed) {
             State::FirstMessage(mechanism) => self.first_step(mechanism, message, users, names, random),
             State::ScramFinal(server) => {
                 let message = server.finish(message, users)?;
                 self.state = State::Verifying(self.mechanism.expect("an exchange has a mechanism"));
-                Ok(Step::Verify(Proof::Verified(Grant { user: server.user().to_owned(), valid_for: None, message })))
+                Ok(SaslStep::Verify(Proof::Verified(Grant {
+                    user: server.user().to_owned(),
+                    valid_for: None,
+                    message,
+                })))
             }
-            State::Refusing(failure) => Ok(Step::Acknowledged(failure)),
+            State::Refusing(failure) => Ok(SaslStep::Acknowledged(failure)),
             _ => Err(Failure::OutOfOrder("a SaslAuthenticate request arrives without a SaslHandshake request")),
         }
     }
@@ -186,12 +196,12 @@ impl Session {
         users: &Users,
         names: NameLimit,
         random: [u8; 24],
-    ) -> Result<Step, Failure> {
+    ) -> Result<SaslStep, Failure> {
         if let Some(hash) = mechanism.scram_hash() {
             let (server, challenge) = ScramServer::start(hash, message, users, names, &scram::nonce(random))?;
             self.claim(server.user(), names)?;
             self.state = State::ScramFinal(Box::new(server));
-            return Ok(Step::Challenge(challenge));
+            return Ok(SaslStep::Challenge(challenge));
         }
         let proof = if mechanism == Mechanism::Plain {
             let (user, password) = plain::parse(message)?;
@@ -203,7 +213,7 @@ impl Session {
             Proof::Token(Zeroizing::new(token.to_owned()))
         };
         self.state = State::Verifying(mechanism);
-        Ok(Step::Verify(proof))
+        Ok(SaslStep::Verify(proof))
     }
 
     fn claim(&mut self, user: &str, names: NameLimit) -> Result<(), Failure> {
@@ -221,7 +231,7 @@ impl Session {
     /// The reason for [`Session::fail`].
     ///
     /// # Panics
-    /// If the latest step was not [`Step::Verify`].
+    /// If the latest step was not [`SaslStep::Verify`].
     pub fn succeed(
         &mut self,
         grant: &Grant,
@@ -242,7 +252,7 @@ impl Session {
     }
 
     /// Ends the exchange with a failure. Returns a message that must be sent in place of the error,
-    /// if the mechanism has one. The client's answer to it yields [`Step::Acknowledged`].
+    /// if the mechanism has one. The client's answer to it yields [`SaslStep::Acknowledged`].
     pub fn fail(&mut self, failure: Failure) -> Option<Vec<u8>> {
         let is_token = matches!(self.state, State::Verifying(Mechanism::OAuthBearer));
         self.state = if is_token { State::Refusing(failure) } else { State::Failed };

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::scram::{ScramClient, ScramServer};
 use super::*;
-use crate::users::{Change, Credential, ScramHash, Users};
+use crate::users::{Credential, ScramHash, UserChange, Users};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -32,7 +32,7 @@ fn salt() -> Vec<u8> {
 fn users(names: &[&str]) -> Users {
     let credentials = ScramHash::ALL.map(|hash| Credential::of_password(hash, 4096, &salt(), "pencil"));
     let mut users = Users::default();
-    names.iter().for_each(|name| users.apply(&Change::Credentials((*name).into(), credentials.to_vec())));
+    names.iter().for_each(|name| users.apply(&UserChange::Credentials((*name).into(), credentials.to_vec())));
     users
 }
 
@@ -43,17 +43,17 @@ fn exchange(session: &mut Session, users: &Users, login: &Login, now: Duration) 
     let (mut client, mut message) = ClientExchange::start(login, [1; 24]);
     let grant = loop {
         match session.step(&message, users, Default::default(), [2; 24])? {
-            Step::Challenge(challenge) => message = client.step(&challenge).unwrap().unwrap(),
-            Step::Verify(Proof::Verified(grant)) => break grant,
-            Step::Verify(Proof::Password { user, password }) => match PasswordCheck::new(users, &user, &password) {
+            SaslStep::Challenge(challenge) => message = client.step(&challenge).unwrap().unwrap(),
+            SaslStep::Verify(Proof::Verified(grant)) => break grant,
+            SaslStep::Verify(Proof::Password { user, password }) => match PasswordCheck::new(users, &user, &password) {
                 check if check.run() => break Grant { user, ..Grant::default() },
                 check => return Err(check.failure()),
             },
-            Step::Verify(Proof::Token(token)) => match token.strip_prefix("for ") {
+            SaslStep::Verify(Proof::Token(token)) => match token.strip_prefix("for ") {
                 Some(user) => break Grant { user: user.into(), valid_for: Some(60 * SECOND), ..Grant::default() },
                 None => message = client.step(&session.fail(Failure::UnknownKey).unwrap()).unwrap().unwrap(),
             },
-            Step::Acknowledged(failure) => return Err(failure),
+            SaslStep::Acknowledged(failure) => return Err(failure),
         }
     };
     let (_, lifetime) = session.succeed(&grant, Some(100 * SECOND), now)?;
@@ -161,7 +161,7 @@ fn requests_are_admitted_only_between_success_and_expiry() {
     session.handshake("OAUTHBEARER", &Mechanism::ALL).unwrap();
     assert!(matches!(
         session.step(with_extension, &users, Default::default(), [0; 24]),
-        Ok(Step::Verify(Proof::Token(_)))
+        Ok(SaslStep::Verify(Proof::Token(_)))
     ));
     assert_eq!(
         session.succeed(&Grant { user: "a".into(), ..Grant::default() }, None, SECOND),
@@ -296,7 +296,7 @@ proptest! {
         session.handshake(mechanism.name(), &Mechanism::ALL).unwrap();
         for message in messages {
             let step = session.step(message.as_bytes(), &Users::default(), Default::default(), [0; 24]);
-            prop_assert!(!matches!(step, Ok(Step::Verify(Proof::Verified(_)))));
+            prop_assert!(!matches!(step, Ok(SaslStep::Verify(Proof::Verified(_)))));
             prop_assert!(session.clone().admit(RequestKind::Other, SECOND).is_err());
         }
     }

@@ -10,7 +10,7 @@ use rustls::time_provider::TimeProvider;
 use rustls::version::{TLS12, TLS13};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
-use super::error::Error;
+use super::error::TlsConfigError;
 
 /// A function that returns the time in milliseconds since 1970.
 pub type Clock = fn() -> i64;
@@ -42,13 +42,13 @@ pub(super) struct Algorithms {
 impl Algorithms {
     /// Selects by the values of `ssl.enabled.protocols` and `ssl.cipher.suites`. An empty list
     /// means all that are supported.
-    pub(super) fn select(protocols: &[String], cipher_suites: &[String]) -> Result<Algorithms, Error> {
+    pub(super) fn select(protocols: &[String], cipher_suites: &[String]) -> Result<Algorithms, TlsConfigError> {
         let mut left_out = Vec::new();
         let mut versions = select(protocols, [&TLS13, &TLS12], version_name, &mut left_out)
-            .map_err(|reason| Error::Setting { setting: "ssl.enabled.protocols", reason })?;
+            .map_err(|reason| TlsConfigError::Setting { setting: "ssl.enabled.protocols", reason })?;
         let offered = all_suites().into_iter().filter(|suite| versions.contains(&suite.version()));
         let cipher_suites = select(cipher_suites, offered, suite_name, &mut left_out)
-            .map_err(|reason| Error::Setting { setting: "ssl.cipher.suites", reason })?;
+            .map_err(|reason| TlsConfigError::Setting { setting: "ssl.cipher.suites", reason })?;
         versions.retain(|version| cipher_suites.iter().any(|suite| suite.version() == *version));
         #[allow(deprecated, reason = "ring has no post-quantum key exchange, but it builds with a C compiler alone")]
         let provider = Arc::new(CryptoProvider { cipher_suites, ..ring::default_provider() });

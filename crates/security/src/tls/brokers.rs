@@ -6,7 +6,7 @@
 use regex_lite::Regex;
 
 use super::certificate::Certificate;
-use super::error::Error;
+use super::error::TlsConfigError;
 
 /// The text that `*` stands for. It cannot leave its value, so a client cannot imitate a broker by
 /// adding attributes.
@@ -19,8 +19,8 @@ pub(super) struct BrokerSubjects(Regex);
 impl BrokerSubjects {
     /// Parses subjects that are separated by semicolons. If there are none, brokers have the
     /// subject `own`.
-    pub(super) fn parse(text: &str, own: &str) -> Result<BrokerSubjects, Error> {
-        let wrong = |reason: String| Error::Setting { setting: "cluster.ssl.principals", reason };
+    pub(super) fn parse(text: &str, own: &str) -> Result<BrokerSubjects, TlsConfigError> {
+        let wrong = |reason: String| TlsConfigError::Setting { setting: "cluster.ssl.principals", reason };
         let subjects = text.split(';').map(str::trim).filter(|subject| !subject.is_empty());
         let mut patterns: Vec<String> = subjects.map(pattern).collect();
         if patterns.is_empty() {
@@ -34,9 +34,9 @@ impl BrokerSubjects {
     }
 
     /// Checks the subject of a certificate whose chain was verified.
-    pub(super) fn check(&self, der: &[u8]) -> Result<(), Error> {
+    pub(super) fn check(&self, der: &[u8]) -> Result<(), TlsConfigError> {
         let subject = Certificate::decode(der, "the handshake")?.subject;
-        if !subject.is_empty() && self.0.is_match(&subject) { Ok(()) } else { Err(Error::NotABroker(subject)) }
+        if !subject.is_empty() && self.0.is_match(&subject) { Ok(()) } else { Err(TlsConfigError::NotABroker(subject)) }
     }
 }
 

@@ -12,7 +12,7 @@ use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{BasicConstraints, ExtendedKeyUsage, SubjectAltName};
 use x509_cert::serial_number::SerialNumber;
 
-use super::error::Error;
+use super::error::TlsConfigError;
 use super::name::rfc2253;
 
 /// All fields of a certificate.
@@ -53,8 +53,9 @@ pub struct Certificate {
 
 impl Certificate {
     /// Decodes a certificate. `origin` says in errors where it comes from.
-    pub fn decode(der: &[u8], origin: &str) -> Result<Certificate, Error> {
-        decode(der).map_err(|error| Error::Undecodable { origin: origin.to_owned(), reason: error.to_string() })
+    pub fn decode(der: &[u8], origin: &str) -> Result<Certificate, TlsConfigError> {
+        decode(der)
+            .map_err(|error| TlsConfigError::Undecodable { origin: origin.to_owned(), reason: error.to_string() })
     }
 
     pub(super) fn is_self_issued(&self) -> bool {

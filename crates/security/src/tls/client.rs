@@ -7,8 +7,8 @@ use rustls::client::Resumption;
 use rustls::pki_types::CertificateDer;
 
 use super::algorithms::{Algorithms, Clock, Time};
-use super::error::Error;
-use super::identity::Identity;
+use super::error::TlsConfigError;
+use super::identity::TlsIdentity;
 use super::trust::Trust;
 use super::verify::{ServerCheck, ServerNames};
 
@@ -18,7 +18,7 @@ pub struct ClientOptions {
     /// The certificates of the trusted CAs.
     pub trusted: Vec<CertificateDer<'static>>,
     /// The client's key and certificate, if the server asks for them.
-    pub identity: Option<Identity>,
+    pub identity: Option<TlsIdentity>,
     /// Whether the server's certificate must name the host to which the client connects.
     pub verifies_host: bool,
     /// `ssl.enabled.protocols`. Empty means all.
@@ -28,9 +28,9 @@ pub struct ClientOptions {
 }
 
 /// Returns the configuration for a client.
-pub fn client_config(options: &ClientOptions, clock: Clock) -> Result<Arc<ClientConfig>, Error> {
+pub fn client_config(options: &ClientOptions, clock: Clock) -> Result<Arc<ClientConfig>, TlsConfigError> {
     if options.trusted.is_empty() {
-        return Err(Error::NoTruststore("a client"));
+        return Err(TlsConfigError::NoTruststore("a client"));
     }
     options.identity.iter().try_for_each(|identity| identity.check_dates(clock() / 1000))?;
     let algorithms = Algorithms::select(&options.protocols, &options.cipher_suites)?;
@@ -44,7 +44,7 @@ pub fn client_config(options: &ClientOptions, clock: Clock) -> Result<Arc<Client
 pub(super) fn build(
     algorithms: &Algorithms,
     check: ServerCheck,
-    identity: Option<&Identity>,
+    identity: Option<&TlsIdentity>,
     clock: Clock,
 ) -> Arc<ClientConfig> {
     let builder = ClientConfig::builder_with_details(algorithms.provider.clone(), Arc::new(Time(clock)))

@@ -11,8 +11,8 @@ use super::algorithms::{Algorithms, Clock, Time};
 use super::brokers::BrokerSubjects;
 use super::certificate::Certificate;
 use super::client;
-use super::error::Error;
-use super::identity::Identity;
+use super::error::TlsConfigError;
+use super::identity::TlsIdentity;
 use super::mapping::MappingRules;
 use super::trust::Trust;
 use super::verify::{ClientCheck, ServerCheck, ServerNames, verify_host};
@@ -90,10 +90,10 @@ impl Context {
     /// Checks and combines the parts of a configuration. `trusted` is empty without a truststore.
     pub fn new(
         options: &ServerOptions,
-        identity: &Identity,
+        identity: &TlsIdentity,
         trusted: &[CertificateDer<'static>],
         clock: Clock,
-    ) -> Result<Context, Error> {
+    ) -> Result<Context, TlsConfigError> {
         identity.check_dates(clock() / 1000)?;
         let algorithms = Algorithms::select(&options.protocols, &options.cipher_suites)?;
         let parts = Parts { identity, trust: Trust::new(trusted)?, algorithms, clock };
@@ -120,31 +120,31 @@ impl Context {
 
 /// The inputs that all configurations of a context share.
 struct Parts<'a> {
-    identity: &'a Identity,
+    identity: &'a TlsIdentity,
     trust: Trust,
     algorithms: Algorithms,
     clock: Clock,
 }
 
 impl Parts<'_> {
-    fn check_key_type(&self) -> Result<(), Error> {
+    fn check_key_type(&self) -> Result<(), TlsConfigError> {
         let key = self.identity.certified.key.algorithm();
         if self.algorithms.provider.cipher_suites.iter().any(|suite| suite.usable_for_signature_algorithm(key)) {
             return Ok(());
         }
         let reason = format!("no suite works with the {key:?} key of {}", self.identity.origin);
-        Err(Error::Setting { setting: "ssl.cipher.suites", reason })
+        Err(TlsConfigError::Setting { setting: "ssl.cipher.suites", reason })
     }
 
     /// Returns the check of clients that must have a certificate. `setting` asks for it.
-    fn client_check(&self, setting: &'static str) -> Result<ClientCheck, Error> {
+    fn client_check(&self, setting: &'static str) -> Result<ClientCheck, TlsConfigError> {
         match self.trust.subjects.is_empty() {
-            true => Err(Error::NoTruststore(setting)),
+            true => Err(TlsConfigError::NoTruststore(setting)),
             false => Ok(ClientCheck { trust: self.trust.clone(), is_mandatory: true, subjects: None }),
         }
     }
 
-    fn for_clients(&self, auth: ClientAuth) -> Result<Arc<ServerConfig>, Error> {
+    fn for_clients(&self, auth: ClientAuth) -> Result<Arc<ServerConfig>, TlsConfigError> {
         if auth == ClientAuth::None {
             return Ok(self.server(WebPkiClientVerifier::no_client_auth()));
         }
@@ -167,7 +167,7 @@ impl Parts<'_> {
     }
 
     /// Returns both configurations of a broker, after checking that they accept each other.
-    fn for_brokers(&self, subjects: &str) -> Result<(Arc<ServerConfig>, Arc<ClientConfig>), Error> {
+    fn for_brokers(&self, subjects: &str) -> Result<(Arc<ServerConfig>, Arc<ClientConfig>), TlsConfigError> {
         let subjects = BrokerSubjects::parse(subjects, &self.identity.certificate().subject)?;
         let (own, intermediates) = self.identity.certified.cert.split_first().expect("a chain is not empty");
         subjects.check(own)?;
@@ -177,7 +177,7 @@ impl Parts<'_> {
         of_clients
             .verify_client_cert(own, intermediates, now)
             .and_then(|_| of_servers.verify_server_cert(own, intermediates, &any_host, &[], now))
-            .map_err(|error| Error::UnfitForBrokers {
+            .map_err(|error| TlsConfigError::UnfitForBrokers {
                 origin: self.identity.origin.clone(),
                 reason: match error {
                     rustls::Error::InvalidCertificate(CertificateError::Other(reason)) => reason.to_string(),
@@ -191,20 +191,23 @@ impl Parts<'_> {
 
 /// Returns the trusted CA that has issued the chain, if the chain needs one and there is a
 /// truststore. Of several with the same name, it is the one that is valid for longest.
-fn authority_of(identity: &Identity, trusted: &[CertificateDer<'static>]) -> Result<Option<Certificate>, Error> {
+fn authority_of(
+    identity: &TlsIdentity,
+    trusted: &[CertificateDer<'static>],
+) -> Result<Option<Certificate>, TlsConfigError> {
     let last = identity.chain.last().expect("a chain is not empty");
     let has_issued = |ca: &Certificate| identity.chain.iter().any(|issued| issued.issuer == ca.subject);
     let decoded = trusted.iter().filter_map(|der| Certificate::decode(der, "the truststore").ok());
     let needs_issuer = !last.is_self_issued() && !trusted.contains(&identity.certified.cert[0]);
     match decoded.filter(has_issued).max_by_key(|ca| ca.not_after) {
         None if !trusted.is_empty() && needs_issuer => {
-            Err(Error::Incomplete { origin: identity.origin.clone(), issuer: last.issuer.clone() })
+            Err(TlsConfigError::Incomplete { origin: identity.origin.clone(), issuer: last.issuer.clone() })
         }
         found => Ok(found),
     }
 }
 
-fn expiry(identity: &Identity, authority: Option<&Certificate>) -> Expiry {
+fn expiry(identity: &TlsIdentity, authority: Option<&Certificate>) -> Expiry {
     let all = identity.chain.iter().chain(authority);
     let first = all.min_by_key(|certificate| certificate.not_after).expect("a chain is not empty");
     let notice = NOTICE_SECONDS.min((first.not_after - first.not_before) / 4);
@@ -212,7 +215,7 @@ fn expiry(identity: &Identity, authority: Option<&Certificate>) -> Expiry {
 }
 
 /// Returns a warning if a client that connects to `host` would refuse the certificate.
-fn missing_host(identity: &Identity, host: &str) -> Option<String> {
+fn missing_host(identity: &TlsIdentity, host: &str) -> Option<String> {
     if ServerName::try_from(host).is_ok_and(|name| verify_host(&identity.certified.cert[0], &name).is_ok()) {
         return None;
     }

@@ -4,7 +4,7 @@
 /// setting with the mistake.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs, reason = "the message of each variant is its documentation")]
-pub enum Error {
+pub enum TlsConfigError {
     #[error(
         "{origin} is a Java keystore (JKS), but only PEM is supported; convert it with `keytool -importkeystore \
          -srckeystore {origin} -destkeystore store.p12 -deststoretype PKCS12` and `openssl pkcs12 -in store.p12 \

@@ -7,7 +7,7 @@ use rustls::crypto::ring::sign::any_supported_type;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 use super::certificate::{Certificate, show_time};
-use super::error::Error;
+use super::error::TlsConfigError;
 use super::pem::{Pem, certificates, private_key};
 
 /// The key and the certificates with which one end proves who it is.
@@ -15,30 +15,36 @@ use super::pem::{Pem, certificates, private_key};
 /// Invariants: the key belongs to the first certificate, and each certificate is followed by its
 /// issuer.
 #[derive(Clone)]
-pub struct Identity {
+pub struct TlsIdentity {
     pub(super) origin: String,
     pub(super) certified: Arc<CertifiedKey>,
     pub(super) chain: Vec<Certificate>,
 }
 
-impl Identity {
+impl TlsIdentity {
     /// Reads the certificates of `chain` and the key of `key`, which may be the same text.
-    pub fn parse(chain: &Pem, key: &Pem) -> Result<Identity, Error> {
-        let signer =
-            any_supported_type(&private_key(key)?).map_err(|_| Error::UnsupportedKey { origin: key.origin() })?;
+    pub fn parse(chain: &Pem, key: &Pem) -> Result<TlsIdentity, TlsConfigError> {
+        let signer = any_supported_type(&private_key(key)?)
+            .map_err(|_| TlsConfigError::UnsupportedKey { origin: key.origin() })?;
         let (encoded, origin) = (certificates(chain)?, chain.origin());
         let chain = encoded.iter().map(|der| Certificate::decode(der, &origin)).collect::<Result<Vec<_>, _>>()?;
-        let public_key = signer.public_key().ok_or_else(|| Error::UnsupportedKey { origin: key.origin() })?;
+        let public_key = signer.public_key().ok_or_else(|| TlsConfigError::UnsupportedKey { origin: key.origin() })?;
         let disorder = match chain.iter().position(|certificate| certificate.public_key == *public_key) {
-            None => return Err(Error::KeyMismatch { origin, key: key.origin(), subject: chain[0].subject.clone() }),
+            None => {
+                return Err(TlsConfigError::KeyMismatch {
+                    origin,
+                    key: key.origin(),
+                    subject: chain[0].subject.clone(),
+                });
+            }
             Some(0) => chain.windows(2).find(|pair| pair[0].issuer != pair[1].subject).map(|pair| {
                 format!("`{}` is followed by `{}` instead of `{}`", pair[0].subject, pair[1].subject, pair[0].issuer)
             }),
             Some(at) => Some(format!("the key belongs to certificate number {}", at + 1)),
         };
         match disorder {
-            Some(reason) => Err(Error::Order { origin, reason }),
-            None => Ok(Identity { origin, certified: Arc::new(CertifiedKey::new(encoded, signer)), chain }),
+            Some(reason) => Err(TlsConfigError::Order { origin, reason }),
+            None => Ok(TlsIdentity { origin, certified: Arc::new(CertifiedKey::new(encoded, signer)), chain }),
         }
     }
 
@@ -48,13 +54,13 @@ impl Identity {
     }
 
     /// Checks that all certificates are valid at `now`, in seconds since 1970.
-    pub fn check_dates(&self, now: i64) -> Result<(), Error> {
+    pub fn check_dates(&self, now: i64) -> Result<(), TlsConfigError> {
         let is_invalid = |certificate: &&Certificate| !(certificate.not_before..=certificate.not_after).contains(&now);
         let Some(invalid) = self.chain.iter().find(is_invalid) else { return Ok(()) };
         let (origin, subject) = (self.origin.clone(), invalid.subject.clone());
         Err(match now < invalid.not_before {
-            true => Error::NotYetValid { origin, subject, time: show_time(invalid.not_before) },
-            false => Error::Expired { origin, subject, time: show_time(invalid.not_after) },
+            true => TlsConfigError::NotYetValid { origin, subject, time: show_time(invalid.not_before) },
+            false => TlsConfigError::Expired { origin, subject, time: show_time(invalid.not_after) },
         })
     }
 
@@ -63,7 +69,7 @@ impl Identity {
     }
 }
 
-impl fmt::Debug for Identity {
+impl fmt::Debug for TlsIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Identity({})", self.certificate().subject)
     }

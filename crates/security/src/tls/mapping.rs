@@ -7,7 +7,7 @@
 
 use regex_lite::{Captures, Regex};
 
-use super::error::Error;
+use super::error::TlsConfigError;
 
 /// A parsed list of mapping rules.
 #[derive(Clone, Debug)]
@@ -34,17 +34,18 @@ impl Default for MappingRules {
 
 impl MappingRules {
     /// Parses the value of the setting.
-    pub fn parse(text: &str) -> Result<MappingRules, Error> {
+    pub fn parse(text: &str) -> Result<MappingRules, TlsConfigError> {
         parse(text)
             .map(MappingRules)
-            .map_err(|reason| Error::Setting { setting: "ssl.principal.mapping.rules", reason })
+            .map_err(|reason| TlsConfigError::Setting { setting: "ssl.principal.mapping.rules", reason })
     }
 
     /// Returns the name of the user with this subject. Only an empty subject may have an empty
     /// name.
-    pub fn apply(&self, subject: &str) -> Result<String, Error> {
+    pub fn apply(&self, subject: &str) -> Result<String, TlsConfigError> {
         let name = self.0.iter().find_map(|rule| rule.apply(subject));
-        name.filter(|name| !name.is_empty() || subject.is_empty()).ok_or_else(|| Error::Unmapped(subject.to_owned()))
+        name.filter(|name| !name.is_empty() || subject.is_empty())
+            .ok_or_else(|| TlsConfigError::Unmapped(subject.to_owned()))
     }
 }
 

@@ -2,7 +2,7 @@
 //! from a client's certificate to its principal.
 //!
 //! The callers read the files and pass a clock. A mistake that can be found without a connection is
-//! an [`Error`] or a warning of the [`Context`], and its text says how to correct it.
+//! an [`TlsConfigError`] or a warning of the [`Context`], and its text says how to correct it.
 //!
 //! Reading order:
 //! - `error`; `formats`, `pem`: the files; `name`, `certificate`: the fields of a certificate;
@@ -37,8 +37,8 @@ pub use algorithms::Clock;
 pub use certificate::{Certificate, show_time};
 pub use client::{ClientOptions, client_config};
 pub use context::{ClientAuth, Context, Expiry, Peers, ServerOptions};
-pub use error::Error;
-pub use identity::Identity;
+pub use error::TlsConfigError;
+pub use identity::TlsIdentity;
 pub use mapping::MappingRules;
 pub use pem::{Pem, certificates};
 pub use rustls;

@@ -6,7 +6,7 @@ use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use zeroize::Zeroizing;
 
-use super::error::Error;
+use super::error::TlsConfigError;
 use super::formats;
 
 const DASHES: &str = "-----";
@@ -29,13 +29,13 @@ impl Pem {
     }
 
     /// Returns the reason why [`certificates`] leaves out some of the certificates, if it does.
-    pub fn left_out(&self) -> Option<Error> {
+    pub fn left_out(&self) -> Option<TlsConfigError> {
         formats::other_certificates(&self.lines().ok()?, self.origin())
     }
 
     /// Returns the text with each BEGIN and END marker on its own line. A value from a properties
     /// file has lost its line breaks.
-    fn lines(&self) -> Result<Zeroizing<String>, Error> {
+    fn lines(&self) -> Result<Zeroizing<String>, TlsConfigError> {
         let text = formats::text(&self.bytes, self.origin())?;
         let mut lines = Zeroizing::new(String::with_capacity(2 * text.len() + 1));
         for piece in text.split(DASHES) {
@@ -48,7 +48,7 @@ impl Pem {
         }
         // A file that ends within a marker would otherwise count as complete.
         match text.matches(DASHES).count() < 4 * text.matches("-----BEGIN").count() {
-            true => Err(Error::Damaged { origin: self.origin() }),
+            true => Err(TlsConfigError::Damaged { origin: self.origin() }),
             false => Ok(lines),
         }
     }
@@ -61,28 +61,32 @@ impl fmt::Debug for Pem {
 }
 
 /// Returns the certificates in `pem`, of which there is at least one.
-pub fn certificates(pem: &Pem) -> Result<Vec<CertificateDer<'static>>, Error> {
+pub fn certificates(pem: &Pem) -> Result<Vec<CertificateDer<'static>>, TlsConfigError> {
     let lines = pem.lines()?;
     // The errors of the parser quote their line, which may be part of a key.
     match CertificateDer::pem_slice_iter(lines.as_bytes()).collect::<Result<Vec<_>, _>>() {
-        Ok(found) if found.is_empty() => Err(pem.left_out().unwrap_or(Error::NoCertificate { origin: pem.origin() })),
+        Ok(found) if found.is_empty() => {
+            Err(pem.left_out().unwrap_or(TlsConfigError::NoCertificate { origin: pem.origin() }))
+        }
         Ok(found) => Ok(found),
-        Err(_) => Err(Error::Damaged { origin: pem.origin() }),
+        Err(_) => Err(TlsConfigError::Damaged { origin: pem.origin() }),
     }
 }
 
 /// Returns the first private key in `pem`: PKCS #8, PKCS #1 or SEC 1.
-pub(super) fn private_key(pem: &Pem) -> Result<PrivateKeyDer<'static>, Error> {
+pub(super) fn private_key(pem: &Pem) -> Result<PrivateKeyDer<'static>, TlsConfigError> {
     let (lines, origin) = (pem.lines()?, pem.origin());
     if lines.contains("BEGIN ENCRYPTED PRIVATE KEY") || lines.contains("Proc-Type:4,ENCRYPTED") {
-        return Err(Error::EncryptedKey { origin });
+        return Err(TlsConfigError::EncryptedKey { origin });
     }
     if lines.contains("BEGIN OPENSSH PRIVATE KEY") {
-        return Err(Error::SshKey { origin });
+        return Err(TlsConfigError::SshKey { origin });
     }
     PrivateKeyDer::from_pem_slice(lines.as_bytes()).map_err(|error| match error {
-        pem::Error::NoItemsFound if lines.contains("BEGIN DSA PRIVATE KEY") => Error::UnsupportedKey { origin },
-        pem::Error::NoItemsFound => Error::NoKey { origin },
-        _ => Error::Damaged { origin },
+        pem::Error::NoItemsFound if lines.contains("BEGIN DSA PRIVATE KEY") => {
+            TlsConfigError::UnsupportedKey { origin }
+        }
+        pem::Error::NoItemsFound => TlsConfigError::NoKey { origin },
+        _ => TlsConfigError::Damaged { origin },
     })
 }

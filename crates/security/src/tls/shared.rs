@@ -8,7 +8,7 @@ use rustls::{ClientConfig, ServerConfig};
 
 use super::certificate::Certificate;
 use super::context::Context;
-use super::error::Error;
+use super::error::TlsConfigError;
 use crate::principal::Principal;
 
 /// The current TLS configuration of a listener. All clones see a replacement. Open connections keep
@@ -49,7 +49,7 @@ impl Tls {
 
     /// Returns the principal of a client with the verified `chain`, which is empty if the client
     /// has sent no certificate. After an error, the connection must be closed.
-    pub fn principal(&self, chain: &[CertificateDer<'_>]) -> Result<Principal, Error> {
+    pub fn principal(&self, chain: &[CertificateDer<'_>]) -> Result<Principal, TlsConfigError> {
         let Some(own) = chain.first() else { return Ok(Principal::ANONYMOUS) };
         let subject = Certificate::decode(own, "the handshake")?.subject;
         self.context().rules.apply(&subject).map(|name| Principal::user(&name))

@@ -16,7 +16,7 @@ use x509_cert::der::asn1::{Any, ObjectIdentifier};
 
 use super::certificate::Certificate;
 use super::equivalent::Equivalents;
-use super::error::Error;
+use super::error::TlsConfigError;
 use super::signatures::{Algorithm, supported};
 use super::unsupported;
 
@@ -44,7 +44,7 @@ pub(super) struct Trust {
 }
 
 impl Trust {
-    pub(super) fn new(trusted: &[CertificateDer<'static>]) -> Result<Trust, Error> {
+    pub(super) fn new(trusted: &[CertificateDer<'static>]) -> Result<Trust, TlsConfigError> {
         let is_authority = |der: &&CertificateDer<'_>| Certificate::decode(der, ORIGIN).is_ok_and(|it| it.is_authority);
         Ok(Trust {
             certificates: trusted.to_vec(),
@@ -126,9 +126,9 @@ fn verify_alone(role: Role, certificate: &Certificate, now: UnixTime) -> Result<
 
 /// Returns the error of rustls for a refused chain. `unsupported` searches the chain for an
 /// algorithm or an extension that is not supported.
-fn explain(error: webpki::Error, unsupported: impl FnOnce() -> Option<Error>) -> rustls::Error {
+fn explain(error: webpki::Error, unsupported: impl FnOnce() -> Option<TlsConfigError>) -> rustls::Error {
     use webpki::Error::*;
-    let wrong = |problem: &str, remedy| refusal(Error::Chain { problem: problem.to_owned(), remedy });
+    let wrong = |problem: &str, remedy| refusal(TlsConfigError::Chain { problem: problem.to_owned(), remedy });
     match error {
         UnknownIssuer => CertificateError::UnknownIssuer.into(),
         CertExpired { time, not_after } => CertificateError::ExpiredContext { time, not_after }.into(),
@@ -167,15 +167,15 @@ fn variant(error: &webpki::Error) -> String {
 }
 
 /// Returns the error with which rustls refuses a certificate for a reason of this crate.
-pub(super) fn refusal(error: Error) -> rustls::Error {
+pub(super) fn refusal(error: TlsConfigError) -> rustls::Error {
     CertificateError::Other(OtherError(Arc::new(error))).into()
 }
 
-fn store<'a>(certificates: impl Iterator<Item = &'a CertificateDer<'static>>) -> Result<RootCertStore, Error> {
+fn store<'a>(certificates: impl Iterator<Item = &'a CertificateDer<'static>>) -> Result<RootCertStore, TlsConfigError> {
     let mut store = RootCertStore::empty();
     for certificate in certificates {
         let added = store.add(certificate.clone());
-        added.map_err(|error| Error::Undecodable { origin: ORIGIN.into(), reason: error.to_string() })?;
+        added.map_err(|error| TlsConfigError::Undecodable { origin: ORIGIN.into(), reason: error.to_string() })?;
     }
     Ok(store)
 }

@@ -6,7 +6,7 @@ use x509_cert::der::{Decode, Encode};
 
 use super::certificate::Fields;
 use super::equivalent::POLICIES;
-use super::error::Error;
+use super::error::TlsConfigError;
 use super::name::rfc2253;
 use super::signatures::{RSA_BITS, rsa_numbers, supported};
 
@@ -60,7 +60,7 @@ const NAMES: &[(&str, &str)] = &[
 pub(super) fn in_chain<'a>(
     chain: impl Iterator<Item = &'a [u8]>,
     trusted: impl Iterator<Item = &'a [u8]>,
-) -> Option<Error> {
+) -> Option<TlsConfigError> {
     let decode = |der| Fields::from_der(der).ok();
     let chain: Vec<Fields> = chain.filter_map(decode).collect();
     let has_issued = |ca: &Fields| chain.iter().any(|it| it.tbs_certificate.issuer == ca.tbs_certificate.subject);
@@ -70,12 +70,12 @@ pub(super) fn in_chain<'a>(
 
 /// Returns the reason why the key and the names of a certificate cannot be used, whoever has
 /// issued it.
-pub(super) fn in_certificate(der: &[u8]) -> Option<Error> {
+pub(super) fn in_certificate(der: &[u8]) -> Option<TlsConfigError> {
     let certificate = Fields::from_der(der).ok()?;
     key(&certificate).or_else(|| extension(&certificate))
 }
 
-fn key(certificate: &Fields) -> Option<Error> {
+fn key(certificate: &Fields) -> Option<TlsConfigError> {
     let info = &certificate.tbs_certificate.subject_public_key_info;
     let (id, oid) = (content(&info.algorithm)?, info.algorithm.oid);
     let kind = match &oid.to_string()[..] {
@@ -91,10 +91,10 @@ fn key(certificate: &Fields) -> Option<Error> {
         },
         _ => name(oid),
     };
-    Some(Error::CertificateKey { subject: subject(certificate), kind })
+    Some(TlsConfigError::CertificateKey { subject: subject(certificate), kind })
 }
 
-fn signature(certificate: &Fields) -> Option<Error> {
+fn signature(certificate: &Fields) -> Option<TlsConfigError> {
     let (id, oid) = (content(&certificate.signature_algorithm)?, certificate.signature_algorithm.oid);
     // The signature of a root is never verified.
     let is_root = certificate.tbs_certificate.subject == certificate.tbs_certificate.issuer;
@@ -105,14 +105,14 @@ fn signature(certificate: &Fields) -> Option<Error> {
         RSA_PSS => "RSA-PSS and an unusual hash or length of salt".to_owned(),
         _ => name(oid),
     };
-    Some(Error::CertificateSignature { subject: subject(certificate), algorithm })
+    Some(TlsConfigError::CertificateSignature { subject: subject(certificate), algorithm })
 }
 
-fn extension(certificate: &Fields) -> Option<Error> {
+fn extension(certificate: &Fields) -> Option<TlsConfigError> {
     let is_known = |oid: &ObjectIdentifier| POLICIES.contains(oid) || UNDERSTOOD.contains(&&oid.to_string()[..]);
     let mut extensions = certificate.tbs_certificate.extensions.iter().flatten();
     let unknown = extensions.find(|it| it.critical && !is_known(&it.extn_id))?;
-    Some(Error::CriticalExtension { subject: subject(certificate), extension: name(unknown.extn_id) })
+    Some(TlsConfigError::CriticalExtension { subject: subject(certificate), extension: name(unknown.extn_id) })
 }
 
 /// Returns the encoding of an algorithm's identifier without its outer sequence, as webpki has it.

@@ -15,7 +15,7 @@ use super::signatures::supported;
 use super::trust::{Role, Trust, refusal};
 use super::unsupported;
 
-type Verdict<T> = Result<T, rustls::Error>;
+type ChainCheck<T> = Result<T, rustls::Error>;
 
 /// Defines the methods for handshake signatures. Both verifier traits of rustls require these
 /// methods, and they have no common supertrait for them.
@@ -26,7 +26,7 @@ macro_rules! signature_methods {
             message: &[u8],
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
-        ) -> Verdict<HandshakeSignatureValid> {
+        ) -> ChainCheck<HandshakeSignatureValid> {
             with_readable(certificate, |it, algorithms| verify_tls12_signature(message, it, signature, algorithms))
         }
 
@@ -35,7 +35,7 @@ macro_rules! signature_methods {
             message: &[u8],
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
-        ) -> Verdict<HandshakeSignatureValid> {
+        ) -> ChainCheck<HandshakeSignatureValid> {
             with_readable(certificate, |it, algorithms| verify_tls13_signature(message, it, signature, algorithms))
         }
 
@@ -48,14 +48,14 @@ macro_rules! signature_methods {
 /// Calls `verify` with a form of `certificate` that rustls can read.
 fn with_readable<T>(
     certificate: &CertificateDer<'_>,
-    verify: impl FnOnce(&CertificateDer<'_>, &WebPkiSupportedAlgorithms) -> Verdict<T>,
-) -> Verdict<T> {
+    verify: impl FnOnce(&CertificateDer<'_>, &WebPkiSupportedAlgorithms) -> ChainCheck<T>,
+) -> ChainCheck<T> {
     let verified = verify(&Equivalents::default().of(certificate), &supported());
     verified.map_err(|error| unsupported::in_certificate(certificate).map_or(error, refusal))
 }
 
 /// Checks that `host` is among the subject alternative names of `certificate`.
-pub(super) fn verify_host(certificate: &CertificateDer<'_>, host: &ServerName<'_>) -> Verdict<()> {
+pub(super) fn verify_host(certificate: &CertificateDer<'_>, host: &ServerName<'_>) -> ChainCheck<()> {
     with_readable(certificate, |it, _| verify_server_name(&ParsedCertificate::try_from(it)?, host))
 }
 
@@ -85,7 +85,7 @@ impl ServerCertVerifier for ServerCheck {
         host: &ServerName<'_>,
         _ocsp_response: &[u8],
         now: UnixTime,
-    ) -> Verdict<ServerCertVerified> {
+    ) -> ChainCheck<ServerCertVerified> {
         self.trust.verify(Role::Server, own, intermediates, now)?;
         match &self.names {
             ServerNames::Host => verify_host(own, host)?,
@@ -122,7 +122,7 @@ impl ClientCertVerifier for ClientCheck {
         own: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
-    ) -> Verdict<ClientCertVerified> {
+    ) -> ChainCheck<ClientCertVerified> {
         self.trust.verify(Role::Client, own, intermediates, now)?;
         self.subjects.iter().try_for_each(|subjects| subjects.check(own)).map_err(refusal)?;
         Ok(ClientCertVerified::assertion())

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-use crate::refusal::Refusal;
+use crate::refusal::SecurityRefusal;
 
 /// The numbers of iterations that Kafka allows. The upper bound limits the CPU time that the check
 /// of one password takes.
@@ -122,10 +122,10 @@ impl Credential {
         iterations: u32,
         salt: &[u8],
         salted_password: &[u8],
-    ) -> Result<Credential, Refusal> {
+    ) -> Result<Credential, SecurityRefusal> {
         check(iterations, salt)?;
         if salted_password.is_empty() || salted_password.len() > SALT_BYTES_MAX {
-            return Err(Refusal::Invalid(format!("a salted password has 1 to {SALT_BYTES_MAX} bytes")));
+            return Err(SecurityRefusal::Invalid(format!("a salted password has 1 to {SALT_BYTES_MAX} bytes")));
         }
         Ok(Credential::new(hash, iterations, salt, salted_password))
     }
@@ -161,13 +161,13 @@ impl fmt::Debug for Credential {
 }
 
 /// Checks the parameters of a credential that is to be stored.
-pub(super) fn check(iterations: u32, salt: &[u8]) -> Result<(), Refusal> {
+pub(super) fn check(iterations: u32, salt: &[u8]) -> Result<(), SecurityRefusal> {
     if !ITERATIONS.contains(&iterations) {
         let (least, most) = ITERATIONS.into_inner();
-        return Err(Refusal::Invalid(format!("the iterations must be from {least} to {most}")));
+        return Err(SecurityRefusal::Invalid(format!("the iterations must be from {least} to {most}")));
     }
     match salt.len() > SALT_BYTES_MAX {
-        true => Err(Refusal::Invalid(format!("a salt has at most {SALT_BYTES_MAX} bytes"))),
+        true => Err(SecurityRefusal::Invalid(format!("a salt has at most {SALT_BYTES_MAX} bytes"))),
         false => Ok(()),
     }
 }

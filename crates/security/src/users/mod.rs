@@ -12,14 +12,14 @@ use serde::{Deserialize, Serialize};
 
 use self::decoy::Decoys;
 use crate::capacity::{Capacity, NameLimit};
-use crate::refusal::Refusal;
+use crate::refusal::SecurityRefusal;
 
 pub use self::credential::{Credential, ITERATIONS, ScramHash};
 pub use self::decoy::DecoyKey;
 
 /// A request to change the credentials of one user.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Command {
+pub struct UserAlteration {
     /// The name of the user.
     pub user: String,
     /// Credentials to add, or to replace those with the same hash function.
@@ -34,7 +34,7 @@ pub struct Command {
 
 /// A change of the users, as the controller's log stores it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Change {
+pub enum UserChange {
     /// The credentials of a user were replaced. An empty list removes the user.
     Credentials(String, Vec<Credential>),
     /// The cluster has got its key for decoys. It never changes.
@@ -77,14 +77,18 @@ impl Users {
         ScramHash::ALL.into_iter().filter(|hash| self.decoys.is_used(*hash))
     }
 
-    pub(crate) fn decide(&self, command: Command, capacity: &Capacity) -> Result<Vec<Change>, Refusal> {
-        let Command { user, set, remove, only_as_first, decoy_key } = command;
+    pub(crate) fn decide(
+        &self,
+        command: UserAlteration,
+        capacity: &Capacity,
+    ) -> Result<Vec<UserChange>, SecurityRefusal> {
+        let UserAlteration { user, set, remove, only_as_first, decoy_key } = command;
         check_name(&user, capacity.names)?;
         set.iter().try_for_each(|credential| credential::check(credential.iterations, &credential.salt))?;
         let before = self.credentials(&user);
         let mut after: BTreeMap<_, _> = before.iter().map(|credential| (credential.hash, credential.clone())).collect();
         if let Some(hash) = remove.into_iter().find(|hash| after.remove(hash).is_none()) {
-            return Err(Refusal::NotFound(format!("user '{user}' has no credential for {}", hash.name())));
+            return Err(SecurityRefusal::NotFound(format!("user '{user}' has no credential for {}", hash.name())));
         }
         after.extend(set.into_iter().map(|credential| (credential.hash, credential)));
         let after: Vec<Credential> = after.into_values().collect();
@@ -94,16 +98,16 @@ impl Users {
         let users_max = capacity.users;
         if before.is_empty() && self.all.len() >= users_max {
             let why = format!("the cluster has {users_max} users, which is the limit; raise max.users");
-            return Err(Refusal::full(Limit::Users, why));
+            return Err(SecurityRefusal::full(Limit::Users, why));
         }
-        let key = self.decoys.key.is_none().then_some(Change::DecoyKey(decoy_key));
-        Ok(key.into_iter().chain([Change::Credentials(user, after)]).collect())
+        let key = self.decoys.key.is_none().then_some(UserChange::DecoyKey(decoy_key));
+        Ok(key.into_iter().chain([UserChange::Credentials(user, after)]).collect())
     }
 
-    pub(crate) fn apply(&mut self, change: &Change) {
+    pub(crate) fn apply(&mut self, change: &UserChange) {
         match change {
-            Change::DecoyKey(key) => self.decoys.key = Some(*key),
-            Change::Credentials(user, credentials) => {
+            UserChange::DecoyKey(key) => self.decoys.key = Some(*key),
+            UserChange::Credentials(user, credentials) => {
                 let before = match credentials.is_empty() {
                     true => self.all.remove(user),
                     false => self.all.insert(user.clone(), credentials.clone()),
@@ -114,9 +118,10 @@ impl Users {
         }
     }
 
-    pub(crate) fn snapshot(&self) -> impl Iterator<Item = Change> {
-        let users = self.all.iter().map(|(user, credentials)| Change::Credentials(user.clone(), credentials.clone()));
-        self.decoys.key.map(Change::DecoyKey).into_iter().chain(users)
+    pub(crate) fn snapshot(&self) -> impl Iterator<Item = UserChange> {
+        let users =
+            self.all.iter().map(|(user, credentials)| UserChange::Credentials(user.clone(), credentials.clone()));
+        self.decoys.key.map(UserChange::DecoyKey).into_iter().chain(users)
     }
 }
 
@@ -124,10 +129,12 @@ impl Users {
 ///
 /// # Errors
 /// The name is empty or too long, or contains a control character.
-pub fn check_name(user: &str, NameLimit(bytes_max): NameLimit) -> Result<(), Refusal> {
+pub fn check_name(user: &str, NameLimit(bytes_max): NameLimit) -> Result<(), SecurityRefusal> {
     let fits = Limit::NameBytes.admits(user.len() <= bytes_max, "the name of a user is too long");
     match user.is_empty() || !fits || user.contains(char::is_control) {
-        true => Err(Refusal::Invalid(format!("a user name has 1 to {bytes_max} bytes and no control characters"))),
+        true => {
+            Err(SecurityRefusal::Invalid(format!("a user name has 1 to {bytes_max} bytes and no control characters")))
+        }
         false => Ok(()),
     }
 }
@@ -137,14 +144,20 @@ mod tests {
     use super::ScramHash::{Sha256, Sha512};
     use super::*;
 
-    fn command(user: &str, set: &[(ScramHash, u32, &[u8])], remove: &[ScramHash]) -> Command {
+    fn command(user: &str, set: &[(ScramHash, u32, &[u8])], remove: &[ScramHash]) -> UserAlteration {
         let set = set.iter().map(|(hash, iterations, salt)| Credential::new(*hash, *iterations, salt, b"x")).collect();
-        Command { user: user.into(), set, remove: remove.into(), only_as_first: false, decoy_key: DecoyKey([7; 32]) }
+        UserAlteration {
+            user: user.into(),
+            set,
+            remove: remove.into(),
+            only_as_first: false,
+            decoy_key: DecoyKey([7; 32]),
+        }
     }
 
     const USERS_MAX: usize = 100;
 
-    fn run(users: &mut Users, command: Command) -> Result<(), Refusal> {
+    fn run(users: &mut Users, command: UserAlteration) -> Result<(), SecurityRefusal> {
         users
             .decide(command, &Capacity { users: USERS_MAX, ..Capacity::default() })
             .map(|changes| changes.iter().for_each(|change| users.apply(change)))
@@ -156,8 +169,8 @@ mod tests {
         run(&mut users, command("a", &[(Sha512, 4096, b"s"), (Sha256, 4096, b"s")], &[])).unwrap();
         run(&mut users, command("a", &[(Sha256, 8192, b"s")], &[Sha512])).unwrap();
         assert_eq!(users.credentials("a"), [Credential::new(Sha256, 8192, b"s", b"x")]);
-        assert!(matches!(run(&mut users, command("a", &[], &[Sha256, Sha512])), Err(Refusal::NotFound(_))));
-        run(&mut users, Command { only_as_first: true, ..command("b", &[(Sha256, 4096, b"s")], &[]) }).unwrap();
+        assert!(matches!(run(&mut users, command("a", &[], &[Sha256, Sha512])), Err(SecurityRefusal::NotFound(_))));
+        run(&mut users, UserAlteration { only_as_first: true, ..command("b", &[(Sha256, 4096, b"s")], &[]) }).unwrap();
         run(&mut users, command("a", &[], &[Sha256])).unwrap();
         assert_eq!((users.count(), users.hashes_in_use().count()), (0, 0));
     }
@@ -170,12 +183,12 @@ mod tests {
             [("", 4096, 1), (&long, 4096, 1), ("a\n", 4096, 1), ("a", 4095, 1), ("a", 16385, 1), ("a", 4096, 257)];
         for (user, iterations, salt) in cases {
             let refused = run(&mut users, command(user, &[(Sha256, iterations, &vec![0; salt])], &[]));
-            assert!(matches!(refused, Err(Refusal::Invalid(_))), "{user} {iterations} {salt}");
+            assert!(matches!(refused, Err(SecurityRefusal::Invalid(_))), "{user} {iterations} {salt}");
         }
         let one = command("", &[(Sha256, 4096, b"s")], &[]);
-        let mut create = |user: usize| run(&mut users, Command { user: user.to_string(), ..one.clone() });
+        let mut create = |user: usize| run(&mut users, UserAlteration { user: user.to_string(), ..one.clone() });
         (0..USERS_MAX).try_for_each(&mut create).unwrap();
-        assert!(matches!(create(USERS_MAX), Err(Refusal::Full(_))));
+        assert!(matches!(create(USERS_MAX), Err(SecurityRefusal::Full(_))));
         run(&mut users, command("0", &[(Sha512, 4096, b"s")], &[])).unwrap();
     }
 
@@ -190,11 +203,11 @@ mod tests {
         assert_ne!(first.salt, decoy(&users, "nobody2").salt);
 
         let same_shape = command("other", &[(Sha256, 8192, b"zq9zk2m4c8b7n5l6j0h1gf000")], &[]);
-        run(&mut users, Command { decoy_key: DecoyKey([8; 32]), ..same_shape }).unwrap();
+        run(&mut users, UserAlteration { decoy_key: DecoyKey([8; 32]), ..same_shape }).unwrap();
         let mut restored = Users::default();
         users.snapshot().for_each(|change| restored.apply(&change));
         assert_eq!((&restored, decoy(&restored, "nobody")), (&users, first.clone()));
-        restored.apply(&Change::DecoyKey(DecoyKey([8; 32])));
+        restored.apply(&UserChange::DecoyKey(DecoyKey([8; 32])));
         assert_ne!(decoy(&restored, "nobody").salt, first.salt);
 
         run(&mut users, command("c", &[(Sha256, 4096, &[0xff; 64])], &[])).unwrap();

@@ -50,24 +50,24 @@ impl ClientProperty {
 
 /// A telemetry subscription whose conditions are compiled.
 #[derive(Clone, Debug)]
-pub struct Subscription {
+pub struct TelemetrySubscription {
     /// The settings.
     pub config: SubscriptionConfig,
     conditions: Vec<(ClientProperty, Regex)>,
 }
 
-impl Subscription {
+impl TelemetrySubscription {
     /// Compiles the stored settings of a subscription, whatever limit applied when they were set.
     ///
     /// # Errors
     /// A value or a condition is invalid.
-    pub fn new(texts: &Texts) -> Result<Subscription, Invalid> {
-        Subscription::within(texts, re2::COMPILED_BYTES_MAX)
+    pub fn new(texts: &Texts) -> Result<TelemetrySubscription, Invalid> {
+        TelemetrySubscription::within(texts, re2::COMPILED_BYTES_MAX)
             .map_err(|(SubscriptionError::Invalid(invalid) | SubscriptionError::TooLarge(invalid))| invalid)
     }
 
     /// Checks and compiles the settings of a subscription. Each expression may take `bytes_max`.
-    pub(crate) fn within(texts: &Texts, bytes_max: usize) -> Result<Subscription, SubscriptionError> {
+    pub(crate) fn within(texts: &Texts, bytes_max: usize) -> Result<TelemetrySubscription, SubscriptionError> {
         let mut checked = BTreeMap::new();
         for row in registry::subscription_settings() {
             let text = texts.get(row.name).map(String::as_str).or(row.default).unwrap_or_default();
@@ -86,7 +86,7 @@ impl Subscription {
             })?;
             conditions.push((property, regex));
         }
-        Ok(Subscription { config, conditions })
+        Ok(TelemetrySubscription { config, conditions })
     }
 
     /// Returns whether a client meets all conditions. `property` returns the client's properties.

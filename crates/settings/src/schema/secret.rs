@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::schema::setting::Kind;
+use crate::schema::setting::ConfigType;
 use crate::schema::typed::Typed;
 
 /// A password or a private key. A field of the type `Option<Secret>` marks its setting as
@@ -24,7 +24,7 @@ impl fmt::Debug for Secret {
 }
 
 impl Typed for Option<Secret> {
-    const KIND: Kind = Kind::Password;
+    const KIND: ConfigType = ConfigType::Password;
 
     fn read(_: &str, text: Option<String>) -> Self {
         text.filter(|text| !text.is_empty()).map(Secret)

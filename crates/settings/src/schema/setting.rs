@@ -13,7 +13,7 @@ pub struct Setting {
     /// the settings of one kind of resource.
     pub name: &'static str,
     /// The type of the value.
-    pub kind: Kind,
+    pub kind: ConfigType,
     /// The unit of a number.
     pub unit: Unit,
     /// The default as text. `None` for settings that may be unset. If a topic setting has `broker`
@@ -51,7 +51,7 @@ impl Setting {
     pub const fn blank(scope: Scope) -> Setting {
         Setting {
             name: "",
-            kind: Kind::String,
+            kind: ConfigType::String,
             unit: Unit::None,
             default: None,
             valid: Valid::Any,
@@ -81,7 +81,7 @@ impl Setting {
             return Err(refuse(format!("has a value of {} bytes; {VALUE_BYTES_MAX} are allowed", text.len())));
         }
         match self.kind {
-            Kind::Boolean => {
+            ConfigType::Boolean => {
                 let lower = text.to_ascii_lowercase();
                 if lower != "true" && lower != "false" {
                     return Err(instead("must be true or false".into()));
@@ -89,7 +89,7 @@ impl Setting {
                 self.valid.check_text(&lower).map_err(instead)?;
                 Ok(lower)
             }
-            Kind::Int | Kind::Short | Kind::Long => {
+            ConfigType::Int | ConfigType::Short | ConfigType::Long => {
                 let number: i64 = text.parse().map_err(|_| match self.unit.read(text) {
                     Ok(Some(number)) => refuse(format!("is in {}: {number}", self.unit.words())),
                     _ => instead("must be a whole number".into()),
@@ -101,20 +101,20 @@ impl Setting {
                 self.valid.check_number(number, self.unit).map_err(instead)?;
                 Ok(number.to_string())
             }
-            Kind::Double => {
+            ConfigType::Double => {
                 let number: f64 = text.parse().map_err(|_| instead("must be a number".into()))?;
                 self.valid.check_double(number).map_err(instead)?;
                 Ok(text.to_owned())
             }
-            Kind::List if self.valid == Valid::Listeners => {
+            ConfigType::List if self.valid == Valid::Listeners => {
                 Endpoint::parse_all(text).map_err(|why| refuse(format!("cannot be `{text}`: {why}")))?;
                 Ok(text.to_owned())
             }
-            Kind::String | Kind::Class | Kind::Password => {
+            ConfigType::String | ConfigType::Class | ConfigType::Password => {
                 self.valid.check_text(text).map_err(instead)?;
                 Ok(text.to_owned())
             }
-            Kind::List => {
+            ConfigType::List => {
                 let parts: Vec<_> = list(text).collect();
                 parts.iter().try_for_each(|part| self.valid.check_text(part)).map_err(instead)?;
                 Ok(parts.join(","))
@@ -141,7 +141,7 @@ impl Setting {
 
     /// Returns whether the values are secret and must not be shown.
     pub fn is_sensitive(&self) -> bool {
-        self.kind == Kind::Password
+        self.kind == ConfigType::Password
     }
 
     fn shown(&self, value: &str) -> String {
@@ -166,7 +166,7 @@ const QUOTED_CHARS_MAX: usize = 200;
 
 /// Kafka's ConfigDef types. The numbers are those of DescribeConfigs (KIP-569).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Kind {
+pub enum ConfigType {
     /// `true` or `false`.
     Boolean = 1,
     /// Text.
@@ -187,7 +187,7 @@ pub enum Kind {
     Password = 9,
 }
 
-impl Kind {
+impl ConfigType {
     /// Returns the number of the type in the Kafka protocol.
     pub fn code(self) -> i8 {
         self as i8
@@ -195,25 +195,25 @@ impl Kind {
 
     fn range(self) -> (i64, i64) {
         match self {
-            Kind::Short => (i64::from(i16::MIN), i64::from(i16::MAX)),
-            Kind::Int => (i64::from(i32::MIN), i64::from(i32::MAX)),
+            ConfigType::Short => (i64::from(i16::MIN), i64::from(i16::MAX)),
+            ConfigType::Int => (i64::from(i32::MIN), i64::from(i32::MAX)),
             _ => (i64::MIN, i64::MAX),
         }
     }
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for ConfigType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Kind::Boolean => "BOOLEAN",
-            Kind::String => "STRING",
-            Kind::Int => "INT",
-            Kind::Short => "SHORT",
-            Kind::Long => "LONG",
-            Kind::Double => "DOUBLE",
-            Kind::List => "LIST",
-            Kind::Class => "CLASS",
-            Kind::Password => "PASSWORD",
+            ConfigType::Boolean => "BOOLEAN",
+            ConfigType::String => "STRING",
+            ConfigType::Int => "INT",
+            ConfigType::Short => "SHORT",
+            ConfigType::Long => "LONG",
+            ConfigType::Double => "DOUBLE",
+            ConfigType::List => "LIST",
+            ConfigType::Class => "CLASS",
+            ConfigType::Password => "PASSWORD",
         })
     }
 }

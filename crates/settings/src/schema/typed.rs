@@ -2,7 +2,7 @@
 
 use ailurus_model::TimestampType;
 
-use crate::schema::setting::Kind;
+use crate::schema::setting::ConfigType;
 use crate::schema::value::{
     AddressLimit, CleanupPolicy, CompressionType, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset,
     list,
@@ -11,7 +11,7 @@ use crate::schema::value::{
 /// A type that the value of a setting can have.
 pub(crate) trait Typed: Sized {
     /// The corresponding Kafka type.
-    const KIND: Kind;
+    const KIND: ConfigType;
 
     /// Converts the text of a value. The text has passed the check of its row, or is the row's
     /// default. It is `None` only for settings without a default.
@@ -26,7 +26,7 @@ fn number<T: std::str::FromStr>(name: &str, text: Option<String>) -> T {
 macro_rules! typed_number {
     ($($type:ty => $kind:ident),*) => {$(
         impl Typed for $type {
-            const KIND: Kind = Kind::$kind;
+            const KIND: ConfigType = ConfigType::$kind;
 
             fn read(name: &str, text: Option<String>) -> Self {
                 number(name, text)
@@ -34,7 +34,7 @@ macro_rules! typed_number {
         }
 
         impl Typed for Option<$type> {
-            const KIND: Kind = Kind::$kind;
+            const KIND: ConfigType = ConfigType::$kind;
 
             fn read(name: &str, text: Option<String>) -> Self {
                 text.map(|text| number(name, Some(text)))
@@ -45,7 +45,7 @@ macro_rules! typed_number {
 typed_number!(i16 => Short, i32 => Int, i64 => Long, f64 => Double, bool => Boolean);
 
 impl Typed for String {
-    const KIND: Kind = Kind::String;
+    const KIND: ConfigType = ConfigType::String;
 
     fn read(_: &str, text: Option<String>) -> Self {
         text.unwrap_or_default()
@@ -53,7 +53,7 @@ impl Typed for String {
 }
 
 impl Typed for Option<String> {
-    const KIND: Kind = Kind::String;
+    const KIND: ConfigType = ConfigType::String;
 
     fn read(_: &str, text: Option<String>) -> Self {
         text.filter(|text| !text.is_empty())
@@ -61,7 +61,7 @@ impl Typed for Option<String> {
 }
 
 impl Typed for Vec<String> {
-    const KIND: Kind = Kind::List;
+    const KIND: ConfigType = ConfigType::List;
 
     fn read(_: &str, text: Option<String>) -> Self {
         list(&text.unwrap_or_default()).map(str::to_owned).collect()
@@ -69,7 +69,7 @@ impl Typed for Vec<String> {
 }
 
 impl Typed for TimestampType {
-    const KIND: Kind = Kind::String;
+    const KIND: ConfigType = ConfigType::String;
 
     fn read(_: &str, text: Option<String>) -> Self {
         match text.as_deref() {
@@ -80,7 +80,7 @@ impl Typed for TimestampType {
 }
 
 impl Typed for CleanupPolicy {
-    const KIND: Kind = Kind::List;
+    const KIND: ConfigType = ConfigType::List;
 
     fn read(_: &str, text: Option<String>) -> Self {
         let text = text.unwrap_or_default();
@@ -90,7 +90,7 @@ impl Typed for CleanupPolicy {
 }
 
 impl Typed for CompressionType {
-    const KIND: Kind = Kind::String;
+    const KIND: ConfigType = ConfigType::String;
 
     fn read(_: &str, text: Option<String>) -> Self {
         match text.unwrap_or_default().to_ascii_lowercase().as_str() {
@@ -105,7 +105,7 @@ impl Typed for CompressionType {
 }
 
 impl Typed for IoBackend {
-    const KIND: Kind = Kind::String;
+    const KIND: ConfigType = ConfigType::String;
 
     fn read(_: &str, text: Option<String>) -> Self {
         match text.as_deref() {
@@ -117,7 +117,7 @@ impl Typed for IoBackend {
 }
 
 impl Typed for Vec<AddressLimit> {
-    const KIND: Kind = Kind::String;
+    const KIND: ConfigType = ConfigType::String;
 
     fn read(_: &str, text: Option<String>) -> Self {
         AddressLimit::parse_all(&text.unwrap_or_default()).expect("limits were checked")
@@ -125,7 +125,7 @@ impl Typed for Vec<AddressLimit> {
 }
 
 impl Typed for Vec<Endpoint> {
-    const KIND: Kind = Kind::List;
+    const KIND: ConfigType = ConfigType::List;
 
     fn read(_: &str, text: Option<String>) -> Self {
         Endpoint::parse_all(&text.unwrap_or_default()).expect("listeners were checked")
@@ -133,7 +133,7 @@ impl Typed for Vec<Endpoint> {
 }
 
 impl Typed for MigrationPolicy {
-    const KIND: Kind = Kind::String;
+    const KIND: ConfigType = ConfigType::String;
 
     fn read(_: &str, text: Option<String>) -> Self {
         match text.unwrap_or_default().to_ascii_lowercase().as_str() {
@@ -146,7 +146,7 @@ impl Typed for MigrationPolicy {
 }
 
 impl Typed for IsolationLevel {
-    const KIND: Kind = Kind::String;
+    const KIND: ConfigType = ConfigType::String;
 
     fn read(_: &str, text: Option<String>) -> Self {
         match text.as_deref() {
@@ -157,7 +157,7 @@ impl Typed for IsolationLevel {
 }
 
 impl Typed for OffsetReset {
-    const KIND: Kind = Kind::String;
+    const KIND: ConfigType = ConfigType::String;
 
     fn read(_: &str, text: Option<String>) -> Self {
         OffsetReset::parse(&text.unwrap_or_default()).expect("the position was checked")

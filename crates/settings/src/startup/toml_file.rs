@@ -7,7 +7,7 @@ use super::pair::Form;
 use crate::files::text;
 use crate::resources::overrides::row_of;
 use crate::startup::unknown_names;
-use crate::{BrokerSettings, Kind, StartupError, Valid, registry};
+use crate::{BrokerSettings, ConfigType, StartupError, Valid, registry};
 
 impl BrokerSettings {
     /// Applies a configuration file in TOML. `num.partitions = 4`, `"num.partitions" = 4` and
@@ -84,7 +84,8 @@ fn is_section(name: &str) -> bool {
 fn text_of(name: &str, value: &Spanned<DeValue<'_>>, source: &str) -> Result<String, StartupError> {
     let shape = |kind| StartupError::Shape { name: name.escape_default().to_string(), kind };
     // TOML has several spellings of a number, such as 1_000 and 1000. As texts, they differ.
-    let is_text = row_of(name).is_some_and(|row| matches!(row.kind, Kind::String | Kind::Password | Kind::List));
+    let is_text = row_of(name)
+        .is_some_and(|row| matches!(row.kind, ConfigType::String | ConfigType::Password | ConfigType::List));
     let number = |text: String| match is_text && source.get(value.span()) != Some(&text) {
         true => Err(shape("a number in this notation: put the value in quotes")),
         false => Ok(text),
@@ -119,7 +120,7 @@ fn separator(name: &str) -> Option<&'static str> {
         ("audit.excluded.principals" | "audit.operators" | "cluster.ssl.principals", ..) | (.., Valid::Principals) => {
             Some(";")
         }
-        ("ssl.principal.mapping.rules", ..) | (_, Kind::List, _) | (.., Valid::AddressLimits) => Some(","),
+        ("ssl.principal.mapping.rules", ..) | (_, ConfigType::List, _) | (.., Valid::AddressLimits) => Some(","),
         _ => None,
     }
 }

@@ -2,7 +2,7 @@
 //! and shown.
 
 use crate::Setting;
-use crate::schema::setting::Kind::*;
+use crate::schema::setting::ConfigType::*;
 use crate::schema::setting::Scope;
 use crate::schema::setting::Unit::*;
 use crate::schema::setting::Valid::*;

@@ -1,7 +1,7 @@
 //! Tests of IncrementalAlterConfigs and AlterConfigs.
 
 use ailurus_settings::{
-    AlterError, Alteration, BrokerSettings, Brokers, Operation, Texts, TopicOverrides, alter_broker, alter_topic,
+    AlterError, AlterOperation, Alteration, BrokerSettings, Brokers, Texts, TopicOverrides, alter_broker, alter_topic,
     replace_broker, replace_topic,
 };
 
@@ -10,11 +10,11 @@ use ailurus_settings::{
 fn changes(text: &str) -> Vec<Alteration> {
     let one = |text: &str| {
         let (name, operation, value) = match text.split_once('=') {
-            None => (&text[1..], Operation::Delete, None),
+            None => (&text[1..], AlterOperation::Delete, None),
             Some((name, value)) => match name.strip_suffix(['+', '-']) {
-                None => (name, Operation::Set, Some(value)),
-                Some(bare) if name.ends_with('+') => (bare, Operation::Append, Some(value)),
-                Some(bare) => (bare, Operation::Subtract, Some(value)),
+                None => (name, AlterOperation::Set, Some(value)),
+                Some(bare) if name.ends_with('+') => (bare, AlterOperation::Append, Some(value)),
+                Some(bare) => (bare, AlterOperation::Subtract, Some(value)),
             },
         };
         Alteration { name: name.into(), operation, value: value.filter(|v| *v != "!").map(str::to_owned) }
@@ -86,8 +86,8 @@ fn refused_topic_changes_have_kafkas_errors_and_no_effect() {
     for (change, code, message) in cases {
         assert_eq!(topic("", change), Err((code, message.to_owned())), "{change:?}");
     }
-    assert_eq!(Operation::from_code(2), Ok(Operation::Append));
-    assert!(matches!(Operation::from_code(4), Err(AlterError::InvalidRequest(_))));
+    assert_eq!(AlterOperation::from_code(2), Ok(AlterOperation::Append));
+    assert!(matches!(AlterOperation::from_code(4), Err(AlterError::InvalidRequest(_))));
 }
 
 #[test]
@@ -168,17 +168,17 @@ fn long_values_use_little_memory_and_are_not_kept() {
     };
     let is_short_refusal = |error: &AlterError| error.code() == 40 && error.to_string().len() < 1_000;
     let name = "x".repeat(20 << 20);
-    let (topic, all) = change(&name, Operation::Set, "1".to_owned());
+    let (topic, all) = change(&name, AlterOperation::Set, "1".to_owned());
     assert!(is_short_refusal(&topic.unwrap_err()) && is_short_refusal(&all.unwrap_err()));
 
     let throttled = "leader.replication.throttled.replicas";
     let parts: String = (0..1 << 20).map(|part| format!("{part}:0,")).collect();
-    for operation in [Operation::Append, Operation::Set] {
+    for operation in [AlterOperation::Append, AlterOperation::Set] {
         assert!(is_short_refusal(&change(throttled, operation, parts.clone()).0.unwrap_err()), "{operation:?}");
     }
-    assert_eq!(change(throttled, Operation::Subtract, parts).0.unwrap(), format!("{throttled}="));
+    assert_eq!(change(throttled, AlterOperation::Subtract, parts).0.unwrap(), format!("{throttled}="));
 
     let longest = "1:2,".repeat(8192);
-    assert!(change(throttled, Operation::Set, longest[..32767].to_owned()).0.is_ok());
-    assert!(change(throttled, Operation::Set, "\u{e4}".repeat(16384)).0.is_err());
+    assert!(change(throttled, AlterOperation::Set, longest[..32767].to_owned()).0.is_ok());
+    assert!(change(throttled, AlterOperation::Set, "\u{e4}".repeat(16384)).0.is_err());
 }

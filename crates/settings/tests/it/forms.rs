@@ -2,7 +2,7 @@
 //! `--set`.
 
 use ailurus_settings::registry::broker_settings;
-use ailurus_settings::{BrokerSettings, Kind, Setting, StartupError, Valid, describe_broker};
+use ailurus_settings::{BrokerSettings, ConfigType, Setting, StartupError, Valid, describe_broker};
 
 const KAFKA_NAMES: &str = include_str!("../../testdata/kafka-4-broker-names.txt");
 
@@ -56,7 +56,8 @@ fn spellings(name: &str, row: &Setting, value: &str) -> Vec<Written> {
     if ["true", "false"].contains(&value) || value.parse::<f64>().is_ok() {
         all.push(Written::Toml(format!("{name} = {value}")));
     }
-    let separator = if row.doc.contains("semicolons") { Some(';') } else { (row.kind == Kind::List).then_some(',') };
+    let separator =
+        if row.doc.contains("semicolons") { Some(';') } else { (row.kind == ConfigType::List).then_some(',') };
     if let Some(separator) = separator {
         let items: Vec<String> = value.split(separator).map(|item| format!("'{item}'")).collect();
         all.push(Written::Toml(format!("{name} = [\n{},\n]", items.join(", "))));
@@ -67,8 +68,8 @@ fn spellings(name: &str, row: &Setting, value: &str) -> Vec<Written> {
 /// Returns values that the setting accepts, and some that it may refuse.
 fn values(row: &Setting) -> Vec<&'static str> {
     let odd = match row.kind {
-        Kind::Boolean => ["TRUE", "1"],
-        Kind::Int | Kind::Short | Kind::Long | Kind::Double => ["-7", "2MiB"],
+        ConfigType::Boolean => ["TRUE", "1"],
+        ConfigType::Int | ConfigType::Short | ConfigType::Long | ConfigType::Double => ["-7", "2MiB"],
         _ => ["User:CN=a,O=b;User:c", "é😀 #x=\"y\" \\z:"],
     };
     [row.example, row.default.unwrap_or("10")].into_iter().chain(odd).collect()

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ailurus_settings::{
     AlterError, BrokerSettings, ClientProperty, ConfigSource, GroupConfig, Layer, MigrationPolicy, OffsetReset,
-    Subscription, Texts, describe_group, re2, replace_group, replace_subscription,
+    TelemetrySubscription, Texts, describe_group, re2, replace_group, replace_subscription,
 };
 
 /// Parses `NAME=VALUE` pairs that are separated by spaces.
@@ -110,7 +110,7 @@ fn all_conditions_must_match_whole_values() {
     let texts =
         replace_subscription(&pairs("match=client_id=a|b.*,client_software_name=java"), &BrokerSettings::default())
             .unwrap();
-    let subscription = Subscription::new(&texts).unwrap();
+    let subscription = TelemetrySubscription::new(&texts).unwrap();
     let matches = |id, software| subscription.matches(|name| if name == ClientProperty::Id { id } else { software });
     assert!(matches("a", "java") && matches("bc", "java"));
     assert!(!matches("ab", "java") && !matches("a", "javascript"));
@@ -118,7 +118,7 @@ fn all_conditions_must_match_whole_values() {
 
 #[test]
 fn a_condition_may_quote_its_text() {
-    let subscription = Subscription::new(
+    let subscription = TelemetrySubscription::new(
         &replace_subscription(&pairs(r"match=client_id=\Qa.\E\pL"), &BrokerSettings::default()).unwrap(),
     )
     .unwrap();

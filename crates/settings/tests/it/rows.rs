@@ -2,7 +2,7 @@
 
 use ailurus_settings::registry::{broker_settings, group_settings, subscription_settings, topic, topic_settings};
 use ailurus_settings::{
-    BrokerSettings, Kind, Profile, Setting, TopicOverrides, describe_broker, describe_topic, reference,
+    BrokerSettings, ConfigType, Profile, Setting, TopicOverrides, describe_broker, describe_topic, reference,
 };
 use proptest::prelude::*;
 
@@ -101,7 +101,7 @@ proptest! {
     fn a_normalized_value_stays_the_same(row in any_row(), text in "\\PC{0,20}|-?[0-9]{1,20}|[a-z,]{0,20}|true|FALSE") {
         if let Ok(kept) = row.check(&text) {
             prop_assert_eq!(row.check(&kept), Ok(kept.clone()));
-            let numeric = matches!(row.kind, Kind::Int | Kind::Long | Kind::Short);
+            let numeric = matches!(row.kind, ConfigType::Int | ConfigType::Long | ConfigType::Short);
             prop_assert!(!numeric || kept.parse::<i64>().is_ok());
         }
         let _ = row.check_human(&text);

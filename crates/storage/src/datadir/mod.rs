@@ -28,7 +28,7 @@ use ailurus_rt as rt;
 
 use crate::StorageError;
 use crate::config::{LogConfig, StorageConfig};
-use crate::position::Position;
+use crate::position::LogPosition;
 use crate::recovery::checkpoint::CheckpointFile;
 use crate::recovery::collect::{Collector, EndedLog, RecoveredLog};
 use crate::recovery::scan::scan;
@@ -412,7 +412,7 @@ pub(crate) async fn open_segments(
     // The log start may be after the drained entries. It is then in the tail, and the segments
     // continue at their old end.
     let (start, end) = (found.checkpoint.start, checkpoint.end);
-    let start: Position = if start.index < end.index { start } else { end };
+    let start: LogPosition = if start.index < end.index { start } else { end };
     let at = OpenAt { checkpoint: Some(&checkpoint), start };
     let segments = SegmentSet::open(shard.clone(), dir.to_owned(), found.replica, config, at).await?;
     Ok((segments, checkpoint))

@@ -17,7 +17,7 @@ pub const ABORTS_LISTED_MAX: usize = 256;
 
 /// A transaction that was aborted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Abort {
+pub struct AbortedRange {
     /// The id of its producer.
     pub producer_id: i64,
     /// The offset of its first record.
@@ -42,7 +42,7 @@ pub struct Unlisted {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AbortIndex {
     /// Ordered by the offset of the marker.
-    listed: Vec<Abort>,
+    listed: Vec<AbortedRange>,
     unlisted: Unlisted,
 }
 
@@ -55,7 +55,7 @@ pub struct Decided {
     pub aborts: AbortIndex,
 }
 
-impl Abort {
+impl AbortedRange {
     fn span(&self) -> i64 {
         self.marker.0 - self.first.0
     }
@@ -68,7 +68,7 @@ impl AbortIndex {
     }
 
     /// Returns the listed transactions, ordered by the offset of their marker.
-    pub fn listed(&self) -> &[Abort] {
+    pub fn listed(&self) -> &[AbortedRange] {
         &self.listed
     }
 
@@ -83,7 +83,7 @@ impl AbortIndex {
     }
 
     /// Lists a transaction whose marker follows those of all listed ones.
-    pub fn push(&mut self, abort: Abort) {
+    pub fn push(&mut self, abort: AbortedRange) {
         assert!(self.listed.last().is_none_or(|last| last.marker < abort.marker), "markers arrive in log order");
         if self.listed.len() == ABORTS_LISTED_MAX {
             self.thin();
@@ -94,7 +94,7 @@ impl AbortIndex {
     /// Stops listing the shorter transactions among the older half.
     fn thin(&mut self) {
         let older = &mut self.listed[..ABORTS_LISTED_MAX / 2];
-        older.sort_by_key(Abort::span);
+        older.sort_by_key(AbortedRange::span);
         for abort in self.listed.drain(..ABORTS_LISTED_MAX / 4) {
             self.unlisted.below = self.unlisted.below.max(abort.marker.next());
             self.unlisted.span = self.unlisted.span.max(abort.span());
@@ -103,7 +103,7 @@ impl AbortIndex {
     }
 
     /// Removes and returns the listed transactions whose marker is at or after `end`.
-    pub fn split_off(&mut self, end: Offset) -> Vec<Abort> {
+    pub fn split_off(&mut self, end: Offset) -> Vec<AbortedRange> {
         self.listed.split_off(self.count_before(end))
     }
 
@@ -123,7 +123,7 @@ impl AbortIndex {
 
     /// Returns the part of the index that concerns the records in `range`. It also lists those of
     /// the `newer` transactions, beyond the usual limit.
-    pub fn within(&self, range: &Range<Offset>, newer: impl Iterator<Item = Abort>) -> AbortIndex {
+    pub fn within(&self, range: &Range<Offset>, newer: impl Iterator<Item = AbortedRange>) -> AbortIndex {
         let later = self.listed[self.count_before(range.start)..].iter().copied().chain(newer);
         AbortIndex {
             listed: later.filter(|abort| abort.first < range.end && abort.marker >= range.start).collect(),
@@ -136,7 +136,7 @@ impl AbortIndex {
     }
 
     /// Returns the listed transaction of a producer that contains `offset`.
-    pub(crate) fn find(&self, producer_id: i64, offset: Offset) -> Option<&Abort> {
+    pub(crate) fn find(&self, producer_id: i64, offset: Offset) -> Option<&AbortedRange> {
         let mut later = self.listed[self.count_before(offset)..].iter();
         later.find(|abort| abort.producer_id == producer_id && abort.first <= offset)
     }
@@ -172,7 +172,7 @@ mod tests {
         let mut index = AbortIndex::default();
         let abort = |n: i64| {
             let span = if n % 1000 == 500 { 700 } else { 1 + n % 3 };
-            Abort { producer_id: n, first: Offset(10 * n - span), marker: Offset(10 * n) }
+            AbortedRange { producer_id: n, first: Offset(10 * n - span), marker: Offset(10 * n) }
         };
         (1..=20_000).for_each(|n| index.push(abort(n)));
         assert!(index.listed().len() <= ABORTS_LISTED_MAX);

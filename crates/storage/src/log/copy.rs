@@ -17,34 +17,34 @@ use super::copy_source::CopiedState;
 use super::epochs::EpochTable;
 use super::replica_log::Log;
 use super::state::LogStatus;
-use crate::entry::Ticket;
+use crate::entry::JournalTicket;
 use crate::error::StorageError;
 use crate::journal::format::EntryKind;
-use crate::position::{LogStart, Position};
+use crate::position::{LogPosition, LogStart};
 use crate::recovery::checkpoint::Checkpoint;
-use crate::segment::{CopyFile, Piece, Replaced, SegmentCheckpoint, SegmentError};
+use crate::segment::{CopyFile, Replaced, SegmentCheckpoint, SegmentError, SegmentPiece};
 
 /// A segment that is being copied from another replica. It is a temporary file and not yet a part
 /// of the log. If the copy is dropped, the next round of retention or the next copy removes the
 /// file.
 pub struct SegmentCopy {
     file: CopyFile,
-    base: Position,
+    base: LogPosition,
     replaced: Option<Replaced>,
     /// The log's `CopySource::tombstones_removed_below` when the copy began.
     expired_before: Offset,
-    /// The lowest [`Piece::compacted_below`] of all pieces with entries.
+    /// The lowest [`SegmentPiece::compacted_below`] of all pieces with entries.
     compacted_below: Offset,
 }
 
 impl SegmentCopy {
     /// Returns the position at which the next piece begins.
-    pub fn end(&self) -> Position {
+    pub fn end(&self) -> LogPosition {
         self.file.end()
     }
 
     /// Returns the end of the segment that this copy replaces; `None` for an extension.
-    pub fn until(&self) -> Option<Position> {
+    pub fn until(&self) -> Option<LogPosition> {
         self.replaced.as_ref().map(|replaced| replaced.until)
     }
 
@@ -54,7 +54,7 @@ impl SegmentCopy {
     /// # Errors
     /// [`SegmentError::InvalidCopy`] if the entries are out of order or outside the range; the copy
     /// is then unchanged. After any other error, and after a cancellation, it can only be dropped.
-    pub async fn append(&mut self, piece: &Piece) -> Result<(), StorageError> {
+    pub async fn append(&mut self, piece: &SegmentPiece) -> Result<(), StorageError> {
         if let Some(until) = self.until().filter(|until| !piece.end.leads_to(*until)) {
             return Err(self.file.invalid(format!("a piece ends at {}, the segment at {until}", piece.end)).into());
         }
@@ -162,7 +162,7 @@ impl CopyReceiver<'_> {
 
     /// Returns the position of the segment boundary at `offset` according to the epoch table, or
     /// [`Log::first_boundary`] if that is later.
-    fn boundary_from(self, offset: Offset) -> Position {
+    fn boundary_from(self, offset: Offset) -> LogPosition {
         let first = self.log.first_boundary();
         if offset <= first.offset { first } else { self.log.start_at(offset) }
     }
@@ -175,7 +175,7 @@ impl CopyReceiver<'_> {
     pub async fn begin_extension(self) -> Result<SegmentCopy, StorageError> {
         self.run_to_completion(async |log| {
             // A directory without a log in the journal would be taken for that of another shard.
-            let first_checkpoint = Ticket(1);
+            let first_checkpoint = JournalTicket(1);
             if !log.is_durable(first_checkpoint) {
                 log.flush_soon();
                 log.until_durable(first_checkpoint).await?;
@@ -238,7 +238,7 @@ impl CopyReceiver<'_> {
     /// # Errors
     /// [`SegmentError::InvalidCopy`] if `start` is not after the committed entries. After an error
     /// the log is unchanged or offline.
-    pub async fn restart_at(self, start: Position, state: CopiedState) -> Result<(), StorageError> {
+    pub async fn restart_at(self, start: LogPosition, state: CopiedState) -> Result<(), StorageError> {
         let _maintenance = self.log.maintenance().lock().await;
         self.log.check_open()?;
         let committed = self.log.start_at(self.log.offset_after(self.log.last_committed()));
@@ -272,7 +272,7 @@ impl CopyReceiver<'_> {
             controls: copied.controls.into_iter().collect(),
             ..Checkpoint::genesis(self.log.id().topic, self.log.borrow_config().internal, segments.encode().into())
         };
-        let (encoded, mut ticket) = (checkpoint.encode(), Ticket::NEVER);
+        let (encoded, mut ticket) = (checkpoint.encode(), JournalTicket::NEVER);
         self.log.shared().journal.in_one_commit(|| {
             self.log.journal().add(EntryKind::TruncateSuffix, old.term, old.index, &[]);
             ticket = self.log.journal().add(EntryKind::Checkpoint, end.term, end.index, &[&encoded]);

@@ -4,9 +4,9 @@ use ailurus_model::{Index, Offset};
 use bytes::Bytes;
 
 use super::replica_log::Log;
-use crate::error::ReadError;
-use crate::position::Position;
-use crate::segment::{Piece, PieceRange, SegmentError};
+use crate::error::LogReadError;
+use crate::position::LogPosition;
+use crate::segment::{PieceRange, SegmentError, SegmentPiece};
 
 /// The state of a log that a receiver cannot derive from the entries that it copies.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -45,7 +45,7 @@ impl CopySource<'_> {
     }
 
     /// Returns the state for a replica whose copy of this log ends at `end`.
-    pub fn state_at(self, end: Position) -> CopiedState {
+    pub fn state_at(self, end: LogPosition) -> CopiedState {
         let clamped = |(index, payload): (Index, Bytes)| (index.min(end.index.plus(-1)), payload);
         let controls = self.kept_controls().into_iter().map(clamped).collect();
         CopiedState { controls, producers: self.log.hooks().state_at(|| end.offset) }
@@ -56,14 +56,14 @@ impl CopySource<'_> {
     /// of a segment at the latest. It ends after `from` if that is before the first two.
     ///
     /// # Errors
-    /// [`ReadError::OutOfRange`] if `from` is before the stored entries, or if `from` or `until`
-    /// lies inside an entry; [`ReadError::Damaged`] if the next records are damaged.
+    /// [`LogReadError::OutOfRange`] if `from` is before the stored entries, or if `from` or `until`
+    /// lies inside an entry; [`LogReadError::Damaged`] if the next records are damaged.
     pub async fn read_piece(
         self,
-        from: Position,
-        until: Option<Position>,
+        from: LogPosition,
+        until: Option<LogPosition>,
         max_bytes: usize,
-    ) -> Result<Piece, ReadError> {
+    ) -> Result<SegmentPiece, LogReadError> {
         loop {
             self.log.check_open_for_read()?;
             let version = || (self.log.segments().revision(), self.tombstones_removed_below());
@@ -73,7 +73,7 @@ impl CopySource<'_> {
             return match self.log.segments().pieces().try_piece(range, max_bytes).await {
                 _ if version() != before => continue,
                 Ok(piece) => {
-                    Ok(Piece { ends_segment: piece.ends_segment || piece.end.index >= drained.index, ..piece })
+                    Ok(SegmentPiece { ends_segment: piece.ends_segment || piece.end.index >= drained.index, ..piece })
                 }
                 Err(SegmentError::Damaged(damage)) => Err(self.log.segments().pieces().damaged(*damage).into()),
                 Err(other) => Err(other.into()),

@@ -7,7 +7,7 @@ use ailurus_model::Offset;
 use ailurus_rt as rt;
 
 use super::replica_log::Log;
-use crate::segment::{Damage, SegmentError};
+use crate::segment::{DamagedRange, SegmentError};
 
 /// Finds and removes the damaged records of one log.
 #[derive(Clone, Copy)]
@@ -24,7 +24,7 @@ impl Log {
 
 impl DamageRepair<'_> {
     /// Returns the damage that readers have found in this log and that ends after the log start.
-    pub fn known_damage(self) -> Vec<Damage> {
+    pub fn known_damage(self) -> Vec<DamagedRange> {
         let mut known = self.log.shared().segments.damages.of(self.log.id().replica);
         known.retain(|damage| damage.to > self.log.log_start().offset);
         known
@@ -35,8 +35,8 @@ impl DamageRepair<'_> {
     ///
     /// # Errors
     /// A read error of the disk.
-    pub async fn damage(self, at: Option<Offset>) -> Result<Vec<Damage>, SegmentError> {
-        let mut found = Vec::<Damage>::new();
+    pub async fn damage(self, at: Option<Offset>) -> Result<Vec<DamagedRange>, SegmentError> {
+        let mut found = Vec::<DamagedRange>::new();
         for offset in self.damaged_offsets(at) {
             if found.iter().all(|damage| damage.from > offset || damage.to <= offset) {
                 found.extend(self.log.segments().checker().damage_around(offset).await?);
@@ -53,7 +53,7 @@ impl DamageRepair<'_> {
     /// # Errors
     /// [`SegmentError::Full`] if there is no disk space for the new file. After any other error the
     /// log may be offline.
-    pub async fn skip_damage(self, at: Option<Offset>) -> Result<Vec<Damage>, SegmentError> {
+    pub async fn skip_damage(self, at: Option<Offset>) -> Result<Vec<DamagedRange>, SegmentError> {
         let offsets = self.damaged_offsets(at);
         for offset in &offsets {
             self.log.segments().writer().close_segment(*offset).await?;
@@ -72,7 +72,7 @@ impl DamageRepair<'_> {
             skipped.extend(self.log.segments().damage_remover().skip_damage(offset).await?);
         }
         self.log.erasure().erase_before_start_soon();
-        skipped.sort_by_key(|damage: &Damage| damage.from);
+        skipped.sort_by_key(|damage: &DamagedRange| damage.from);
         Ok(skipped)
     }
 

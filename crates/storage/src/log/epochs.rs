@@ -2,7 +2,7 @@
 
 use ailurus_model::{Index, Offset, Term};
 
-use crate::position::{LogStart, Position};
+use crate::position::{LogPosition, LogStart};
 
 /// A position at which the term, or the difference between index and offset, changes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -49,13 +49,13 @@ impl EpochTable {
 
     /// Returns the table of a log whose entries before `start` are not known. One row stands for
     /// the last of them, so that its term stays known.
-    pub(crate) fn starting_at(start: Position) -> Self {
+    pub(crate) fn starting_at(start: LogPosition) -> Self {
         let row = EpochRow { index: start.index.plus(-1), offset: start.offset, term: start.term, control: true };
         EpochTable { rows: if start.index > Index::ZERO { vec![row] } else { Vec::new() } }
     }
 
     /// Returns a table with the rows of this one before `at`, and those of `later` from there on.
-    pub(crate) fn continued(&self, at: Position, later: &EpochTable) -> Self {
+    pub(crate) fn continued(&self, at: LogPosition, later: &EpochTable) -> Self {
         let mut table = self.clone();
         table.truncate_suffix(at.index);
         if table.rows.is_empty() {
@@ -69,7 +69,7 @@ impl EpochTable {
 
     /// Records that the entries between two positions are missing. If control entries or the start
     /// of a term were among them, their places are not known and are assumed at the end of the gap.
-    pub(crate) fn on_gap(&mut self, from: Position, to: Position) {
+    pub(crate) fn on_gap(&mut self, from: LogPosition, to: LogPosition) {
         let controls = to.controls() - from.controls();
         for back in (1..=controls).rev() {
             self.on_appended(to.index.plus(-back), to.offset, to.term, true);

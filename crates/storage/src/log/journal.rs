@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::replica_log::Log;
 use super::tail::TailEntry;
-use crate::entry::Ticket;
+use crate::entry::JournalTicket;
 use crate::journal::format::{EntryHead, EntryKind};
 use crate::journal::gather::{Due, Payload};
 use crate::journal::journaled_log::CommitMark;
@@ -31,18 +31,25 @@ impl JournalWriter<'_> {
     /// Gives an entry of this log the next sequence number and adds it to the shard's next commit.
     /// After the entry that removed or released the log, no further entry is accepted; the returned
     /// ticket never becomes durable.
-    pub(super) fn add(self, kind: EntryKind, term: Term, index: Index, payload: &[&[u8]]) -> Ticket {
+    pub(super) fn add(self, kind: EntryKind, term: Term, index: Index, payload: &[&[u8]]) -> JournalTicket {
         self.add_by(Due::Now, kind, term, index, payload)
     }
 
     /// Like [`JournalWriter::add`], for an entry whose write must begin when it is `due`.
-    pub(super) fn add_by(self, due: Due, kind: EntryKind, term: Term, index: Index, payload: &[&[u8]]) -> Ticket {
+    pub(super) fn add_by(
+        self,
+        due: Due,
+        kind: EntryKind,
+        term: Term,
+        index: Index,
+        payload: &[&[u8]],
+    ) -> JournalTicket {
         if self.log.is_gone() {
-            return Ticket::NEVER;
+            return JournalTicket::NEVER;
         }
         let head = self.head(self.next_sequence(), kind, term, index, payload);
         self.add_as(&head, Payload::Copied(payload), None, due);
-        Ticket(head.sequence)
+        JournalTicket(head.sequence)
     }
 
     /// Like [`JournalWriter::add_by`], for a batch that was just added to the tail.

@@ -10,12 +10,12 @@ use std::pin::Pin;
 use std::rc::Rc;
 
 use ailurus_model::Offset;
-use ailurus_record::{BatchHeader, Outcome};
+use ailurus_record::{BatchHeader, TransactionOutcome};
 use bytes::Bytes;
 
-use super::aborts::{Abort, AbortIndex};
+use super::aborts::{AbortIndex, AbortedRange};
 use super::replica_log::Log;
-use crate::error::ReadError;
+use crate::error::LogReadError;
 use crate::segment::SegmentError;
 use crate::segment::compaction::TransactionOutcomes;
 
@@ -38,7 +38,7 @@ pub struct Lookahead {
     /// The offsets whose markers are all in `markers`.
     window: Range<Offset>,
     /// The outcomes by producer and offset of the marker.
-    markers: BTreeMap<(i64, Offset), Outcome>,
+    markers: BTreeMap<(i64, Offset), TransactionOutcome>,
     /// Offsets without a marker of a producer, from searches that went on after the window was
     /// full.
     searched: BTreeMap<i64, Range<Offset>>,
@@ -73,11 +73,11 @@ impl LogOutcomes {
         let path = || self.log.segments().dir().to_owned();
         is_aborted.or_else(|error| match error {
             // The batch is before the log start. It can supersede only other deleted records.
-            ReadError::OutOfRange => Ok(false),
-            ReadError::Offline => Err(SegmentError::Offline { path: path() }),
-            ReadError::Damaged(damage) => Err(SegmentError::Damaged(damage)),
-            ReadError::Segment(error) => Err(error),
-            ReadError::Record(error) => {
+            LogReadError::OutOfRange => Ok(false),
+            LogReadError::Offline => Err(SegmentError::Offline { path: path() }),
+            LogReadError::Damaged(damage) => Err(SegmentError::Damaged(damage)),
+            LogReadError::Segment(error) => Err(error),
+            LogReadError::Record(error) => {
                 Err(SegmentError::Corrupt { path: path(), position: 0, what: error.to_string() })
             }
         })
@@ -99,8 +99,8 @@ impl Lookahead {
         log: &Log,
         batches: &[Bytes],
         index: &AbortIndex,
-    ) -> Result<AbortedRuns, ReadError> {
-        let listed = |producer_id, offset| index.find(producer_id, offset).map(|abort: &Abort| abort.first);
+    ) -> Result<AbortedRuns, LogReadError> {
+        let listed = |producer_id, offset| index.find(producer_id, offset).map(|abort: &AbortedRange| abort.first);
         let (mut aborted, mut undecided, mut end) = (AbortedRuns::new(), BTreeMap::new(), Offset::ZERO);
         for batch in batches {
             let header = BatchHeader::parse(batch)?;
@@ -109,7 +109,7 @@ impl Lookahead {
             if header.is_control() {
                 let first = undecided.remove(&producer_id);
                 let first = first.into_iter().chain(listed(producer_id, base)).min();
-                let is_abort = |_: &Offset| Outcome::of(batch) == Some(Outcome::Abort);
+                let is_abort = |_: &Offset| TransactionOutcome::of(batch) == Some(TransactionOutcome::Abort);
                 aborted.extend(first.filter(is_abort).map(|first| (producer_id, first)));
             } else if header.is_transactional() {
                 undecided.entry(producer_id).or_insert(base);
@@ -132,7 +132,7 @@ impl Lookahead {
     }
 
     /// Returns whether the first marker of a producer in `range` is an abort.
-    async fn is_aborted(&mut self, log: &Log, producer_id: i64, range: Range<Offset>) -> Result<bool, ReadError> {
+    async fn is_aborted(&mut self, log: &Log, producer_id: i64, range: Range<Offset>) -> Result<bool, LogReadError> {
         if range.is_empty() {
             return Ok(false);
         }
@@ -144,7 +144,7 @@ impl Lookahead {
             Some((_, outcome)) => Some(*outcome),
             None => self.search(log, producer_id, range).await?,
         };
-        Ok(outcome == Some(Outcome::Abort))
+        Ok(outcome == Some(TransactionOutcome::Abort))
     }
 
     /// Reads on after the window until the next marker of the producer, or the end of `range`.
@@ -153,7 +153,7 @@ impl Lookahead {
         log: &Log,
         producer_id: i64,
         range: Range<Offset>,
-    ) -> Result<Option<Outcome>, ReadError> {
+    ) -> Result<Option<TransactionOutcome>, LogReadError> {
         let searched = self.searched.get(&producer_id).filter(|searched| searched.contains(&range.start));
         let mut next = searched.map_or(self.window.end, |searched| searched.end.max(self.window.end));
         let (committed, mut found) = (log.offset_after(log.last_committed()), None);
@@ -189,13 +189,14 @@ impl Lookahead {
 }
 
 /// A marker's producer and offset, and its outcome.
-type FoundMarker = ((i64, Offset), Outcome);
+type FoundMarker = ((i64, Offset), TransactionOutcome);
 
-fn markers_among(batches: &[Bytes]) -> Result<Vec<FoundMarker>, ReadError> {
+fn markers_among(batches: &[Bytes]) -> Result<Vec<FoundMarker>, LogReadError> {
     let mut markers = Vec::new();
     for batch in batches {
         let header = BatchHeader::parse(batch)?;
-        markers.extend(Outcome::of(batch).map(|outcome| ((header.producer_id, header.last_offset()), outcome)));
+        markers
+            .extend(TransactionOutcome::of(batch).map(|outcome| ((header.producer_id, header.last_offset()), outcome)));
     }
     Ok(markers)
 }

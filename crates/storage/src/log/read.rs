@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::replica_log::Log;
 use super::state::LogState;
 use crate::Background;
-use crate::error::ReadError;
+use crate::error::LogReadError;
 use crate::segment::{SegmentError, or_start};
 
 /// The result of a read: batches as they are stored.
@@ -43,8 +43,8 @@ impl LogReader<'_> {
     /// after `below`.
     ///
     /// # Errors
-    /// [`ReadError::OutOfRange`] if `from` is before the log start or after the log's end;
-    /// [`ReadError::Damaged`] if the first batch is damaged. If a later batch is damaged, the
+    /// [`LogReadError::OutOfRange`] if `from` is before the log start or after the log's end;
+    /// [`LogReadError::Damaged`] if the first batch is damaged. If a later batch is damaged, the
     /// batches before it are returned without an error. Otherwise an error of the disk.
     pub async fn read(
         self,
@@ -52,7 +52,7 @@ impl LogReader<'_> {
         below: Offset,
         max_bytes: usize,
         at_least_one: bool,
-    ) -> Result<LogRead, ReadError> {
+    ) -> Result<LogRead, LogReadError> {
         let mut read = LogRead { batches: Vec::new(), next: from };
         let mut bytes = 0;
         self.check_range(from)?;
@@ -113,7 +113,7 @@ impl LogReader<'_> {
     ///
     /// # Errors
     /// As [`LogReader::read`], but damaged batches are skipped.
-    pub async fn find_by_time(self, timestamp: i64, below: Offset) -> Result<Option<FoundByTime>, ReadError> {
+    pub async fn find_by_time(self, timestamp: i64, below: Offset) -> Result<Option<FoundByTime>, LogReadError> {
         self.log.check_open_for_read()?;
         let start = self.log.log_start().offset;
         let mut searched = start;
@@ -139,7 +139,7 @@ impl LogReader<'_> {
     ///
     /// # Errors
     /// As [`LogReader::read`], but damaged batches are skipped.
-    pub async fn max_timestamp(self, below: Offset) -> Result<Option<FoundByTime>, ReadError> {
+    pub async fn max_timestamp(self, below: Offset) -> Result<Option<FoundByTime>, LogReadError> {
         self.log.check_open_for_read()?;
         let start = self.log.log_start().offset;
         let (mut searched, mut best) = (start, None::<FoundByTime>);
@@ -187,7 +187,7 @@ impl LogReader<'_> {
     ///
     /// # Errors
     /// As [`LogReader::read`], but damaged batches are skipped.
-    pub async fn replay(self, from: Index, mut visit: impl FnMut(&BatchHeader, &[u8])) -> Result<bool, ReadError> {
+    pub async fn replay(self, from: Index, mut visit: impl FnMut(&BatchHeader, &[u8])) -> Result<bool, LogReadError> {
         /// Maximum size of the batches in memory at a time, in bytes.
         const STEP_BYTES: usize = 1 << 20;
         // There may be nothing to read, but an offline log must not be taken for an empty one.
@@ -197,7 +197,7 @@ impl LogReader<'_> {
         let mut whole = true;
         while next < self.log.end_offset() {
             let read = match self.read(next, self.log.end_offset(), STEP_BYTES, true).await {
-                Err(ReadError::Damaged(damage)) => {
+                Err(LogReadError::Damaged(damage)) => {
                     (whole, next) = (false, damage.to);
                     continue;
                 }
@@ -222,11 +222,11 @@ impl LogReader<'_> {
         Some(self.log.drained().offset.min(below)).filter(|drained| searched < *drained)
     }
 
-    fn check_range(self, offset: Offset) -> Result<(), ReadError> {
+    fn check_range(self, offset: Offset) -> Result<(), LogReadError> {
         self.log.check_open_for_read()?;
         let state = self.log.state();
         let inside = (state.start().offset..=state.end_offset).contains(&offset);
-        if inside { Ok(()) } else { Err(ReadError::OutOfRange) }
+        if inside { Ok(()) } else { Err(LogReadError::OutOfRange) }
     }
 }
 

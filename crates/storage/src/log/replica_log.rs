@@ -16,13 +16,13 @@ use super::maintenance::state::MaintenanceState;
 use super::state::{LogState, LogStatus};
 use crate::config::{LogConfig, WriteCaching};
 use crate::disk_error::{disk_failed, is_full};
-use crate::entry::{HardState, LogId, Ticket};
+use crate::entry::{JournalTicket, LogId, StoredHardState};
 use crate::erasures::LogErasure;
-use crate::error::{ReadError, StorageError};
+use crate::error::{LogReadError, StorageError};
 use crate::journal::journaled_log::{CommitMark, CommitSlot, JournaledLog};
-use crate::position::{LogStart, Position};
+use crate::position::{LogPosition, LogStart};
 use crate::recovery::collect::RecoveredLog;
-use crate::segment::{Frame, SegmentCheckpoint, SegmentError, SegmentSet};
+use crate::segment::{SegmentCheckpoint, SegmentError, SegmentFrame, SegmentSet};
 use crate::shared::SharedStorage;
 
 /// The log of one partition replica. It is used only on the shard that owns it.
@@ -191,12 +191,12 @@ impl Log {
     }
 
     /// Returns the term and vote that were saved last.
-    pub fn hard_state(&self) -> HardState {
+    pub fn hard_state(&self) -> StoredHardState {
         self.state.borrow().hard_state
     }
 
     /// Returns whether everything up to `ticket` is durable; see [`Log::until_durable`].
-    pub fn is_durable(&self, ticket: Ticket) -> bool {
+    pub fn is_durable(&self, ticket: JournalTicket) -> bool {
         self.state.borrow().journal.is_durable(ticket.0)
     }
 
@@ -210,10 +210,10 @@ impl Log {
     /// # Errors
     /// [`StorageError::Offline`] if the log was removed or the storage was shut down first. It is
     /// then unknown whether the entry is durable.
-    pub async fn until_durable(&self, ticket: Ticket) -> Result<(), StorageError> {
+    pub async fn until_durable(&self, ticket: JournalTicket) -> Result<(), StorageError> {
         let durable = || {
             let state = self.state.borrow();
-            let gone = ticket == Ticket::NEVER
+            let gone = ticket == JournalTicket::NEVER
                 || matches!(state.status, LogStatus::Gone(_))
                 || self.shared.journal.is_closed();
             state.journal.is_durable(ticket.0).then_some(Ok(())).or(gone.then_some(Err(StorageError::Offline)))
@@ -253,7 +253,7 @@ impl Log {
     }
 
     /// Returns the position before which all entries were drained and removed from the tail.
-    pub fn drained(&self) -> Position {
+    pub fn drained(&self) -> LogPosition {
         self.state.borrow().drained()
     }
 
@@ -321,7 +321,7 @@ impl Log {
 
     /// Calls `visit` with each entry of the tail after the index `after`, and with the position
     /// after this entry, until `visit` returns false. `visit` must not change the log.
-    pub fn visit_tail(&self, after: Index, mut visit: impl FnMut(&Frame, LogStart) -> bool) {
+    pub fn visit_tail(&self, after: Index, mut visit: impl FnMut(&SegmentFrame, LogStart) -> bool) {
         let state = self.state.borrow();
         let entries = state.tail.entries();
         let first = entries.partition_point(|entry| entry.last <= after);
@@ -420,9 +420,9 @@ impl Log {
         if refuses { Err(StorageError::Offline) } else { Ok(()) }
     }
 
-    /// Returns [`ReadError::Offline`] unless the log serves entries.
-    pub(super) fn check_open_for_read(&self) -> Result<(), ReadError> {
-        if self.failed() { Err(ReadError::Offline) } else { Ok(()) }
+    /// Returns [`LogReadError::Offline`] unless the log serves entries.
+    pub(super) fn check_open_for_read(&self) -> Result<(), LogReadError> {
+        if self.failed() { Err(LogReadError::Offline) } else { Ok(()) }
     }
 
     /// Takes the log offline only if the error left its files in an uncertain state. Other errors

@@ -11,13 +11,13 @@ use super::epochs::EpochTable;
 use super::frontiers::Frontiers;
 use super::journal_progress::JournalProgress;
 use super::tail::Tail;
-use crate::entry::HardState;
+use crate::entry::StoredHardState;
 use crate::journal::format::EntryKind;
-use crate::position::{LogStart, Position};
+use crate::position::{LogPosition, LogStart};
 use crate::recovery::checkpoint::Checkpoint;
 use crate::recovery::collect::RecoveredLog;
 use crate::segment::format::frame::FrameHeader;
-use crate::segment::{Body, SegmentCheckpoint};
+use crate::segment::{FrameBody, SegmentCheckpoint};
 
 /// Whether a log accepts and serves entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -57,10 +57,10 @@ pub(super) struct LogState {
     pub(super) epochs: EpochTable,
     /// The latest control entries before `drained`.
     pub(super) controls: KeptControls,
-    pub(super) hard_state: HardState,
+    pub(super) hard_state: StoredHardState,
     pub(super) journal: JournalProgress,
     /// Entries before this position are flushed in segments and no longer in the tail.
-    drained: Position,
+    drained: LogPosition,
     /// The producer state in the checkpoint that recovery found, and the last index that it
     /// includes.
     pub(super) recovered: Option<(Index, Bytes)>,
@@ -165,13 +165,13 @@ impl LogState {
     }
 
     /// Returns the position before which all entries were drained and removed from the tail.
-    pub(super) fn drained(&self) -> Position {
+    pub(super) fn drained(&self) -> LogPosition {
         self.drained
     }
 
     /// Records that the entries before `end` are flushed in segments, and removes them from the
     /// tail. Returns whether there were any.
-    pub(super) fn on_drained(&mut self, end: Position) -> bool {
+    pub(super) fn on_drained(&mut self, end: LogPosition) -> bool {
         assert!(end.index >= self.drained.index, "the drained entries end at {}, not before at {end}", self.drained);
         self.drained = end;
         // After a restart, the segments may prove that more entries are committed than is known.
@@ -185,7 +185,7 @@ impl LogState {
     pub(super) fn controls_before(&self, end: Index) -> KeptControls {
         let mut controls = self.controls.clone();
         for entry in self.tail.entries().iter().take_while(|entry| entry.last < end) {
-            if let Body::Control { payload, .. } = &entry.frame.body {
+            if let FrameBody::Control { payload, .. } = &entry.frame.body {
                 controls.note(entry.last, payload);
             }
         }
@@ -225,7 +225,7 @@ impl LogState {
 
 /// Removes the rows that are needed neither from the log start on, nor for the tail, nor for the
 /// term before the last entry boundary that is known before the log start.
-fn trim_epochs(epochs: &mut EpochTable, start: LogStart, drained: Position) {
+fn trim_epochs(epochs: &mut EpochTable, start: LogStart, drained: LogPosition) {
     let needed = if drained.index < start.index { drained.index.plus(-1) } else { start.index };
     let batch = epochs.row_at(needed).filter(|row| !row.control);
     epochs.truncate_prefix(batch.map_or(needed, |row| row.index.plus(-1)));

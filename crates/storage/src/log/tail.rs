@@ -19,9 +19,9 @@ use ailurus_rt::Chunk;
 use bytes::Bytes;
 
 use crate::pages::gap_to_align;
-use crate::position::Position;
+use crate::position::LogPosition;
 use crate::segment::format::frame::FRAME_HEADER_LEN;
-use crate::segment::{Body, Frame};
+use crate::segment::{FrameBody, SegmentFrame};
 
 /// Estimated memory of an entry in addition to its payload, in bytes: the frame, the handle, and
 /// its share of the queue.
@@ -41,7 +41,7 @@ const _: () = assert!(SMALL_SHARE > 2, "the entries would move to a chunk of the
 /// An entry of the tail, with its sequence number in the journal.
 #[derive(Clone, Debug)]
 pub(crate) struct TailEntry {
-    pub(crate) frame: Frame,
+    pub(crate) frame: SegmentFrame,
     /// The last index of the entry.
     pub(crate) last: Index,
     /// The offset after the entry.
@@ -61,21 +61,21 @@ impl TailEntry {
     /// Returns the first offset of the entry.
     pub(crate) fn offset(&self) -> Offset {
         match &self.frame.body {
-            Body::Batch(bytes) => base_offset(bytes),
-            Body::Control { offset, .. } => *offset,
+            FrameBody::Batch(bytes) => base_offset(bytes),
+            FrameBody::Control { offset, .. } => *offset,
         }
     }
 
     /// Returns the position after this entry.
-    pub(crate) fn end(&self) -> Position {
-        Position { index: self.last.next(), offset: self.end_offset, term: self.frame.term }
+    pub(crate) fn end(&self) -> LogPosition {
+        LogPosition { index: self.last.next(), offset: self.end_offset, term: self.frame.term }
     }
 
     /// Returns the batch, or `None` for a control entry.
     pub(crate) fn batch(&self) -> Option<&Bytes> {
         match &self.frame.body {
-            Body::Batch(bytes) => Some(bytes),
-            Body::Control { .. } => None,
+            FrameBody::Batch(bytes) => Some(bytes),
+            FrameBody::Control { .. } => None,
         }
     }
 
@@ -121,7 +121,7 @@ impl Tail {
             place[HEADER_LEN..].copy_from_slice(&bytes[HEADER_LEN..]);
             header.write(&mut place[..HEADER_LEN]);
         });
-        self.push(sequence, Frame { term, index, body: Body::Batch(bytes.clone()) }, Some(header));
+        self.push(sequence, SegmentFrame { term, index, body: FrameBody::Batch(bytes.clone()) }, Some(header));
         self.entries.back_mut().expect("it was just added").unused = gap;
         self.unused += gap as u64;
         bytes
@@ -158,20 +158,24 @@ impl Tail {
             ..=OWN_MEMORY_MAX => Bytes::copy_from_slice(payload),
             len => self.chunk(len).push(len, |place| place.copy_from_slice(payload)),
         };
-        self.push(sequence, Frame { term, index, body: Body::Control { offset, payload: payload.clone() } }, None);
+        self.push(
+            sequence,
+            SegmentFrame { term, index, body: FrameBody::Control { offset, payload: payload.clone() } },
+            None,
+        );
         payload
     }
 
     /// Appends an entry that recovery has read.
-    pub(crate) fn load(&mut self, sequence: u64, frame: Frame) {
+    pub(crate) fn load(&mut self, sequence: u64, frame: SegmentFrame) {
         let header = match &frame.body {
-            Body::Batch(bytes) => Some(BatchHeader::parse(bytes).expect("recovery proved the header")),
-            Body::Control { .. } => None,
+            FrameBody::Batch(bytes) => Some(BatchHeader::parse(bytes).expect("recovery proved the header")),
+            FrameBody::Control { .. } => None,
         };
         self.push(sequence, frame, header.as_ref());
     }
 
-    fn push(&mut self, sequence: u64, frame: Frame, header: Option<&BatchHeader>) {
+    fn push(&mut self, sequence: u64, frame: SegmentFrame, header: Option<&BatchHeader>) {
         let (offset, last, end_offset, max_timestamp) = match (header, &frame.body) {
             (Some(header), _) => (
                 Offset(header.base_offset),
@@ -179,8 +183,8 @@ impl Tail {
                 header.next_offset(),
                 if header.records_count == 0 { -1 } else { header.max_timestamp },
             ),
-            (None, Body::Control { offset, .. }) => (*offset, frame.index, *offset, -1),
-            (None, Body::Batch(_)) => unreachable!("a batch comes with its header"),
+            (None, FrameBody::Control { offset, .. }) => (*offset, frame.index, *offset, -1),
+            (None, FrameBody::Batch(_)) => unreachable!("a batch comes with its header"),
         };
         if let Some(before) = self.entries.back() {
             assert_eq!(before.last.next(), frame.index, "entries of a tail follow each other");
@@ -282,7 +286,7 @@ impl Tail {
     }
 
     /// Returns the frames of the entries that end at or before `upto`.
-    pub(crate) fn frames_until(&self, upto: Index) -> Vec<Frame> {
+    pub(crate) fn frames_until(&self, upto: Index) -> Vec<SegmentFrame> {
         let count = self.entries.partition_point(|entry| entry.last <= upto);
         self.entries.iter().take(count).map(|entry| entry.frame.clone()).collect()
     }

@@ -11,13 +11,13 @@ use bytes::Bytes;
 use super::replica_log::Log;
 use super::state::LogState;
 use crate::config::WriteCaching;
-use crate::entry::{Entry, HardState, Ticket, encode_vote};
+use crate::entry::{JournalTicket, LogEntry, StoredHardState, encode_vote};
 use crate::error::StorageError;
 use crate::journal::format::{BLOCK, ENTRY_HEAD_LEN, EntryKind};
 use crate::journal::gather::Due;
 use crate::position::LogStart;
 use crate::segment::format::frame::{CONTROL_BYTES_MAX, FRAME_HEADER_LEN, PAYLOAD_BYTES_MAX};
-use crate::segment::{Body, Frame};
+use crate::segment::{FrameBody, SegmentFrame};
 
 /// Changes one log, in memory and in the journal.
 #[derive(Clone, Copy)]
@@ -52,8 +52,8 @@ impl LogWriter<'_> {
     /// # Panics
     /// If the base offset of a batch is not the log's end offset, or the term is lower than the
     /// log's last term.
-    pub fn append(self, term: Term, entry: Entry) -> Result<Index, StorageError> {
-        if matches!(&entry, Entry::Batch { header, .. } if !header.is_control()) {
+    pub fn append(self, term: Term, entry: LogEntry) -> Result<Index, StorageError> {
+        if matches!(&entry, LogEntry::Batch { header, .. } if !header.is_control()) {
             self.log.check_open()?;
             self.log.check_space()?;
             if self.log.is_stalled() {
@@ -72,29 +72,29 @@ impl LogWriter<'_> {
     ///
     /// # Panics
     /// If the entry does not follow the log's end, or is not a valid batch.
-    pub fn append_replicated(self, frame: &Frame) -> Result<Index, StorageError> {
+    pub fn append_replicated(self, frame: &SegmentFrame) -> Result<Index, StorageError> {
         assert_eq!(
             frame.index,
             self.log.frontiers().appended.next(),
             "an entry of another replica follows the log's end"
         );
         let entry = match &frame.body {
-            Body::Batch(bytes) => {
+            FrameBody::Batch(bytes) => {
                 let header = BatchHeader::parse(bytes).expect("the entries of a message are checked when it arrives");
-                Entry::Batch { header, bytes: bytes.clone() }
+                LogEntry::Batch { header, bytes: bytes.clone() }
             }
-            Body::Control { payload, .. } => Entry::Control { payload: payload.clone() },
+            FrameBody::Control { payload, .. } => LogEntry::Control { payload: payload.clone() },
         };
         self.append_regardless(frame.term, entry)
     }
 
     /// Appends one entry like [`LogWriter::append`], whether or not there is disk space for it.
-    fn append_regardless(self, term: Term, entry: Entry) -> Result<Index, StorageError> {
+    fn append_regardless(self, term: Term, entry: LogEntry) -> Result<Index, StorageError> {
         self.log.check_open()?;
         self.check_size(&entry)?;
         // Batches and markers of transactions are acknowledged only after their flush, so the flush
         // must not be delayed.
-        let is_awaited = matches!(&entry, Entry::Batch { header, .. } if header.is_transactional());
+        let is_awaited = matches!(&entry, LogEntry::Batch { header, .. } if header.is_transactional());
         let (kind, index, payload, offset) = self.push(term, entry);
         match (offset, self.log.write_caching().filter(|_| !is_awaited)) {
             (Some(offset), _) => _ = self.log.journal().add(kind, term, index, &[&offset.0.to_le_bytes(), &payload]),
@@ -125,14 +125,14 @@ impl LogWriter<'_> {
 
     /// Adds the entry to the tail and updates all positions. For a control entry, also returns its
     /// offset.
-    fn push(self, term: Term, entry: Entry) -> (EntryKind, Index, Bytes, Option<Offset>) {
+    fn push(self, term: Term, entry: LogEntry) -> (EntryKind, Index, Bytes, Option<Offset>) {
         let mut state = self.log.state_mut();
         let state = &mut *state;
         let (index, offset, sequence) =
             (state.frontiers.appended.next(), state.end_offset, state.journal.sequence() + 1);
         let before = state.tail.cost();
         let pushed = match entry {
-            Entry::Batch { header, bytes } => {
+            LogEntry::Batch { header, bytes } => {
                 assert_eq!(Offset(header.base_offset), offset, "a batch carries the log's end offset");
                 assert_eq!(header.size_in_bytes(), bytes.len(), "a batch is as long as its header says");
                 state.epochs.on_appended(index, offset, term, false);
@@ -142,7 +142,7 @@ impl LogWriter<'_> {
                 state.end_offset = header.next_offset();
                 (EntryKind::Batch, index, payload, None)
             }
-            Entry::Control { payload } => {
+            LogEntry::Control { payload } => {
                 state.epochs.on_appended(index, offset, term, true);
                 let payload = state.tail.push_control(sequence, term, index, offset, &payload);
                 state.frontiers.on_appended(index);
@@ -167,19 +167,19 @@ impl LogWriter<'_> {
         self.log.segments().writer().next_position() + undrained + FRAME_HEADER_LEN as u64
     }
 
-    fn check_size(self, entry: &Entry) -> Result<(), StorageError> {
+    fn check_size(self, entry: &LogEntry) -> Result<(), StorageError> {
         let (bytes, max) = match entry {
-            Entry::Batch { bytes, .. } => (bytes.len(), PAYLOAD_BYTES_MAX as usize),
-            Entry::Control { payload } => (payload.len(), CONTROL_BYTES_MAX as usize - 8),
+            LogEntry::Batch { bytes, .. } => (bytes.len(), PAYLOAD_BYTES_MAX as usize),
+            LogEntry::Control { payload } => (payload.len(), CONTROL_BYTES_MAX as usize - 8),
         };
         if bytes > max { Err(StorageError::TooLarge { bytes, max }) } else { Ok(()) }
     }
 
     /// Saves the term and vote, in order with the entries. Use [`Log::until_durable`] to wait until
     /// they are durable (S11).
-    pub fn save_hard_state(self, hard_state: HardState) -> Ticket {
+    pub fn save_hard_state(self, hard_state: StoredHardState) -> JournalTicket {
         if self.log.state().leaving {
-            return Ticket::NEVER;
+            return JournalTicket::NEVER;
         }
         self.log.state_mut().hard_state = hard_state;
         self.log.journal().add(EntryKind::HardState, hard_state.term, Index::ZERO, &[&encode_vote(hard_state.vote)])
@@ -208,7 +208,7 @@ impl LogWriter<'_> {
     ///
     /// # Panics
     /// If `start` is after the committed entries.
-    pub fn move_log_start(self, start: LogStart) -> Result<Ticket, StorageError> {
+    pub fn move_log_start(self, start: LogStart) -> Result<JournalTicket, StorageError> {
         self.log.check_open()?;
         let committed = self.log.state().committed();
         assert!(start.offset <= self.log.offset_after(committed), "the log start is after the committed entries");
@@ -218,7 +218,7 @@ impl LogWriter<'_> {
             if start.offset <= state.start().offset {
                 // An earlier move of the log start may not be durable yet. If it is durable, there
                 // is nothing to wait for.
-                return Ok(Ticket(state.start_under_way(start.offset).unwrap_or(0)));
+                return Ok(JournalTicket(state.start_under_way(start.offset).unwrap_or(0)));
             }
             state.move_start(start);
         }
@@ -255,11 +255,11 @@ impl LogWriter<'_> {
     ///
     /// # Panics
     /// As [`LogWriter::truncate_suffix`].
-    pub fn begin_truncation(self, to: Index) -> Result<Ticket, StorageError> {
+    pub fn begin_truncation(self, to: Index) -> Result<JournalTicket, StorageError> {
         self.log.check_open()?;
         let end = self.log.end_offset();
         if !self.cut(to) {
-            return Ok(Ticket(0));
+            return Ok(JournalTicket(0));
         }
         if self.log.end_offset() < end {
             self.log.erasure().erase_from_journal_soon();

@@ -19,7 +19,7 @@ use bytes::Bytes;
 
 use super::payload::{Frames, frame, with_payload};
 use crate::cursor::ByteCursor;
-use crate::entry::{HardState, VOTE_LEN, decode_vote, encode_vote};
+use crate::entry::{StoredHardState, VOTE_LEN, decode_vote, encode_vote};
 use crate::journal::format::{EntryHead, decode_entries};
 use crate::log::controls::KeptControls;
 use crate::log::epochs::{EpochRow, EpochTable};
@@ -34,7 +34,7 @@ const FILE_MAGIC: [u8; 8] = *b"AILURUSC";
 pub(crate) struct Checkpoint {
     pub(crate) topic: TopicIdPartition,
     pub(crate) start: LogStart,
-    pub(crate) hard_state: HardState,
+    pub(crate) hard_state: StoredHardState,
     /// Whether the log belongs to the broker itself. Such logs are recovered first and accept
     /// appends on a full disk.
     pub(crate) internal: bool,
@@ -56,7 +56,7 @@ impl Checkpoint {
         Checkpoint {
             topic,
             start: LogStart::START,
-            hard_state: HardState::default(),
+            hard_state: StoredHardState::default(),
             internal,
             drained: LogStart::START,
             epochs: EpochTable::default(),
@@ -132,7 +132,7 @@ impl Checkpoint {
         Some(Checkpoint {
             topic,
             start,
-            hard_state: HardState { term, vote },
+            hard_state: StoredHardState { term, vote },
             internal,
             drained,
             epochs: EpochTable::from_rows(rows)?,
@@ -254,7 +254,7 @@ impl ByteCursor<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::segment::{Body, Frame};
+    use crate::segment::{FrameBody, SegmentFrame};
     use ailurus_model::{NodeId, Term, Voter};
 
     const REPLICA: ReplicaId = ReplicaId(1);
@@ -266,7 +266,7 @@ mod tests {
         Checkpoint {
             topic: TopicIdPartition { topic: TopicId(77), partition: PartitionId(3) },
             start: LogStart { index: Index(2), offset: Offset(1), term: Term(4) },
-            hard_state: HardState { term: Term(6), vote: Some(Voter { node: NodeId(0), replica: ReplicaId(5) }) },
+            hard_state: StoredHardState { term: Term(6), vote: Some(Voter { node: NodeId(0), replica: ReplicaId(5) }) },
             internal: true,
             drained: LogStart { index: Index(12), offset: Offset(10), term: Term(5) },
             epochs,
@@ -292,8 +292,8 @@ mod tests {
     #[test]
     fn any_damage_to_a_checkpoint_file_is_detected() {
         let control = |index, payload| {
-            let body = Body::Control { offset: Offset(10), payload: Bytes::from_static(payload) };
-            Frame { term: Term(6), index: Index(index), body }
+            let body = FrameBody::Control { offset: Offset(10), payload: Bytes::from_static(payload) };
+            SegmentFrame { term: Term(6), index: Index(index), body }
         };
         let tail = vec![(20, control(12, b"term start")), (23, control(13, b""))];
         let file = CheckpointFile { replica: REPLICA, owner_epoch: OwnerEpoch(2), checkpoint: checkpoint(), tail };

@@ -14,10 +14,10 @@ use ailurus_model::{Index, Offset, OwnerEpoch, ReplicaId, TopicIdPartition};
 
 use super::checkpoint::{Checkpoint, decode_names};
 use super::payload::{Frames, frame};
-use crate::entry::{HardState, decode_vote};
+use crate::entry::{StoredHardState, decode_vote};
 use crate::journal::format::{EntryHead, EntryKind, u64_at};
 use crate::position::LogStart;
-use crate::segment::Frame;
+use crate::segment::SegmentFrame;
 
 /// The position of an entry in the order of the log's entries, over all shards that ever owned the
 /// log.
@@ -35,7 +35,7 @@ pub(crate) struct Collector {
 #[derive(Default)]
 struct LogHistory {
     checkpoint: Option<(EntryKey, Checkpoint)>,
-    hard_state: Option<(EntryKey, HardState)>,
+    hard_state: Option<(EntryKey, StoredHardState)>,
     start: Option<(EntryKey, LogStart)>,
     end: Option<(EntryKey, EndedLog)>,
     last: EntryKey,
@@ -67,7 +67,7 @@ pub(crate) enum EndedLog {
 
 #[derive(Clone)]
 enum ReplayStep {
-    Append { frame: Frame, last: Index },
+    Append { frame: SegmentFrame, last: Index },
     Cut { to: Index },
 }
 
@@ -124,7 +124,7 @@ impl Collector {
             }
             EntryKind::HardState => {
                 let vote = decode_vote(payload, head.replica).ok_or_else(|| senseless("not a vote"))?;
-                newest(&mut log.hard_state, key, HardState { term: head.term, vote });
+                newest(&mut log.hard_state, key, StoredHardState { term: head.term, vote });
             }
             EntryKind::TruncateSuffix => {
                 log.steps.insert(key, ReplayStep::Cut { to: head.index });
@@ -235,7 +235,7 @@ fn replay(
 ) -> Result<(Frames, Option<Index>), (EntryKey, &'static str)> {
     // The segments end at `drained`. The frames must continue there without a gap.
     let mut drained = checkpoint.drained.index;
-    let mut frames: Vec<(EntryKey, Frame, Index)> = Vec::new();
+    let mut frames: Vec<(EntryKey, SegmentFrame, Index)> = Vec::new();
     let mut gap: Option<(EntryKey, Index)> = None;
     let mut cut: Option<Index> = None;
     for (key, step) in steps {
@@ -289,7 +289,7 @@ mod tests {
 
     use super::*;
     use crate::entry::encode_vote;
-    use crate::segment::Body;
+    use crate::segment::FrameBody;
 
     const REPLICA: ReplicaId = ReplicaId(7);
     const TOPIC: TopicIdPartition = TopicIdPartition { topic: TopicId(1), partition: PartitionId(0) };
@@ -326,7 +326,7 @@ mod tests {
         /// numbers differ.
         log: Vec<u64>,
         drained: usize,
-        vote: Option<HardState>,
+        vote: Option<StoredHardState>,
     }
 
     impl LogHistory {
@@ -374,7 +374,7 @@ mod tests {
                 }
                 Act::Vote(node) => {
                     let vote = Some(Voter { node: NodeId(*node), replica: ReplicaId(8) });
-                    self.vote = Some(HardState { term: Term(self.term), vote });
+                    self.vote = Some(StoredHardState { term: Term(self.term), vote });
                     self.write(EntryKind::HardState, Index(0), encode_vote(vote).to_vec());
                 }
                 Act::Recycle(count) => self.recycle(*count),
@@ -418,10 +418,10 @@ mod tests {
         }
     }
 
-    fn content(frame: &Frame) -> u64 {
+    fn content(frame: &SegmentFrame) -> u64 {
         match &frame.body {
-            Body::Control { payload, .. } => u64_at(payload, 0),
-            Body::Batch(_) => panic!("the history has no batches"),
+            FrameBody::Control { payload, .. } => u64_at(payload, 0),
+            FrameBody::Batch(_) => panic!("the history has no batches"),
         }
     }
 

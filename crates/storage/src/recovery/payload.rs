@@ -5,34 +5,34 @@ use ailurus_record::BatchHeader;
 use bytes::Bytes;
 
 use crate::journal::format::{EntryHead, EntryKind};
-use crate::segment::{Body, Frame};
+use crate::segment::{FrameBody, SegmentFrame};
 
 /// Entries in order, each with its sequence number.
-pub(crate) type Frames = Vec<(u64, Frame)>;
+pub(crate) type Frames = Vec<(u64, SegmentFrame)>;
 
 /// Calls `write` with the kind and the payload of the journal entry that stores `frame`. This is
 /// the inverse of [`frame`].
-pub(crate) fn with_payload<T>(frame: &Frame, write: impl FnOnce(EntryKind, &[&[u8]]) -> T) -> T {
+pub(crate) fn with_payload<T>(frame: &SegmentFrame, write: impl FnOnce(EntryKind, &[&[u8]]) -> T) -> T {
     match &frame.body {
-        Body::Batch(batch) => write(EntryKind::Batch, &[batch]),
-        Body::Control { offset, payload } => write(EntryKind::Control, &[&offset.0.to_le_bytes(), payload]),
+        FrameBody::Batch(batch) => write(EntryKind::Batch, &[batch]),
+        FrameBody::Control { offset, payload } => write(EntryKind::Control, &[&offset.0.to_le_bytes(), payload]),
     }
 }
 
 /// Returns the entry of the log that a journal entry contains, and its last index. Returns `None`
 /// if the payload is not valid.
-pub(crate) fn frame(head: &EntryHead, payload: &[u8]) -> Option<(Frame, Index)> {
+pub(crate) fn frame(head: &EntryHead, payload: &[u8]) -> Option<(SegmentFrame, Index)> {
     let (body, width) = match head.kind {
         EntryKind::Batch => {
             let header = BatchHeader::parse(payload).ok()?;
             (header.size_in_bytes() == payload.len()).then_some(())?;
-            (Body::Batch(Bytes::copy_from_slice(payload)), header.offsets_count())
+            (FrameBody::Batch(Bytes::copy_from_slice(payload)), header.offsets_count())
         }
         _ => {
             let (offset, own) = payload.split_first_chunk::<8>()?;
             let offset = Offset(i64::from_le_bytes(*offset));
-            (Body::Control { offset, payload: Bytes::copy_from_slice(own) }, 1)
+            (FrameBody::Control { offset, payload: Bytes::copy_from_slice(own) }, 1)
         }
     };
-    Some((Frame { term: head.term, index: head.index, body }, head.index.plus(width - 1)))
+    Some((SegmentFrame { term: head.term, index: head.index, body }, head.index.plus(width - 1)))
 }

@@ -17,7 +17,7 @@ pub const DAMAGES_MAX: usize = 1000;
 
 /// A range of offsets of a log that cannot be read.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Damage {
+pub struct DamagedRange {
     /// The first offset that cannot be read.
     pub from: Offset,
     /// The next offset that can be read, or the end of the log.
@@ -30,11 +30,11 @@ pub struct Damage {
     pub what: String,
 }
 
-impl std::error::Error for Damage {}
+impl std::error::Error for DamagedRange {}
 
-impl fmt::Display for Damage {
+impl fmt::Display for DamagedRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Damage { from, to, path, position, what } = self;
+        let DamagedRange { from, to, path, position, what } = self;
         write!(f, "offsets {from} to {} cannot be read: {} at byte {position}: {what}", to.0 - 1, path.display())
     }
 }
@@ -43,13 +43,13 @@ impl fmt::Display for Damage {
 /// exist.
 #[derive(Default)]
 pub struct Damages {
-    known: RefCell<BTreeMap<(ReplicaId, Offset), Damage>>,
+    known: RefCell<BTreeMap<(ReplicaId, Offset), DamagedRange>>,
     changed: Notify,
 }
 
 impl Damages {
     /// Records a damaged range. Notifies the subscribers if the range is new.
-    pub(crate) fn note(&self, replica: ReplicaId, damage: &Damage) {
+    pub(crate) fn note(&self, replica: ReplicaId, damage: &DamagedRange) {
         let mut known = self.known.borrow_mut();
         let is_known = known.range(..=(replica, damage.from)).next_back().is_some_and(|((known_replica, _), known)| {
             *known_replica == replica && known.to >= damage.to.max(damage.from.next())
@@ -69,12 +69,12 @@ impl Damages {
     }
 
     /// Returns all damaged ranges, ordered by log and offset.
-    pub fn list(&self) -> Vec<(ReplicaId, Damage)> {
+    pub fn list(&self) -> Vec<(ReplicaId, DamagedRange)> {
         self.known.borrow().iter().map(|((replica, _), damage)| (*replica, damage.clone())).collect()
     }
 
     /// Returns the damaged ranges of one log, ordered by offset.
-    pub fn of(&self, replica: ReplicaId) -> Vec<Damage> {
+    pub fn of(&self, replica: ReplicaId) -> Vec<DamagedRange> {
         let known = self.known.borrow();
         known
             .range((replica, Offset(i64::MIN))..=(replica, Offset(i64::MAX)))
@@ -92,8 +92,8 @@ impl Damages {
 mod tests {
     use super::*;
 
-    fn damage(from: i64, to: i64) -> Damage {
-        Damage { from: Offset(from), to: Offset(to), path: "a.log".into(), position: 7, what: "bad crc".into() }
+    fn damage(from: i64, to: i64) -> DamagedRange {
+        DamagedRange { from: Offset(from), to: Offset(to), path: "a.log".into(), position: 7, what: "bad crc".into() }
     }
 
     #[test]

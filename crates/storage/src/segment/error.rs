@@ -7,7 +7,7 @@ use thiserror::Error;
 
 use ailurus_model::Offset;
 
-use super::damage::Damage;
+use super::damage::DamagedRange;
 use crate::disk_error::{is_full, is_out_of_handles};
 
 /// An error of an operation on the segment files of a log.
@@ -40,7 +40,7 @@ pub enum SegmentError {
     /// Records cannot be read, because their bytes are not the ones that were written. All other
     /// records of the log are still served.
     #[error(transparent)]
-    Damaged(Box<Damage>),
+    Damaged(Box<DamagedRange>),
     /// The bytes are not the ones that were written, and it is not known which records are lost.
     #[error("{} is corrupt at byte {position}: {what}", path.display())]
     Corrupt {

@@ -22,7 +22,7 @@ use super::format::index::{INDEX_ROWS_MAX, SparseIndex};
 use super::format::name::SegmentName;
 use super::list::{Segment, SegmentList};
 use super::shard::SegmentShard;
-use super::{Position, SegmentError};
+use super::{LogPosition, SegmentError};
 
 /// Time to wait for a free file handle in a step that must be completed.
 pub(crate) const HANDLE_RETRY: Duration = Duration::from_millis(200);
@@ -68,7 +68,7 @@ impl SegmentFiles {
     }
 
     /// Returns the position after the last entry that was written to a segment.
-    pub(super) fn end(&self) -> Position {
+    pub(super) fn end(&self) -> LogPosition {
         self.list.borrow().end()
     }
 

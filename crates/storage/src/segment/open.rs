@@ -22,7 +22,7 @@ use super::read::walker::{OffsetSpan, Walk, WalkStep, Walker, read_head};
 use super::retention::truncate::SegmentRetention;
 use super::shard::BLOCK;
 use super::write::append::SegmentWriter;
-use super::{Position, SegmentError};
+use super::{LogPosition, SegmentError};
 
 /// The journal's information about the segments of a log.
 #[derive(Clone, Copy, Debug, Default)]
@@ -31,7 +31,7 @@ pub struct OpenAt<'a> {
     /// directory are ignored and removed.
     pub checkpoint: Option<&'a SegmentCheckpoint>,
     /// The start of the log.
-    pub start: Position,
+    pub start: LogPosition,
 }
 
 /// Builds the list of segments from the directory of one log, and completes interrupted changes.
@@ -65,7 +65,7 @@ impl<'a> SegmentOpener<'a> {
     }
 
     /// Lists the segments that `checkpoint` covers, and changes none of them.
-    pub(super) async fn adopt(&self, checkpoint: &SegmentCheckpoint, start: Position) -> Result<(), SegmentError> {
+    pub(super) async fn adopt(&self, checkpoint: &SegmentCheckpoint, start: LogPosition) -> Result<(), SegmentError> {
         if self.files.list().dir_exists() {
             self.finish_merges().await?;
             self.adopt_files(checkpoint, &mut self.list_files().await?.0);
@@ -352,7 +352,7 @@ impl<'a> SegmentOpener<'a> {
 
     /// Removes the segments before the log start. If the whole log is before it, the log continues
     /// there.
-    async fn drop_before(&self, start: Position) -> Result<(), SegmentError> {
+    async fn drop_before(&self, start: LogPosition) -> Result<(), SegmentError> {
         let behind = start.index > self.start_index_bound();
         if behind { self.retention.truncate_prefix(start).await } else { Ok(()) }
     }

@@ -7,9 +7,9 @@ use ailurus_model::Offset;
 use ailurus_rt::IoClass;
 
 use super::SegmentError;
-use super::damage::Damage;
+use super::damage::DamagedRange;
 use super::files::SegmentFiles;
-use super::format::frame::Frame;
+use super::format::frame::SegmentFrame;
 use super::format::header::{FILE_HEADER_LEN, FileHeader};
 use super::read::source::{LocalSource, Seek, SegmentLocation};
 use super::read::walker::{FrameOrDamage, read_head};
@@ -116,7 +116,7 @@ impl<'a> SegmentChecker<'a> {
     ///
     /// # Errors
     /// An error of the disk. Damage is not an error here.
-    pub(crate) async fn damage_around(&self, offset: Offset) -> Result<Vec<Damage>, SegmentError> {
+    pub(crate) async fn damage_around(&self, offset: Offset) -> Result<Vec<DamagedRange>, SegmentError> {
         self.files
             .retry_if_changed(async || {
                 let location = match self.source.locate(offset, Seek::Start).await {
@@ -139,8 +139,8 @@ impl<'a> SegmentChecker<'a> {
     pub(super) async fn each_sound(
         &self,
         location: SegmentLocation,
-        damages: &mut Vec<Damage>,
-        mut take: impl AsyncFnMut(Frame) -> Result<(), SegmentError>,
+        damages: &mut Vec<DamagedRange>,
+        mut take: impl AsyncFnMut(SegmentFrame) -> Result<(), SegmentError>,
     ) -> Result<(), SegmentError> {
         let mut walker =
             self.source.walk(location, IoClass::Background, self.files.shard().limits.read_bytes.1).await?;
@@ -149,7 +149,7 @@ impl<'a> SegmentChecker<'a> {
             match met {
                 FrameOrDamage::Frame(walked) => {
                     let (header, payload) = (walked.header, walked.payload);
-                    take(Frame { term: header.term, index: header.index, body: header.body(payload) }).await?;
+                    take(SegmentFrame { term: header.term, index: header.index, body: header.body(payload) }).await?;
                 }
                 // A control entry has no records that could be lost.
                 FrameOrDamage::Damage(damage) if damage.from == damage.to => {}

@@ -31,7 +31,7 @@ use super::scrub::SegmentChecker;
 use super::shard::SegmentShard;
 use super::write::append::SegmentWriter;
 use super::write::flush::SegmentFlusher;
-use super::{Position, SegmentError};
+use super::{LogPosition, SegmentError};
 use crate::config::LogConfig;
 
 /// The segments of one log. Lives on the shard that owns the log.
@@ -72,7 +72,7 @@ impl SegmentSet {
         dir: PathBuf,
         replica: ReplicaId,
         config: LogConfig,
-        (checkpoint, start): (&SegmentCheckpoint, Position),
+        (checkpoint, start): (&SegmentCheckpoint, LogPosition),
     ) -> Result<SegmentSet, SegmentError> {
         let dir_exists = fs::exists(&dir).await.map_err(SegmentError::io("open", &dir))?;
         let list = SegmentList::new(config, checkpoint.end, checkpoint.closed_below(), dir_exists);
@@ -88,7 +88,7 @@ impl SegmentSet {
         dir: PathBuf,
         replica: ReplicaId,
         config: LogConfig,
-        end: Position,
+        end: LogPosition,
     ) -> SegmentSet {
         let mut list = SegmentList::new(config, end, Offset(0), true);
         list.fail();
@@ -108,7 +108,7 @@ impl SegmentSet {
     }
 
     /// Returns the position up to which all entries are flushed. It is at most [`SegmentSet::end`].
-    pub fn flushed(&self) -> Position {
+    pub fn flushed(&self) -> LogPosition {
         self.files.list().flushed()
     }
 
@@ -123,7 +123,7 @@ impl SegmentSet {
     }
 
     /// Returns the position after the last entry that was written to a segment.
-    pub fn end(&self) -> Position {
+    pub fn end(&self) -> LogPosition {
         self.files.end()
     }
 

@@ -7,9 +7,9 @@ use std::rc::Rc;
 use ailurus_model::{Index, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, Term, TopicId, TopicIdPartition};
 use ailurus_record::{BatchBuilder, BatchHeader};
 use ailurus_rt as rt;
-use ailurus_storage::segment::{Body, Frame};
+use ailurus_storage::segment::{FrameBody, SegmentFrame};
 use ailurus_storage::{
-    CopiedState, DataDir, Log, LogConfig, LogId, Piece, Position, ReadError, Storage, StorageConfig,
+    CopiedState, DataDir, Log, LogConfig, LogId, LogPosition, LogReadError, SegmentPiece, Storage, StorageConfig,
 };
 use bytes::Bytes;
 
@@ -47,14 +47,14 @@ pub(crate) fn config(compact: bool) -> LogConfig {
 /// A whole entry, or the position and the remaining records of a batch that the log start divides.
 #[derive(PartialEq, Debug)]
 enum Kept {
-    Whole(Frame),
-    Divided(Index, Position, Vec<(Offset, Option<Bytes>, Option<Bytes>)>),
+    Whole(SegmentFrame),
+    Divided(Index, LogPosition, Vec<(Offset, Option<Bytes>, Option<Bytes>)>),
 }
 
 /// Returns the part of `frames` that erasure must not change.
-fn without_deleted(frames: &[Frame], start: Position) -> Vec<Kept> {
-    let kept = |frame: &Frame| match &frame.body {
-        Body::Batch(batch) if frame.index < start.index => {
+fn without_deleted(frames: &[SegmentFrame], start: LogPosition) -> Vec<Kept> {
+    let kept = |frame: &SegmentFrame| match &frame.body {
+        FrameBody::Batch(batch) if frame.index < start.index => {
             let records = ailurus_record::records(batch, &ailurus_record::Limits::STORED).expect("it decodes");
             let records =
                 records.map(|record| record.expect("it decodes")).filter(|record| record.offset >= start.offset);
@@ -72,19 +72,19 @@ pub(crate) fn below(bound: usize) -> usize {
 
 /// A random log. A *place* is a number of entries from its beginning.
 pub(crate) struct History {
-    pub(crate) frames: Vec<Frame>,
+    pub(crate) frames: Vec<SegmentFrame>,
     /// The position at each place.
-    pub(crate) at: Vec<Position>,
+    pub(crate) at: Vec<LogPosition>,
     /// For each batch, the key of all of its records and whether they are tombstones.
     keys: Vec<Option<(u64, bool)>>,
 }
 
 impl History {
     pub(crate) fn random(entries: usize) -> Rc<History> {
-        let mut history = History { frames: Vec::new(), at: vec![Position::START], keys: Vec::new() };
+        let mut history = History { frames: Vec::new(), at: vec![LogPosition::START], keys: Vec::new() };
         for place in 0..entries {
-            let Position { index, offset, term } = history.at[place];
-            let control = |kind| Body::Control { offset, payload: vec![kind, place as u8].into() };
+            let LogPosition { index, offset, term } = history.at[place];
+            let control = |kind| FrameBody::Control { offset, payload: vec![kind, place as u8].into() };
             let (term, body, key) = match if place == 0 { 0 } else { below(10) } {
                 0 => (Term(term.0 + 1), control(1), None),
                 1 => (term, control(2 + below(2) as u8), None),
@@ -94,10 +94,10 @@ impl History {
                     for _ in 0..=below(3) {
                         batch.push(rt::unix_ms(), Some(&[key as u8]), (!deletes).then_some(&[place as u8; 40]), &[]);
                     }
-                    (term, Body::Batch(batch.build()), Some((key, deletes)))
+                    (term, FrameBody::Batch(batch.build()), Some((key, deletes)))
                 }
             };
-            let frame = Frame { term, index, body };
+            let frame = SegmentFrame { term, index, body };
             history.at.push(frame.header().end());
             history.frames.push(frame);
             history.keys.push(key);
@@ -106,7 +106,7 @@ impl History {
     }
 
     /// Returns the place of a position, which must be an entry boundary with the right term.
-    pub(crate) fn place(&self, position: Position) -> usize {
+    pub(crate) fn place(&self, position: LogPosition) -> usize {
         self.at.iter().position(|at| *at == position).unwrap_or_else(|| panic!("no entry ends at {position}"))
     }
 
@@ -131,17 +131,17 @@ impl History {
     }
 
     /// Returns the piece of a replica that has removed no more than `compacted_below` requires.
-    pub(crate) fn piece(&self, places: Range<usize>, compacted_below: Offset) -> Piece {
+    pub(crate) fn piece(&self, places: Range<usize>, compacted_below: Offset) -> SegmentPiece {
         let end = self.at[places.end];
         let kept = places.filter(|place| !self.is_deleted(*place, compacted_below));
         let frames = kept.map(|place| self.frames[place].clone()).collect();
-        Piece { frames, end, ends_segment: false, tombstones_removed_below: Offset(0), compacted_below }
+        SegmentPiece { frames, end, ends_segment: false, tombstones_removed_below: Offset(0), compacted_below }
     }
 
     pub(crate) fn state(&self, place: usize) -> CopiedState {
         let latest = |kind| {
             self.frames[..place].iter().rev().find_map(|frame| match &frame.body {
-                Body::Control { payload, .. } if payload[0] == kind => Some((frame.index, payload.clone())),
+                FrameBody::Control { payload, .. } if payload[0] == kind => Some((frame.index, payload.clone())),
                 _ => None,
             })
         };
@@ -168,13 +168,13 @@ impl History {
             assert_eq!(log.offset_after(self.last(place)), self.at[place].offset);
         }
         if end > 0 && log.frontiers().appended == self.last(end) {
-            let Position { term, offset, .. } = self.at[end];
+            let LogPosition { term, offset, .. } = self.at[end];
             assert_eq!((log.last_term(), log.epoch_end(term)), (term, Some((term, offset))));
         }
     }
 
     /// Checks all pieces of a log, and returns the place at which they end.
-    pub(crate) async fn check_pieces(&self, log: &Rc<Log>) -> Result<usize, ReadError> {
+    pub(crate) async fn check_pieces(&self, log: &Rc<Log>) -> Result<usize, LogReadError> {
         let mut from = self.place(log.first_boundary());
         loop {
             let until = self.at.get(from + 1 + below(30)).copied();
@@ -207,7 +207,7 @@ impl History {
     }
 
     /// Checks what a consumer reads up to the place `end`, where the committed entries end.
-    pub(crate) async fn check_records(&self, log: &Rc<Log>, end: usize) -> Result<(), ReadError> {
+    pub(crate) async fn check_records(&self, log: &Rc<Log>, end: usize) -> Result<(), LogReadError> {
         let (start, expired_before) = (log.log_start().offset, log.copy_source().tombstones_removed_below());
         let (mut next, mut found) = (start, Vec::new());
         while next < self.at[end].offset {

@@ -10,8 +10,10 @@ use ailurus_model::{Offset, ReplicaId, Term, TopicId};
 use ailurus_rt as rt;
 use ailurus_rt::sim::disk::DiskFaults;
 use ailurus_rt::sim::{Outcome, Sim, SimConfig, seeds, with_disk};
-use ailurus_storage::segment::{Body, Frame};
-use ailurus_storage::{Log, LogConfig, Piece, Position, ReadError, SegmentCopy, SegmentError, Storage, StorageError};
+use ailurus_storage::segment::{FrameBody, SegmentFrame};
+use ailurus_storage::{
+    Log, LogConfig, LogPosition, LogReadError, SegmentCopy, SegmentError, SegmentPiece, Storage, StorageError,
+};
 
 mod history;
 mod random;
@@ -179,7 +181,7 @@ fn damaged_segments_are_replaced() {
             let mut copy = other.copy_receiver().begin_extension().await.expect("it begins");
             while copy.end() != history.at[60] {
                 match log.copy_source().read_piece(copy.end(), None, 500).await {
-                    Err(ReadError::Damaged(damage)) => {
+                    Err(LogReadError::Damaged(damage)) => {
                         assert_eq!(log.repair().known_damage(), [(*damage).clone()]);
                         assert!(
                             log.copy_receiver()
@@ -206,12 +208,12 @@ fn lost_control_entries_leave_the_positions_right() {
         for to in (1..=40).chain([80, 120]) {
             let mut copy = log.copy_receiver().begin_extension().await.expect("it begins");
             let mut piece = history.piece(history.place(copy.end())..to, Offset(0));
-            piece.frames.retain(|frame| matches!(frame.body, Body::Batch(_)));
+            piece.frames.retain(|frame| matches!(frame.body, FrameBody::Batch(_)));
             copy.append(&piece).await.expect("it fits");
             assert!(log.copy_receiver().extend(copy, history.state(to)).await.expect("it is added"));
             assert_eq!(log.start_at(log.end_offset()), history.at[to]);
         }
-        for header in history.frames.iter().map(Frame::header).filter(|header| header.batch.is_some()) {
+        for header in history.frames.iter().map(SegmentFrame::header).filter(|header| header.batch.is_some()) {
             assert_eq!((log.index_of(header.offset), log.term_of(header.offset)), (header.index, header.term));
         }
         history.check_records(&log, 120).await.expect("it reads");
@@ -225,7 +227,7 @@ fn later_segments_are_compacted_again_after_a_replacement() {
         history.commit(&storage, &log, 0..120).await;
         rest().await;
         let clean =
-            async || log.copy_source().read_piece(Position::START, None, 0).await.expect("it reads").compacted_below;
+            async || log.copy_source().read_piece(LogPosition::START, None, 0).await.expect("it reads").compacted_below;
         let before = clean().await;
         // Without merges, each pass leaves the later segments as they are.
         log.set_config(LogConfig { segment_bytes: 1, compact: false, ..log.config() });
@@ -258,7 +260,10 @@ fn the_first_boundary_can_be_read_wherever_the_log_starts() {
         }
         rest().await;
         assert_eq!(log.copy_source().kept_controls(), history.state(60).controls);
-        assert!(matches!(log.copy_source().read_piece(Position::START, None, 0).await, Err(ReadError::OutOfRange)));
+        assert!(matches!(
+            log.copy_source().read_piece(LogPosition::START, None, 0).await,
+            Err(LogReadError::OutOfRange)
+        ));
     });
 }
 
@@ -266,12 +271,12 @@ fn the_first_boundary_can_be_read_wherever_the_log_starts() {
 fn invalid_pieces_are_refused() {
     with_log(1, false, async |_, log, history| {
         let mut copy = extension(&log, &history, 5).await;
-        let spoilers: [fn(&mut Piece); 8] = [
+        let spoilers: [fn(&mut SegmentPiece); 8] = [
             |piece| piece.frames.swap(1, 2),
             |piece| piece.frames[0].index.0 -= 1,
             |piece| piece.frames[3].index.0 = i64::MAX,
             |piece| piece.frames[3].term = Term(0),
-            |piece| piece.frames[3].body = Body::Batch("no batch".into()),
+            |piece| piece.frames[3].body = FrameBody::Batch("no batch".into()),
             |piece| piece.end.offset.0 = i64::MIN,
             |piece| piece.end.index.0 = i64::MAX,
             |piece| piece.end.term.0 += 1,

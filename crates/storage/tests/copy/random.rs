@@ -9,7 +9,9 @@ use ailurus_model::{Index, Offset, Term};
 use ailurus_rt as rt;
 use ailurus_rt::sim::disk::DiskFaults;
 use ailurus_rt::sim::{Outcome, Sim, SimConfig, seeds, with_disk};
-use ailurus_storage::{Entry, HardState, Log, LogConfig, Piece, ReadError, SegmentCopy, Storage, StorageError};
+use ailurus_storage::{
+    Log, LogConfig, LogEntry, LogReadError, SegmentCopy, SegmentPiece, Storage, StorageError, StoredHardState,
+};
 
 use crate::history::{History, below, config, log_of, open};
 
@@ -78,7 +80,7 @@ impl Follower {
         log.committed(history.last(end));
         history.check_epochs(log, end);
         let checked = history.check_records(log, end).await;
-        assert!(matches!(checked, Ok(()) | Err(ReadError::OutOfRange)), "{checked:?}");
+        assert!(matches!(checked, Ok(()) | Err(LogReadError::OutOfRange)), "{checked:?}");
     }
 
     async fn step(&self) -> Result<(), StorageError> {
@@ -113,9 +115,9 @@ impl Follower {
     async fn jump(&self, to: usize, restarts: bool) -> Result<(), StorageError> {
         let Follower { history, promised, log, storage } = self;
         for _ in 0..below(3) * below(20) {
-            log.writer().append(Term(1000), Entry::Control { payload: vec![2; 20].into() })?;
+            log.writer().append(Term(1000), LogEntry::Control { payload: vec![2; 20].into() })?;
         }
-        log.writer().save_hard_state(HardState { term: Term(promised.term.get().0 + 1), vote: None });
+        log.writer().save_hard_state(StoredHardState { term: Term(promised.term.get().0 + 1), vote: None });
         storage.flush_all().await;
         promised.term.set(log.hard_state().term);
         let (before, received) = (log.frontiers(), Rc::new(Cell::new(None)));
@@ -162,7 +164,9 @@ impl Follower {
             let piece = match self.log.config().compact {
                 true => self.history.piece(places, self.log.copy_source().tombstones_removed_below()),
                 // Without compaction only copies move this offset, so its exact value is known.
-                false => Piece { tombstones_removed_below: Offset(i64::MAX), ..self.history.piece(places, Offset(0)) },
+                false => {
+                    SegmentPiece { tombstones_removed_below: Offset(i64::MAX), ..self.history.piece(places, Offset(0)) }
+                }
             };
             copy.append(&piece).await?;
         }
@@ -190,11 +194,11 @@ async fn read(history: Rc<History>, log: Rc<Log>, faults: bool) {
         let first = log.first_boundary();
         match history.check_pieces(&log).await {
             Ok(_) => {}
-            Err(ReadError::OutOfRange) => assert!(log.first_boundary() != first || log.log_start() != first),
-            Err(error) => assert!(faults && !matches!(error, ReadError::Damaged(_)), "{error}"),
+            Err(LogReadError::OutOfRange) => assert!(log.first_boundary() != first || log.log_start() != first),
+            Err(error) => assert!(faults && !matches!(error, LogReadError::Damaged(_)), "{error}"),
         }
         let read = log.reader().read(log.log_start().offset, log.end_offset(), 4000, true).await;
-        assert!(faults || matches!(read, Ok(_) | Err(ReadError::OutOfRange)), "{read:?}");
+        assert!(faults || matches!(read, Ok(_) | Err(LogReadError::OutOfRange)), "{read:?}");
         rt::sleep(Duration::from_millis(rt::random_below(30))).await;
     }
 }

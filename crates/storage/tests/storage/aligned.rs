@@ -38,7 +38,7 @@ fn large_batches_are_aligned_with_their_segment() {
             for _ in 0..2 {
                 let from = log.end_offset();
                 for len in SIZES {
-                    log.writer().append(TERM, Entry::Control { payload: "between".into() }).expect("it is taken");
+                    log.writer().append(TERM, LogEntry::Control { payload: "between".into() }).expect("it is taken");
                     commit(&log, append(&log, len)).await;
                 }
                 in_memory.extend(

@@ -128,11 +128,11 @@ fn a_flush_for_one_log_includes_cached_entries_of_others() {
             storage.flush_all().await;
             let takes: [&dyn Fn(); 4] = [
                 &|| _ = append(&plain, 10),
-                &|| _ = plain.writer().save_hard_state(HardState { term: TERM, vote: None }),
+                &|| _ = plain.writer().save_hard_state(StoredHardState { term: TERM, vote: None }),
                 &|| {
                     _ = log
                         .writer()
-                        .append(TERM, Entry::Control { payload: Bytes::from_static(b"term") })
+                        .append(TERM, LogEntry::Control { payload: Bytes::from_static(b"term") })
                         .expect("it is taken")
                 },
                 &|| {

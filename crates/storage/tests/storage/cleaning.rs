@@ -23,7 +23,7 @@ async fn write(log: &Rc<Log>, timestamp: i64, key: &str, value: Option<&str>) {
     builder.push(timestamp, Some(key.as_bytes()), value.map(str::as_bytes), &[]);
     let bytes = builder.build();
     let header = BatchHeader::parse(&bytes).expect("it was just built");
-    let last = log.writer().append(TERM, Entry::Batch { header, bytes }).expect("it is taken");
+    let last = log.writer().append(TERM, LogEntry::Batch { header, bytes }).expect("it is taken");
     commit(log, last).await;
 }
 
@@ -144,7 +144,7 @@ fn append_now(log: &Rc<Log>) -> Index {
     builder.push(rt::unix_ms(), None, Some(b"value"), &[]);
     let bytes = builder.build();
     let header = BatchHeader::parse(&bytes).expect("it was just built");
-    log.writer().append(TERM, Entry::Batch { header, bytes }).expect("it is taken")
+    log.writer().append(TERM, LogEntry::Batch { header, bytes }).expect("it is taken")
 }
 
 #[test]

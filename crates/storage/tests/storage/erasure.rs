@@ -38,7 +38,7 @@ fn append_secrets(log: &Rc<Log>, numbers: Range<u32>) -> Index {
     }
     let bytes = builder.build();
     log.writer()
-        .append(TERM, Entry::Batch { header: BatchHeader::parse(&bytes).expect("it was just built"), bytes })
+        .append(TERM, LogEntry::Batch { header: BatchHeader::parse(&bytes).expect("it was just built"), bytes })
         .expect("it is taken")
 }
 
@@ -101,7 +101,8 @@ async fn delete_in_every_way(storage: &Storage, erase_within: Duration, is_drain
     trim(&logs[4], 4).await;
     // A control entry after the last record keeps the segment from being deleted as a whole.
     let end = logs[5].start_at(Offset(6));
-    commit(&logs[5], logs[5].writer().append(TERM, Entry::Control { payload: "c".into() }).expect("it is taken")).await;
+    commit(&logs[5], logs[5].writer().append(TERM, LogEntry::Control { payload: "c".into() }).expect("it is taken"))
+        .await;
     logs[5].writer().set_log_start(end).await.expect("it moves");
     let next = logs[6].frontiers().appended.next();
     append_secrets(&logs[6], 66..69);
@@ -316,7 +317,7 @@ fn a_divided_batch_keeps_its_tombstones_unchanged() {
         builder.push(7, Some(b"b"), None, &[]);
         let bytes = builder.build();
         let header = BatchHeader::parse(&bytes).expect("it was just built");
-        commit(&log, log.writer().append(TERM, Entry::Batch { header, bytes }).expect("it is taken")).await;
+        commit(&log, log.writer().append(TERM, LogEntry::Batch { header, bytes }).expect("it is taken")).await;
         trim(&log, 1).await;
         rt::sleep(WITHIN).await;
         let read = log.reader().read(Offset(1), Offset(2), 1000, true).await.expect("it reads");

@@ -111,7 +111,7 @@ fn a_start_that_cannot_write_ends_with_a_full_disk() {
     let vote = || async {
         let (_dir, storage, logs) = open().await;
         assert_eq!(offsets(&logs[0]).await, [0]);
-        logs[0].writer().save_hard_state(HardState { term: Term(2), vote: None });
+        logs[0].writer().save_hard_state(StoredHardState { term: Term(2), vote: None });
         storage.flush_all().await;
     };
     assert_eq!(sim.run(vote), Outcome::Fatal(rt::Fatal::DiskFull));
@@ -130,7 +130,7 @@ fn a_flush_without_space_ends_with_a_full_disk() {
             rt::sleep(Duration::from_millis(20)).await;
             rt::sim::with_disk(|disk| disk.fail_nth(DiskOp::Flush, 0));
             if is_of_journal {
-                storage.logs()[0].writer().save_hard_state(HardState::default());
+                storage.logs()[0].writer().save_hard_state(StoredHardState::default());
             }
             rt::sleep(Duration::from_secs(1)).await;
         });

@@ -1,6 +1,6 @@
 //! Tests with files that are deleted, missing or unreadable.
 
-use ailurus_storage::ReadError;
+use ailurus_storage::LogReadError;
 
 use super::*;
 
@@ -22,7 +22,7 @@ fn removing_a_log_ends_its_compaction() {
             builder.push(1, Some(&round.to_le_bytes()), Some(&[7; 500]), &[]);
             let bytes = builder.build();
             let header = BatchHeader::parse(&bytes).expect("it was just built");
-            let last = log.writer().append(TERM, Entry::Batch { header, bytes }).expect("it is taken");
+            let last = log.writer().append(TERM, LogEntry::Batch { header, bytes }).expect("it is taken");
             commit(&log, last).await;
         }
         until(|| storage.stats().tail_bytes == 0).await;
@@ -191,7 +191,7 @@ fn a_missing_segment_is_reported_as_damage() {
         let damage = loop {
             match logs[0].reader().read(next, end, 1000, true).await {
                 Ok(read) => next = read.next,
-                Err(ReadError::Damaged(damage)) => break damage,
+                Err(LogReadError::Damaged(damage)) => break damage,
                 Err(other) => panic!("{other}"),
             }
             assert!(next < end, "the hole was passed over");
@@ -224,7 +224,7 @@ fn only_the_log_with_missing_segments_is_offline() {
         assert!(logs[0].failed() && !logs[1].failed());
         assert!(matches!(logs[0].writer().append(TERM, batch(Offset(30), 10)), Err(StorageError::Offline)));
         let behind = logs[0].frontiers().appended.next();
-        assert!(matches!(logs[0].reader().replay(behind, |_, _| ()).await, Err(ReadError::Offline)));
+        assert!(matches!(logs[0].reader().replay(behind, |_, _| ()).await, Err(LogReadError::Offline)));
         // The other log still works while the journal recycles its files many times.
         for _ in 0..400 {
             storage.until_space().await;
@@ -414,7 +414,7 @@ fn file_names_survive_a_crash_after_a_first_drain_on_a_full_disk() {
             // again.
             let recycled = storage.stats().journal.recycled;
             for _ in 0..100 {
-                busy.writer().save_hard_state(HardState { term: TERM, vote: None });
+                busy.writer().save_hard_state(StoredHardState { term: TERM, vote: None });
                 rt::sleep(Duration::from_secs(1)).await;
             }
             assert!(storage.stats().journal.recycled > recycled, "{:?}", storage.stats());
@@ -438,7 +438,7 @@ pub(crate) async fn until_recycled(storage: &Rc<Storage>, log: &Rc<Log>, files: 
     let deadline = rt::now() + Duration::from_secs(60);
     while storage.stats().journal.recycled < files {
         assert!(rt::now() < deadline, "the journal sets nothing free: {:?}", storage.stats());
-        log.writer().save_hard_state(HardState { term: TERM, vote: None });
+        log.writer().save_hard_state(StoredHardState { term: TERM, vote: None });
         rt::sleep(Duration::from_millis(1)).await;
     }
 }

@@ -109,7 +109,7 @@ fn replicated_entries_wait_for_memory_that_a_drain_can_free() {
         assert!(!log.has_space_for_replicated() && internal.has_space_for_replicated());
         // A second flush without a commit makes the log stalled.
         storage.flush_all().await;
-        log.writer().append(TERM, Entry::Control { payload: Bytes::new() }).expect("it is taken");
+        log.writer().append(TERM, LogEntry::Control { payload: Bytes::new() }).expect("it is taken");
         storage.flush_all().await;
         assert!(storage.stats().tail_bytes >= tiny().tail_bytes_max && log.has_space_for_replicated());
     });

@@ -13,7 +13,8 @@ use ailurus_rt as rt;
 use ailurus_rt::sim::disk::{DiskFaults, DiskOp};
 use ailurus_rt::sim::{Outcome, Sim, SimConfig, seeds};
 use ailurus_storage::{
-    DataDir, Entry, HardState, Log, LogConfig, LogId, LogStart, ReadError, Storage, StorageConfig, StorageError,
+    DataDir, Log, LogConfig, LogEntry, LogId, LogReadError, LogStart, Storage, StorageConfig, StorageError,
+    StoredHardState,
 };
 use bytes::Bytes;
 
@@ -56,12 +57,12 @@ async fn open() -> (DataDir, Rc<Storage>, Vec<Rc<Log>>) {
     open_with(tiny()).await.expect("it opens")
 }
 
-fn batch(base: Offset, len: usize) -> Entry {
+fn batch(base: Offset, len: usize) -> LogEntry {
     let value: Vec<u8> = (0..len).map(|at| (at as i64 + base.0) as u8).collect();
     let mut builder = BatchBuilder::new().at(base, TERM);
     builder.push(base.0, None, Some(&value), &[]);
     let bytes = builder.build();
-    Entry::Batch { header: BatchHeader::parse(&bytes).expect("it was just built"), bytes }
+    LogEntry::Batch { header: BatchHeader::parse(&bytes).expect("it was just built"), bytes }
 }
 
 fn append(log: &Rc<Log>, len: usize) -> Index {
@@ -91,7 +92,8 @@ async fn offsets(log: &Rc<Log>) -> Vec<i64> {
         next = read.next;
         for bytes in read.batches {
             let header = BatchHeader::parse(&bytes).expect("it was stored");
-            let Entry::Batch { bytes: expected, .. } = batch(Offset(header.base_offset), bytes_of_value(&bytes)) else {
+            let LogEntry::Batch { bytes: expected, .. } = batch(Offset(header.base_offset), bytes_of_value(&bytes))
+            else {
                 unreachable!()
             };
             assert_eq!(bytes, expected, "the batch at {} is as it was appended", header.base_offset);
@@ -188,7 +190,7 @@ fn logs_survive_a_change_of_the_number_of_shards() {
                     for replica in 1..=8u64 {
                         let storage = &storages[replica as usize % usize::from(shards)];
                         let log = storage.log(ReplicaId(replica)).expect("it was opened");
-                        let ticket = log.writer().save_hard_state(HardState {
+                        let ticket = log.writer().save_hard_state(StoredHardState {
                             term: Term(log.end_offset().0 as i32 + 1),
                             vote: Some(Voter { node: NodeId(0), replica: ReplicaId(replica) }),
                         });
@@ -504,7 +506,7 @@ fn retention_during_a_drain_deletes_only_old_records() {
                     while next < log.end_offset() {
                         next = match log.reader().read(next, log.end_offset(), 4000, true).await {
                             Ok(read) => read.next,
-                            Err(ReadError::OutOfRange) if next < log.log_start().offset => log.log_start().offset,
+                            Err(LogReadError::OutOfRange) if next < log.log_start().offset => log.log_start().offset,
                             Err(error) => panic!("round {round}: {next} of {}: {error}", log.log_start().offset),
                         };
                     }
@@ -792,7 +794,7 @@ fn a_compacted_log_keeps_the_newest_of_each_key() {
             builder.push(1, Some(format!("key {}", round % 5).as_bytes()), Some(value.as_bytes()), &[]);
             let bytes = builder.build();
             let header = BatchHeader::parse(&bytes).expect("it was just built");
-            let last = log.writer().append(TERM, Entry::Batch { header, bytes }).expect("it is taken");
+            let last = log.writer().append(TERM, LogEntry::Batch { header, bytes }).expect("it is taken");
             commit(&log, last).await;
         }
         until(|| storage.stats().tail_bytes == 0).await;
@@ -837,7 +839,7 @@ fn retention_moves_the_log_start_durably() {
         assert_eq!(offsets(&log).await, (start..200).collect::<Vec<_>>());
         assert!(matches!(
             log.reader().read(Offset(0), Offset(200), 1, true).await,
-            Err(ailurus_storage::ReadError::OutOfRange)
+            Err(ailurus_storage::LogReadError::OutOfRange)
         ));
     })
     .finished();
@@ -889,7 +891,7 @@ fn after_shutdown_appends_and_waits_fail() {
             storage.shutdown().await;
             assert_eq!(log.frontiers().durable, last, "what was taken before is committed");
             assert!(matches!(log.writer().append(TERM, batch(Offset(1), 10)), Err(StorageError::Offline)));
-            let ticket = log.writer().save_hard_state(HardState { term: Term(9), vote: None });
+            let ticket = log.writer().save_hard_state(StoredHardState { term: Term(9), vote: None });
             assert!(matches!(log.until_durable(ticket).await, Err(StorageError::Offline)));
         })
         .finished();

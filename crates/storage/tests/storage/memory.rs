@@ -97,7 +97,7 @@ fn batches_for_a_consumer_that_has_left_are_dropped_and_no_more_are_kept() {
 fn thousands_of_slow_logs_write_no_file_for_each_record() {
     with_logs(1100, async |storage, logs| {
         let (written, elected) = logs.split_at(10);
-        let control = || Entry::Control { payload: Bytes::from_static(b"leader") };
+        let control = || LogEntry::Control { payload: Bytes::from_static(b"leader") };
         let ends: Vec<Index> =
             logs.iter().map(|log| log.writer().append(TERM, control()).expect("it is taken")).collect();
         for (log, end) in logs.iter().zip(ends) {

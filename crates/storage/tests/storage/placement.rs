@@ -114,7 +114,7 @@ fn a_replica_that_returns_begins_with_an_empty_log() {
         sim.run(|| async {
             let (_dir, storage, _) = open().await;
             let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
-            log.writer().save_hard_state(HardState {
+            log.writer().save_hard_state(StoredHardState {
                 term: Term(9),
                 vote: Some(Voter { node: NodeId(1), replica: ReplicaId(1) }),
             });
@@ -138,7 +138,7 @@ fn a_replica_that_returns_begins_with_an_empty_log() {
             let removal = rt::spawn(rt::TaskClass::Cluster, async move { removing.remove_log(ReplicaId(1)).await });
             until(|| storage.log(ReplicaId(1)).is_none()).await;
             let log = storage.create_log(again(2), LogConfig::keeping()).await.expect("it is created");
-            assert_eq!((log.end_offset(), log.hard_state()), (Offset(0), HardState::default()));
+            assert_eq!((log.end_offset(), log.hard_state()), (Offset(0), StoredHardState::default()));
             for _ in 0..3 {
                 let last = append(&log, 700);
                 commit(&log, last).await;
@@ -156,7 +156,7 @@ fn a_replica_that_returns_begins_with_an_empty_log() {
             // The removal may have been lost in the crash. The layer above then repeats it.
             storage.remove_log(ReplicaId(1)).await.expect("it is removed");
             let log = storage.create_log(again(2), LogConfig::keeping()).await.expect("it is there");
-            assert_eq!(log.hard_state(), HardState::default());
+            assert_eq!(log.hard_state(), StoredHardState::default());
             assert!(
                 (durable..=3).contains(&log.end_offset().0),
                 "{durable} were durable, {} are there",
@@ -201,7 +201,7 @@ async fn check_later_log(log: &Rc<Log>, end: i64) {
     assert_eq!(log.last_of_term(TERM), Some((TERM, Index(end + 6))));
     assert_eq!(log.last_of_term(Term(0)), None);
     assert_eq!(offsets(log).await, (100..end).collect::<Vec<_>>());
-    assert!(matches!(log.reader().read(Offset(99), Offset(end), 1, true).await, Err(ReadError::OutOfRange)));
+    assert!(matches!(log.reader().read(Offset(99), Offset(end), 1, true).await, Err(LogReadError::OutOfRange)));
 }
 
 /// A replica that is added later does not get entries that were deleted before. Its log begins

@@ -40,7 +40,7 @@ fn damage_is_found_without_a_reader() {
         assert_eq!((storage.damages().len(), storage.stats().cache), (files.len(), cache));
         for (_, damage) in storage.damages() {
             let read = logs[0].reader().read(damage.from, damage.to, 1000, true).await;
-            assert!(matches!(read, Err(ReadError::Damaged(read)) if read.to_string() == damage.to_string()));
+            assert!(matches!(read, Err(LogReadError::Damaged(read)) if read.to_string() == damage.to_string()));
         }
     })
     .finished();
@@ -119,7 +119,8 @@ fn files_that_change_during_a_pass_are_not_taken_for_damaged() {
                     builder.push(0, Some(&[key % 5]), Some(&[key; 500]), &[]);
                     let bytes = builder.build();
                     let header = BatchHeader::parse(&bytes).expect("it was just built");
-                    commit(&log, log.writer().append(TERM, Entry::Batch { header, bytes }).expect("it is taken")).await;
+                    commit(&log, log.writer().append(TERM, LogEntry::Batch { header, bytes }).expect("it is taken"))
+                        .await;
                     assert_eq!(storage.damages(), []);
                 }
                 assert!(log.size_bytes() < 200 * 500, "files were removed or replaced");

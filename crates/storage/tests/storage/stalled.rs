@@ -41,7 +41,7 @@ fn busy_beside(stalled: u64) -> (Duration, ailurus_storage::StorageStats) {
             assert!(logs.iter().all(is_refused));
             for log in &logs {
                 log.writer()
-                    .append(TERM, Entry::Control { payload: Bytes::new() })
+                    .append(TERM, LogEntry::Control { payload: Bytes::new() })
                     .expect("a new term can always begin");
                 // The other replicas are back.
                 commit(log, log.frontiers().appended).await;

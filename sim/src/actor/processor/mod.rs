@@ -14,7 +14,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
-use ailurus_client::{ClientError, TransactionVersion, TransactionalConfig, TransactionalProducer};
+use ailurus_client::{ClientError, TransactionProtocol, TransactionalConfig, TransactionalProducer};
 use ailurus_record::BatchBuilder;
 use ailurus_rt as rt;
 use bytes::Bytes;
@@ -79,7 +79,7 @@ impl From<ClientError> for Interruption {
 struct Instance {
     context: Context,
     identity: Rc<Identity>,
-    version: TransactionVersion,
+    version: TransactionProtocol,
     producer: TransactionalProducer,
     input: Input,
     /// The id of the next record. Its producer is the number of this instance.
@@ -92,7 +92,7 @@ impl Instance {
     async fn live(
         context: Context,
         identity: Rc<Identity>,
-        version: TransactionVersion,
+        version: TransactionProtocol,
         own: Option<TopicPartition>,
         late: Rc<LateRequests>,
         lease: oneshot::Sender<()>,
@@ -129,7 +129,7 @@ impl Instance {
                 // In version 1, only a new epoch keeps a write that was given up out of the next
                 // transaction. Real clients ask for one too (KIP-360).
                 Err(Interruption::FailedWrite(error)) => {
-                    self.recover(transaction, error, self.version == TransactionVersion::V1).await?;
+                    self.recover(transaction, error, self.version == TransactionProtocol::V1).await?;
                 }
             }
             left_as_zombie -= u32::from(self.lease.is_none());

@@ -1,6 +1,6 @@
 //! `ailurus cluster health`: reports whether the cluster is healthy, with the reasons if it is not.
 
-use ailurus_client::admin::{ConfigEntry, LogDir, Resource};
+use ailurus_client::admin::{DescribedConfig, LogDir, Resource};
 use ailurus_client::{Client, Metadata, PartitionMetadata, TopicMetadata};
 use ailurus_wire::describe_health::{DescribeHealthResponse, Finding};
 use serde_json::{Value, json};
@@ -144,7 +144,7 @@ fn partition_reasons(metadata: &Metadata) -> Vec<String> {
 
 /// Returns the free space in bytes below which an Ailurus broker refuses records. 0 for other
 /// brokers.
-fn reserve(settings: &[ConfigEntry]) -> i64 {
+fn reserve(settings: &[DescribedConfig]) -> i64 {
     let number = |name| settings.iter().find(|entry| entry.name == name)?.value.as_ref()?.parse::<i64>().ok();
     disk_reserve(number("storage.min.free.bytes").unwrap_or(0), number("storage.max.bytes"))
 }
@@ -164,7 +164,7 @@ fn disk_reasons(dirs: &[LogDir], reserve: i64) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use ailurus_client::Broker;
+    use ailurus_client::BrokerMetadata;
     use ailurus_model::TopicId;
     use ailurus_wire::ErrorCode;
 
@@ -172,7 +172,7 @@ mod tests {
     use crate::output::report::render;
 
     fn metadata(partitions: Vec<PartitionMetadata>) -> Metadata {
-        let broker = Broker { id: 1, host: "a".into(), port: 1, rack: None };
+        let broker = BrokerMetadata { id: 1, host: "a".into(), port: 1, rack: None };
         let (name, id, error) = ("t".into(), TopicId(1), ErrorCode::None);
         let topic = TopicMetadata { name, id, internal: false, error, partitions };
         Metadata { cluster_id: None, controller: 1, brokers: vec![broker], topics: vec![topic] }

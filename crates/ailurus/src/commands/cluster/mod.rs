@@ -5,7 +5,7 @@ mod health;
 mod maintenance;
 
 use ailurus_client::admin::LogDir;
-use ailurus_client::{Broker, Metadata};
+use ailurus_client::{BrokerMetadata, Metadata};
 use ailurus_wire::ApiKey;
 use ailurus_wire::describe_health::BrokerHealth;
 use clap::{Args, Subcommand};
@@ -137,13 +137,12 @@ fn member_row(broker: &BrokerHealth) -> Vec<String> {
 }
 
 fn info_report(metadata: &Metadata) -> (Value, Vec<Section>) {
-    let broker =
-        |broker: &Broker| json!({ "id": broker.id, "host": broker.host, "port": broker.port, "rack": broker.rack });
+    let broker = |broker: &BrokerMetadata| json!({ "id": broker.id, "host": broker.host, "port": broker.port, "rack": broker.rack });
     let json = json!({
         "cluster_id": metadata.cluster_id, "controller": metadata.controller,
         "brokers": metadata.brokers.iter().map(broker).collect::<Vec<_>>(),
     });
-    let row = |broker: &Broker| {
+    let row = |broker: &BrokerMetadata| {
         let controller = if broker.id == metadata.controller { "yes" } else { "" };
         let address = format!("{}:{}", broker.host, broker.port);
         vec![broker.id.to_string(), address, broker.rack.clone().unwrap_or_default(), controller.to_owned()]
@@ -266,7 +265,7 @@ mod tests {
 
     #[test]
     fn info_names_the_controller() {
-        let broker = |id, port| Broker { id, host: "127.0.0.1".into(), port, rack: None };
+        let broker = |id, port| BrokerMetadata { id, host: "127.0.0.1".into(), port, rack: None };
         let metadata = Metadata {
             cluster_id: Some("abc".into()),
             controller: 2,

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ailurus_security::tls::{Identity, Pem};
+use ailurus_security::tls::{Pem, TlsIdentity};
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::{BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 
@@ -44,7 +44,7 @@ impl Authority {
     pub(super) fn open(certificate: String, key: &str, now: i64) -> Result<Authority, CommandError> {
         let pem = |origin: &str, text: &str| Pem::new(origin, text.into());
         let identity =
-            Identity::parse(&pem("ca.pem", &certificate), &pem("ca.key", key)).map_err(CommandError::local)?;
+            TlsIdentity::parse(&pem("ca.pem", &certificate), &pem("ca.key", key)).map_err(CommandError::local)?;
         identity.check_dates(now).map_err(CommandError::local)?;
         let subject = &identity.certificate().subject;
         let name = subject.strip_prefix("CN=").filter(|name| name.starts_with(NAME_PREFIX) && !name.contains(','));

@@ -11,7 +11,7 @@ mod store;
 use std::path::{Path, PathBuf};
 
 use ailurus_rt as rt;
-use ailurus_security::tls::{Identity, Pem};
+use ailurus_security::tls::{Pem, TlsIdentity};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -127,7 +127,7 @@ fn issue(mut holders: Vec<Holder>, Renewal { renew, options }: &Renewal, output:
 fn keep_hosts(holder: &mut Holder, layout: &Layout) {
     let keystore = store::read(&layout.dir_of(holder).join(KEYSTORE)).map(|text| Pem::new(KEYSTORE, text.into()));
     // A keystore that is damaged has no hosts to keep, and can still be replaced.
-    let current = keystore.ok().and_then(|pem| Identity::parse(&pem, &pem).ok());
+    let current = keystore.ok().and_then(|pem| TlsIdentity::parse(&pem, &pem).ok());
     if let (Holder::Broker(hosts), Some(current)) = (holder, current)
         && hosts.len() == 1
     {

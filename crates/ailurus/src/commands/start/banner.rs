@@ -9,7 +9,7 @@ use ailurus_broker::memory::MemoryPlan;
 use ailurus_broker::{Broker, BrokerOptions, Files, Mode};
 use ailurus_kafka::ClientListener;
 use ailurus_rt::{self as rt, PinState};
-use ailurus_security::Protocol;
+use ailurus_security::SecurityProtocol;
 use serde_json::json;
 
 use crate::args::units::show_bytes;
@@ -30,7 +30,7 @@ fn describe_files(files: Files) -> &'static str {
 #[derive(Clone, Debug)]
 pub(crate) struct ListenerLine {
     pub(crate) name: String,
-    pub(crate) protocol: Protocol,
+    pub(crate) protocol: SecurityProtocol,
     pub(crate) address: String,
     pub(crate) advertised: String,
 }
@@ -190,7 +190,8 @@ impl Banner {
     /// Returns a warning if a broker in dev mode is open to other machines. It advertises the
     /// loopback address, which suggests that it is not.
     pub(crate) fn exposure(&self) -> Option<String> {
-        let open = self.listeners.iter().filter(|it| self.mode == Mode::Dev && it.protocol == Protocol::Plaintext);
+        let open =
+            self.listeners.iter().filter(|it| self.mode == Mode::Dev && it.protocol == SecurityProtocol::Plaintext);
         let open = open.filter_map(|it| it.address.parse::<SocketAddr>().ok()).find(|it| it.ip().is_unspecified())?;
         Some(format!(
             "listens on all addresses, so other machines can connect without authentication; \
@@ -204,7 +205,7 @@ impl Banner {
         let bootstrap = match &self
             .listeners
             .iter()
-            .min_by_key(|it| it.protocol != Protocol::Plaintext)
+            .min_by_key(|it| it.protocol != SecurityProtocol::Plaintext)
             .expect("there is one")
             .advertised[..]
         {
@@ -230,7 +231,7 @@ mod tests {
             program: "ailurus".into(),
             listeners: vec![ListenerLine {
                 name: "PLAINTEXT".into(),
-                protocol: Protocol::Plaintext,
+                protocol: SecurityProtocol::Plaintext,
                 address: "127.0.0.1:9092".into(),
                 advertised: advertised.into(),
             }],

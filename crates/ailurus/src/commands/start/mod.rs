@@ -182,7 +182,7 @@ impl Start {
             Some(_) if self.mode != ModeArg::Dev => Err(StartError::settings("--brokers needs --mode dev")
                 .hint("in production, start one broker on each machine with --cluster-addr and --seeds")),
             Some(count) => {
-                let reactor = rt::Config { shards: 1, ..rt::Config::small() };
+                let reactor = rt::RuntimeConfig { shards: 1, ..rt::RuntimeConfig::small() };
                 on_reactor(reactor, async move || dev_cluster::run(options, count, output).await)?;
                 Ok(ExitCode::SUCCESS)
             }
@@ -306,13 +306,13 @@ fn has_identity(dir: &Path) -> bool {
 }
 
 /// Returns the configuration of the reactor.
-fn reactor(options: &BrokerOptions) -> rt::Config {
-    rt::Config { trim_allocator: rt::memory::allocator::trim_mimalloc, ..options.runtime() }
+fn reactor(options: &BrokerOptions) -> rt::RuntimeConfig {
+    rt::RuntimeConfig { trim_allocator: rt::memory::allocator::trim_mimalloc, ..options.runtime() }
 }
 
 /// Runs `main` on shard 0 of a new reactor.
 fn on_reactor<T: Send + 'static>(
-    config: rt::Config,
+    config: rt::RuntimeConfig,
     main: impl AsyncFnOnce() -> Result<T, StartError> + Send + 'static,
 ) -> Result<T, StartError> {
     rt::run(config, move || async move { main().await })?
@@ -349,9 +349,9 @@ async fn serve(options: BrokerOptions, output: Output) -> Result<ExitCode, Start
     }
     // The broker also serves if its banner cannot be written.
     let _ = print(banner.text(output.is_json()).as_bytes());
-    notify(rt::Service::Ready);
+    notify(rt::ServiceStatus::Ready);
     let signal = rt::shutdown_signal().await;
-    notify(rt::Service::Stopping);
+    notify(rt::ServiceStatus::Stopping);
     tracing::info!(?signal, "stopping; a second signal ends the process at once");
     match race(broker.stop(), second_signal(signal)).await {
         Some(()) => {
@@ -365,7 +365,7 @@ async fn serve(options: BrokerOptions, output: Output) -> Result<ExitCode, Start
     }
 }
 
-fn notify(service: rt::Service) {
+fn notify(service: rt::ServiceStatus) {
     if let Err(error) = rt::notify_supervisor(service) {
         tracing::warn!(%error, ?service, "the service manager could not be notified");
     }

@@ -8,7 +8,7 @@ use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_rt as rt;
 use ailurus_settings::BrokerSettings;
 use rustix::fs::Mode;
@@ -39,7 +39,7 @@ pub(crate) fn protect_at_start(settings: &BrokerSettings) -> Result<(), StartErr
 }
 
 /// Waits until the broker has a secret, and then completes the protection.
-pub(crate) async fn protect_when_needed(cluster: Rc<Cluster>) {
+pub(crate) async fn protect_when_needed(cluster: Rc<ClusterShard>) {
     let has_secrets = || cluster.state().security().users().count() > 0 || cluster.layers().has_secrets();
     cluster.changed().until(|| has_secrets().then_some(())).await;
     if !cluster.settings().security_core_dumps_enable

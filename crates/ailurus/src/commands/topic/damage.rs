@@ -1,7 +1,7 @@
 //! `ailurus topic skip-damage`: removes damaged records.
 
 use ailurus_client::ClientError;
-use ailurus_client::admin::damage::Damage;
+use ailurus_client::admin::damage::ReportedDamage;
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -32,7 +32,7 @@ pub(crate) struct SkipDamage {
 }
 
 /// Damaged ranges, by partition.
-type Found = Vec<(TopicPartition, Vec<Damage>)>;
+type Found = Vec<(TopicPartition, Vec<ReportedDamage>)>;
 
 impl SkipDamage {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
@@ -93,7 +93,7 @@ fn offsets(found: &Found) -> String {
 }
 
 fn table(found: &Found) -> Section {
-    let row = |partition: i32, damage: &Damage| {
+    let row = |partition: i32, damage: &ReportedDamage| {
         let last = damage.to - 1;
         vec![partition.to_string(), damage.from.to_string(), last.to_string(), damage.reason.clone()]
     };
@@ -102,7 +102,7 @@ fn table(found: &Found) -> Section {
 }
 
 fn values(found: &Found) -> Value {
-    let value = |(topic, partition): &TopicPartition, damage: &Damage| {
+    let value = |(topic, partition): &TopicPartition, damage: &ReportedDamage| {
         json!({
             "topic": topic, "partition": partition, "from": damage.from, "to": damage.to - 1, "damage": damage.reason,
         })
@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn the_report_lists_the_damaged_offsets() {
-        let damage = |from, to| Damage { from, to, reason: "a.log at byte 7: bad crc".into() };
+        let damage = |from, to| ReportedDamage { from, to, reason: "a.log at byte 7: bad crc".into() };
         let found = vec![(("orders".to_owned(), 3), vec![damage(10, 20), damage(100, 101)])];
         let expected = "\
 PARTITION  FROM   TO  DAMAGE

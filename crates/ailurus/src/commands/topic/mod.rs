@@ -5,7 +5,7 @@ mod damage;
 
 use std::collections::BTreeMap;
 
-use ailurus_client::admin::{ConfigEntry, ConfigSource, NewTopic, Resource};
+use ailurus_client::admin::{DescribedConfig, DescribedSource, Resource, TopicSpec};
 use ailurus_client::{ClientError, Isolation, TopicMetadata};
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_wire::ErrorCode;
@@ -195,13 +195,13 @@ impl Create {
     async fn run(mut self, session: &Session) -> Result<(), CommandError> {
         self.drop_overridden();
         let configs = in_units(ailurus_settings::registry::topic, &self.configs)?;
-        let new = |name: &String| NewTopic {
+        let new = |name: &String| TopicSpec {
             name: name.clone(),
             partitions: self.partitions.unwrap_or(-1),
             replicas: self.replicas.unwrap_or(-1),
             configs: configs.clone(),
         };
-        let topics: Vec<NewTopic> = self.topics.iter().map(new).collect();
+        let topics: Vec<TopicSpec> = self.topics.iter().map(new).collect();
         let outcomes = session.client.create_topics(&topics, self.dry_run).await?;
         if outcomes.iter().any(|(_, outcome)| outcome.is_ok()) {
             crate::commands::config::warn(
@@ -320,11 +320,11 @@ fn led_partitions(topic: &TopicMetadata) -> Vec<TopicPartition> {
 fn describe_report(
     topic: &TopicMetadata,
     bounds: &Bounds,
-    configs: &[ConfigEntry],
+    configs: &[DescribedConfig],
     all: bool,
 ) -> (Value, Vec<Section>) {
-    let set = |config: &&ConfigEntry| all || config.source == ConfigSource::Topic;
-    let configs: Vec<&ConfigEntry> = configs.iter().filter(set).collect();
+    let set = |config: &&DescribedConfig| all || config.source == DescribedSource::Topic;
+    let configs: Vec<&DescribedConfig> = configs.iter().filter(set).collect();
     let offset =
         |offsets: &BTreeMap<TopicPartition, i64>, partition| offsets.get(&(topic.name.clone(), partition)).copied();
     let partitions = topic.partitions.iter().map(|p| {
@@ -364,7 +364,7 @@ fn describe_report(
     }
     let mut sections = vec![Section::Facts(facts)];
     if !configs.is_empty() {
-        let row = |config: &&ConfigEntry| {
+        let row = |config: &&DescribedConfig| {
             vec![config.name.clone(), config.value.clone().unwrap_or_default(), source(config.source).to_owned()]
         };
         let rows = configs.iter().map(row).collect();
@@ -575,7 +575,7 @@ mod tests {
     fn describe_shows_a_dash_for_unknown_values() {
         let place = ("orders".to_owned(), 0);
         let bounds = Bounds { start: [(place.clone(), 5)].into(), end: [(place, 105)].into() };
-        let config = |name: &str, source| ConfigEntry {
+        let config = |name: &str, source| DescribedConfig {
             name: name.into(),
             value: Some("1".into()),
             source,
@@ -583,7 +583,7 @@ mod tests {
             sensitive: false,
             documentation: None,
         };
-        let configs = [config("retention.ms", ConfigSource::Topic), config("segment.ms", ConfigSource::Default)];
+        let configs = [config("retention.ms", DescribedSource::Topic), config("segment.ms", DescribedSource::Default)];
         let (json, sections) = describe_report(&topic(), &bounds, &configs, false);
         let expected = "\
 topic       orders

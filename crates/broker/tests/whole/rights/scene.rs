@@ -221,8 +221,9 @@ impl Scene {
         let cluster = self.broker.cluster.local();
         let mut old = cluster.state().security().acls().all().clone();
         old.retain(|acl| acl.principal.ends_with(TESTER));
-        let commands = old.into_iter().map(acl::Command::Delete).chain(new.map(acl::Command::Create));
-        let reply = cluster.submit(Command::Security(commands.map(security::Command::Acl).collect())).await.unwrap();
+        let commands = old.into_iter().map(acl::AclAlteration::Delete).chain(new.map(acl::AclAlteration::Create));
+        let reply =
+            cluster.submit(Command::Security(commands.map(security::SecurityCommand::Acl).collect())).await.unwrap();
         assert!(matches!(&reply, Reply::Security(results) if results.iter().all(Result::is_ok)), "{reply:?}");
     }
 }

@@ -15,7 +15,7 @@ mod v1;
 
 use ailurus_model::{PartitionId, ReplicaId, TopicId, TopicIdPartition};
 
-use crate::metadata::brokers::Listener;
+use crate::metadata::brokers::RegisteredListener;
 
 pub use types::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
 
@@ -58,8 +58,9 @@ impl Delta {
 
 /// Returns the oldest version that is still written and can represent `change`.
 fn version_needed(change: &Change) -> u8 {
-    let has_named_listener =
-        |broker: &RegisteredBroker| broker.endpoints.iter().any(|it| matches!(it.listener, Listener::Named(..)));
+    let has_named_listener = |broker: &RegisteredBroker| {
+        broker.endpoints.iter().any(|it| matches!(it.listener, RegisteredListener::Named(..)))
+    };
     match change {
         Change::BrokerRegistered(broker) if has_named_listener(broker) => 5,
         Change::Snapshot(snapshot) if snapshot.brokers.iter().any(has_named_listener) => 5,
@@ -97,11 +98,12 @@ pub const CONTROLLER: TopicIdPartition = TopicIdPartition { topic: TopicId(1), p
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metadata::brokers::Endpoint;
+    use crate::metadata::brokers::RegisteredEndpoint;
     use crate::metadata::resource_configs::{NamedConfig, NamedKind};
 
     fn broker() -> RegisteredBroker {
-        let endpoints = vec![Endpoint { listener: Listener::Shard(2), host: "h".into(), port: 9092 }];
+        let endpoints =
+            vec![RegisteredEndpoint { listener: RegisteredListener::Shard(2), host: "h".into(), port: 9092 }];
         RegisteredBroker {
             broker: 3,
             directory: Some(5),
@@ -187,7 +189,7 @@ mod tests {
     #[test]
     fn rules_of_security_need_version_5() {
         use ailurus_security::acl::{self, Acl, Operation, ResourceType};
-        let rule = ailurus_security::Change::Acl(acl::Change::Added(Acl {
+        let rule = ailurus_security::SecurityChange::Acl(acl::AclChange::Added(Acl {
             resource_type: ResourceType::Topic,
             name: "t".into(),
             is_prefix: false,
@@ -207,9 +209,9 @@ mod tests {
     #[test]
     fn listeners_other_than_the_default_need_version_5() {
         for (name, version, bytes) in [("PLAINTEXT", 3, &[1, 2][..]), ("A", 5, &[2, 1, b'A', 1, 2])] {
-            let listener = Listener::new(name, Some(2));
+            let listener = RegisteredListener::new(name, Some(2));
             assert_eq!(postcard::to_allocvec(&listener).unwrap(), bytes);
-            let endpoints = vec![Endpoint { listener, host: "h".into(), port: 1 }];
+            let endpoints = vec![RegisteredEndpoint { listener, host: "h".into(), port: 1 }];
             let broker = RegisteredBroker { endpoints, ..broker() };
             for delta in
                 [snapshot(vec![broker.clone()], None), Delta { changes: vec![Change::BrokerRegistered(broker)] }]

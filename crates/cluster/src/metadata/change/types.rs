@@ -4,7 +4,7 @@ use ailurus_model::{DirectoryId, NodeId, ReplicaId};
 use ailurus_security as security;
 use serde::{Deserialize, Serialize};
 
-use crate::metadata::brokers::{Address, BrokerRegistration, Endpoint, KnownBroker};
+use crate::metadata::brokers::{Address, BrokerRegistration, KnownBroker, RegisteredEndpoint};
 use crate::metadata::moves::{Plan, PlanChange};
 use crate::metadata::resource_configs::NamedConfig;
 
@@ -100,7 +100,7 @@ pub enum Change {
     /// The settings of a group or of a telemetry subscription were replaced.
     NamedConfigSet(NamedConfig),
     /// An ACL, a role, a user or a quota has changed.
-    Security(security::Change),
+    Security(security::SecurityChange),
 }
 
 /// A broker as it registered last.
@@ -112,7 +112,7 @@ pub struct RegisteredBroker {
     /// of this format.
     pub directory: Option<u128>,
     /// The addresses at which the broker can be reached.
-    pub endpoints: Vec<Endpoint>,
+    pub endpoints: Vec<RegisteredEndpoint>,
     /// The broker's rack.
     pub rack: Option<String>,
     /// The address to which other brokers connect.
@@ -171,7 +171,7 @@ pub struct Snapshot {
     /// The settings of groups, then those of telemetry subscriptions, each ordered by name.
     pub named_configs: Vec<NamedConfig>,
     /// The changes that create all ACLs, roles, users and quotas.
-    pub security: Vec<security::Change>,
+    pub security: Vec<security::SecurityChange>,
 }
 
 /// A topic in a [`Snapshot`].

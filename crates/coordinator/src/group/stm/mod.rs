@@ -22,7 +22,7 @@ use std::rc::Rc;
 
 use ailurus_base::HashMap;
 use ailurus_model::TopicId;
-use ailurus_partition::Outcome;
+use ailurus_partition::TransactionOutcome;
 use ailurus_rt::Limit;
 use ailurus_stm::{Now, Tick};
 
@@ -641,14 +641,16 @@ impl GroupStm {
         self.next_place += 1;
         self.change_pending(|pending| pending.insert(producer_id, key, PendingOffset { offset, place }));
         if ailurus_rt::planted!("apply pending offsets at once") {
-            self.end_transaction(producer_id, Outcome::Commit);
+            self.end_transaction(producer_id, TransactionOutcome::Commit);
         }
     }
 
     /// Applies the marker of a producer. An offset that was committed after a pending one is kept.
-    pub fn end_transaction(&mut self, producer_id: i64, outcome: Outcome) {
+    pub fn end_transaction(&mut self, producer_id: i64, outcome: TransactionOutcome) {
         let ended = self.change_pending(|pending| pending.take(producer_id));
-        for of_group in ended.chunk_by(|one, next| one.0.group == next.0.group).filter(|_| outcome == Outcome::Commit) {
+        for of_group in
+            ended.chunk_by(|one, next| one.0.group == next.0.group).filter(|_| outcome == TransactionOutcome::Commit)
+        {
             let group_id = &of_group[0].0.group;
             let group = self.group(group_id);
             for (key, PendingOffset { offset, place }) in of_group {

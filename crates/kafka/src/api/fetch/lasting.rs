@@ -24,7 +24,7 @@ use ailurus_rt::{self as rt, Notice, Permit};
 
 use super::calls::OwnerCall;
 use super::owner::{self, KEPT_PER_PARTITION, OwnerFetch, OwnerRead};
-use super::session::Told;
+use super::session::SentOffsets;
 use super::waits::Waiting;
 use crate::shard::KafkaShard;
 
@@ -56,7 +56,7 @@ struct ReadCall {
     fetch: Arc<OwnerFetch>,
     call: OwnerCall<OwnerRead>,
     /// The offsets of the partitions while the owner has nothing to report.
-    offsets: Notice<Vec<Told>>,
+    offsets: Notice<Vec<SentOffsets>>,
 }
 
 impl LastingWaits {

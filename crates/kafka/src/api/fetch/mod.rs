@@ -30,7 +30,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::HashMap;
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::state::Topic;
 use ailurus_model::{PartitionId, ShardId, TopicIdPartition};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
@@ -49,7 +49,7 @@ use calls::{OwnerCall, first_ends_the_others};
 use lasting::Part;
 use locality::Locality;
 use owner::{Advice, KEPT_PER_PARTITION, OwnerFetch, OwnerRead, PartitionRead};
-use session::{Asked, Fetchable, Key, Told, TopicKey, Wish};
+use session::{Fetchable, Key, PartitionFetch, SentOffsets, SessionRequest, TopicKey};
 use waits::Waiting;
 
 /// The value of `isolation_level` for `read_committed`.
@@ -73,7 +73,7 @@ const ZSTD_VERSION_MIN: i16 = 10;
 struct Item {
     key: Key,
     target: Result<TopicIdPartition, ErrorCode>,
-    wish: Wish,
+    wish: PartitionFetch,
 }
 
 impl Item {
@@ -150,7 +150,7 @@ fn throttled(shard: &KafkaShard, fetchable: &Fetchable) -> FetchResponse {
 
 /// Returns whether a shard has refused a partition that this broker leads, while replicas were
 /// relocated. `before` is the number of relocations when the fetch began.
-pub(crate) async fn has_relocated(cluster: &Cluster, refused: &[TopicIdPartition], before: u64) -> bool {
+pub(crate) async fn has_relocated(cluster: &ClusterShard, refused: &[TopicIdPartition], before: u64) -> bool {
     cluster.until_relocated(|paused| refused.contains(&paused)).await;
     let leads = |partition: &TopicIdPartition| cluster.leader(*partition).is_some_and(|(at, _)| at == cluster.node());
     cluster.relocations() > before && refused.iter().any(leads)
@@ -187,7 +187,8 @@ impl Limits {
 /// request's frame is kept.
 fn begin(request: &Request, body: FetchRequest) -> Result<Fetchable, ErrorCode> {
     let (version, principal) = (request.version(), &*request.origin().principal());
-    let asked = Asked { principal, id: body.session_id, epoch: if version < 7 { -1 } else { body.session_epoch } };
+    let asked =
+        SessionRequest { principal, id: body.session_id, epoch: if version < 7 { -1 } else { body.session_epoch } };
     let new_id = || (rt::random_u64() & i32::MAX as u64) as i32;
     let (wishes, forgotten) = wishes(&body, version >= 13);
     let fetchable = request.shard().sessions().begin(asked, wishes, &forgotten, rt::now(), new_id)?;
@@ -198,13 +199,13 @@ fn begin(request: &Request, body: FetchRequest) -> Result<Fetchable, ErrorCode> 
 /// Returns the wanted partitions and the forgotten ones. The topic names of the wanted partitions
 /// are copies. Those of the forgotten partitions are slices of the frame, because they are dropped
 /// soon.
-fn wishes(body: &FetchRequest, by_id: bool) -> (Vec<(Key, Wish)>, Vec<Key>) {
+fn wishes(body: &FetchRequest, by_id: bool) -> (Vec<(Key, PartitionFetch)>, Vec<Key>) {
     let topic_key = |name: Str, id: TopicId| if by_id { TopicKey::Id(id) } else { TopicKey::Name(name) };
     let mut wishes = Vec::new();
     for topic in &body.topics {
         let topic_key = topic_key(topic.topic.detached(), topic.topic_id);
         wishes.extend(topic.partitions.iter().map(|partition| {
-            let wish = Wish {
+            let wish = PartitionFetch {
                 offset: partition.fetch_offset,
                 max_bytes: partition.partition_max_bytes,
                 current_leader_epoch: partition.current_leader_epoch,
@@ -267,7 +268,7 @@ fn plan(request: &Request, fetchable: &Fetchable, is_replica: bool) -> Vec<Item>
             true => Ok(topic.partition(PartitionId(number))),
             false => Err(ErrorCode::UnknownTopicOrPartition),
         };
-        let item = |(key, wish): &(Key, Wish)| Item {
+        let item = |(key, wish): &(Key, PartitionFetch)| Item {
             key: key.clone(),
             target: topic.and_then(|topic| target(topic, key.1)),
             wish: *wish,
@@ -279,7 +280,7 @@ fn plan(request: &Request, fetchable: &Fetchable, is_replica: bool) -> Vec<Item>
 
 /// Returns whether the broker compresses the batches of a topic with zstd.
 #[cold]
-fn stores_zstd(cluster: &Cluster, topic: &Topic) -> bool {
+fn stores_zstd(cluster: &ClusterShard, topic: &Topic) -> bool {
     let compression = super::produce::recompress::compression_of(topic, &cluster.topic_config(topic));
     compression.is_some_and(|compression| compression.codec == ailurus_record::Codec::Zstd)
 }
@@ -296,11 +297,11 @@ fn withhold_denied(items: &[Item], reads: &mut [PartitionRead]) {
 
 /// The partitions that one shard owns, with their places in the request, and what the client wants
 /// from each.
-type Owned = rt::Share<usize, (TopicIdPartition, Wish)>;
+type Owned = rt::Share<usize, (TopicIdPartition, PartitionFetch)>;
 
 /// Divides the partitions among the shards that own them. Partitions that do not exist, or that
 /// this broker does not have, are left out.
-fn by_owner(cluster: &Cluster, items: &[Item]) -> BTreeMap<ShardId, Owned> {
+fn by_owner(cluster: &ClusterShard, items: &[Item]) -> BTreeMap<ShardId, Owned> {
     let owned = items.iter().enumerate().filter_map(|(place, item)| {
         let target = item.target.ok()?;
         Some((cluster.shard_of(target)?, place, (target, item.wish)))
@@ -449,8 +450,11 @@ fn respond(
     let mut sessions = shard.sessions();
     let mut got_records = Vec::new();
     for (item, read) in items.iter().zip(reads) {
-        let told =
-            Told { high_watermark: read.high_watermark, last_stable: read.last_stable, log_start: read.log_start };
+        let told = SentOffsets {
+            high_watermark: read.high_watermark,
+            last_stable: read.last_stable,
+            log_start: read.log_start,
+        };
         let told = (!read.error.is_error()).then_some(told);
         let news = fetchable.session != 0 && sessions.is_news(fetchable.session, &item.key, told);
         let has_records = !read.batches.is_empty();

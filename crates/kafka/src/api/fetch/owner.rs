@@ -3,7 +3,7 @@
 
 use std::rc::Rc;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::{NodeId, Offset, Term, TopicIdPartition};
 use ailurus_partition::{
     AbortedTransaction, BatchesRead, CommittedRead, Divergence, Partition, Waiter, WaiterRegistration,
@@ -13,7 +13,7 @@ use ailurus_wire::ErrorCode;
 use bytes::Bytes;
 
 use super::locality::Locality;
-use super::session::{Told, Wish};
+use super::session::{PartitionFetch, SentOffsets};
 use super::waits::Waiting;
 use crate::errors;
 use crate::shard::KafkaShard;
@@ -39,7 +39,7 @@ pub(crate) const MISFITS_MAX: u32 = 8;
 
 /// The part of a fetch that concerns one owner.
 pub(crate) struct OwnerFetch {
-    pub(crate) partitions: Vec<(TopicIdPartition, Wish)>,
+    pub(crate) partitions: Vec<(TopicIdPartition, PartitionFetch)>,
     pub(crate) min_bytes: u64,
     pub(crate) max_bytes: usize,
     /// Without a deadline, only the shard that asked ends a wait for too few records.
@@ -159,8 +159,8 @@ impl PartitionRead {
 
 impl OwnerRead {
     /// Returns the results of partitions with these offsets that have nothing else to report.
-    pub(super) fn without_records(offsets: &[Told]) -> Self {
-        let read = |&Told { high_watermark, last_stable, log_start }| PartitionRead {
+    pub(super) fn without_records(offsets: &[SentOffsets]) -> Self {
+        let read = |&SentOffsets { high_watermark, last_stable, log_start }| PartitionRead {
             high_watermark,
             last_stable,
             log_start,
@@ -183,7 +183,7 @@ pub(crate) async fn fetch_here(
     shard: &KafkaShard,
     fetch: &OwnerFetch,
     waiting: &Waiting,
-    notice: Option<Notice<Vec<Told>>>,
+    notice: Option<Notice<Vec<SentOffsets>>>,
 ) -> OwnerRead {
     let cluster = shard.cluster();
     let (mut standing, mut registered) = (look(cluster, fetch), None);
@@ -212,24 +212,24 @@ pub(crate) async fn fetch_here(
 
 /// Waits like [`fetch_here`], but reads no records. Returns the amount of data that could be read
 /// then.
-pub(crate) async fn wait_here(cluster: &Cluster, fetch: OwnerFetch, waiting: &Waiting) -> Standing {
+pub(crate) async fn wait_here(cluster: &ClusterShard, fetch: OwnerFetch, waiting: &Waiting) -> Standing {
     until_enough(cluster, &fetch, waiting, look(cluster, &fetch), &mut None).await
 }
 
 /// Returns the offsets of all partitions, unless one of them is not led here. A follower may cease
 /// to serve reads without a notification.
-fn offsets_of_leaders(cluster: &Cluster, fetch: &OwnerFetch) -> Option<Vec<Told>> {
-    let offsets = |(target, _): &(TopicIdPartition, Wish)| {
+fn offsets_of_leaders(cluster: &ClusterShard, fetch: &OwnerFetch) -> Option<Vec<SentOffsets>> {
+    let offsets = |(target, _): &(TopicIdPartition, PartitionFetch)| {
         let partition = cluster.partition(*target)?;
         let high_watermark = partition.high_watermark()?;
         let (last_stable, log_start) = (partition.stable_below(high_watermark).0, partition.log_start().0);
-        Some(Told { high_watermark: high_watermark.0, last_stable, log_start })
+        Some(SentOffsets { high_watermark: high_watermark.0, last_stable, log_start })
     };
     fetch.partitions.iter().map(offsets).collect()
 }
 
 /// Registers for the notifications of every partition. No event after this call is missed.
-fn register(cluster: &Cluster, fetch: &OwnerFetch, waiter: &Rc<Waiter>) -> Vec<WaiterRegistration> {
+fn register(cluster: &ClusterShard, fetch: &OwnerFetch, waiter: &Rc<Waiter>) -> Vec<WaiterRegistration> {
     let open = fetch.partitions.iter().filter_map(|(target, _)| cluster.partition(*target));
     open.map(|partition| partition.register(waiter)).collect()
 }
@@ -237,7 +237,7 @@ fn register(cluster: &Cluster, fetch: &OwnerFetch, waiter: &Rc<Waiter>) -> Vec<W
 /// Waits until there is enough to report, or the wait is over. `standing` must have been computed
 /// since the last await.
 async fn until_enough(
-    cluster: &Cluster,
+    cluster: &ClusterShard,
     fetch: &OwnerFetch,
     waiting: &Waiting,
     mut standing: Standing,
@@ -251,7 +251,7 @@ async fn until_enough(
     standing
 }
 
-fn look(cluster: &Cluster, fetch: &OwnerFetch) -> Standing {
+fn look(cluster: &ClusterShard, fetch: &OwnerFetch) -> Standing {
     let mut standing = Standing { available: 0, urgent: false };
     for (target, wish) in &fetch.partitions {
         match cluster.partition(*target) {
@@ -302,9 +302,9 @@ async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: Standing) ->
 }
 
 async fn read_one(
-    cluster: &Cluster,
+    cluster: &ClusterShard,
     target: TopicIdPartition,
-    wish: &Wish,
+    wish: &PartitionFetch,
     fetch: &OwnerFetch,
     space: usize,
     at_least_one: bool,
@@ -335,7 +335,12 @@ async fn read_one(
 
 /// Checks whether this replica serves the wanted offset. If not, returns the response for the
 /// partition.
-fn check(cluster: &Cluster, partition: &Partition, wish: &Wish, locality: &Locality) -> Result<(), PartitionRead> {
+fn check(
+    cluster: &ClusterShard,
+    partition: &Partition,
+    wish: &PartitionFetch,
+    locality: &Locality,
+) -> Result<(), PartitionRead> {
     match locality {
         Locality::Anywhere | Locality::Here if partition.is_leader() => check_position(partition, wish),
         _ => check_by_locality(cluster, partition, wish, locality),
@@ -344,9 +349,9 @@ fn check(cluster: &Cluster, partition: &Partition, wish: &Wish, locality: &Local
 
 #[cold]
 fn check_by_locality(
-    cluster: &Cluster,
+    cluster: &ClusterShard,
     partition: &Partition,
-    wish: &Wish,
+    wish: &PartitionFetch,
     locality: &Locality,
 ) -> Result<(), PartitionRead> {
     if partition.is_leader() {
@@ -363,7 +368,7 @@ fn check_by_locality(
 
 /// Checks the client's epochs and offset against the log. Fails with an error, or with the point at
 /// which the logs diverge.
-fn check_position(partition: &Partition, wish: &Wish) -> Result<(), PartitionRead> {
+fn check_position(partition: &Partition, wish: &PartitionFetch) -> Result<(), PartitionRead> {
     let failed = |error| Err(PartitionRead::failed(error));
     if let Err(mismatch) = partition.check_epoch(wish.current_leader_epoch) {
         return failed(errors::of_epoch(mismatch));

@@ -45,7 +45,7 @@ pub(crate) type Key = (TopicKey, i32);
 /// The part of a fetch request that concerns one partition: the wanted offset, the limit and the
 /// known epochs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Wish {
+pub(crate) struct PartitionFetch {
     pub(crate) offset: i64,
     pub(crate) max_bytes: i32,
     pub(crate) current_leader_epoch: i32,
@@ -54,15 +54,15 @@ pub(crate) struct Wish {
 
 /// The offsets of a partition in the last response that contained them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Told {
+pub(crate) struct SentOffsets {
     pub(crate) high_watermark: i64,
     pub(crate) last_stable: i64,
     pub(crate) log_start: i64,
 }
 
 struct Entry {
-    wish: Wish,
-    told: Option<Told>,
+    wish: PartitionFetch,
+    told: Option<SentOffsets>,
 }
 
 /// One fetch session.
@@ -87,7 +87,7 @@ pub(crate) struct Sessions {
 
 /// The principal, the session id and the epoch of a request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asked<'a> {
+pub(crate) struct SessionRequest<'a> {
     pub(crate) principal: &'a Principal,
     pub(crate) id: i32,
     pub(crate) epoch: i32,
@@ -100,7 +100,7 @@ pub(crate) struct Fetchable {
     pub(crate) session: i32,
     /// Whether the response contains only the partitions with news.
     pub(crate) incremental: bool,
-    pub(crate) partitions: Vec<(Key, Wish)>,
+    pub(crate) partitions: Vec<(Key, PartitionFetch)>,
 }
 
 impl Sessions {
@@ -121,8 +121,8 @@ impl Sessions {
     /// Applies a request to its session and returns the partitions to fetch.
     pub(crate) fn begin(
         &mut self,
-        asked: Asked<'_>,
-        wishes: Vec<(Key, Wish)>,
+        asked: SessionRequest<'_>,
+        wishes: Vec<(Key, PartitionFetch)>,
         forgotten: &[Key],
         now: Instant,
         new_id: impl FnMut() -> i32,
@@ -144,8 +144,8 @@ impl Sessions {
 
     fn go_on(
         &mut self,
-        asked: Asked<'_>,
-        wishes: Vec<(Key, Wish)>,
+        asked: SessionRequest<'_>,
+        wishes: Vec<(Key, PartitionFetch)>,
         forgotten: &[Key],
         now: Instant,
     ) -> Result<Fetchable, ErrorCode> {
@@ -213,7 +213,7 @@ impl Sessions {
     fn open(
         &mut self,
         principal: &Principal,
-        wishes: &[(Key, Wish)],
+        wishes: &[(Key, PartitionFetch)],
         now: Instant,
         mut new_id: impl FnMut() -> i32,
     ) -> i32 {
@@ -247,7 +247,7 @@ impl Sessions {
 
     /// Records what the response contains about a partition. Returns whether the partition must be
     /// in the response even if it has no records.
-    pub(crate) fn is_news(&mut self, session: i32, key: &Key, told: Option<Told>) -> bool {
+    pub(crate) fn is_news(&mut self, session: i32, key: &Key, told: Option<SentOffsets>) -> bool {
         let Some(entry) = self.by_id.get_mut(&session).and_then(|session| session.partitions.get_mut(key)) else {
             return true;
         };
@@ -269,7 +269,7 @@ impl Sessions {
 }
 
 impl Session {
-    fn wish(&mut self, wishes: impl IntoIterator<Item = (Key, Wish)>) {
+    fn wish(&mut self, wishes: impl IntoIterator<Item = (Key, PartitionFetch)>) {
         // The partitions of a topic follow each other in the list and share one copy of its name.
         let mut last: Option<TopicKey> = None;
         for (key, wish) in wishes {
@@ -320,11 +320,11 @@ mod tests {
         (TopicKey::Name(Str::from_static("t")), partition)
     }
 
-    fn wish(offset: i64) -> Wish {
-        Wish { offset, max_bytes: 1, current_leader_epoch: -1, last_fetched_epoch: -1 }
+    fn wish(offset: i64) -> PartitionFetch {
+        PartitionFetch { offset, max_bytes: 1, current_leader_epoch: -1, last_fetched_epoch: -1 }
     }
 
-    fn wishes(partitions: &[i32]) -> Vec<(Key, Wish)> {
+    fn wishes(partitions: &[i32]) -> Vec<(Key, PartitionFetch)> {
         partitions.iter().map(|partition| (key(*partition), wish(0))).collect()
     }
 
@@ -342,7 +342,7 @@ mod tests {
             next
         };
         let fetchable = sessions.begin(
-            Asked { principal: &Principal::ANONYMOUS, id, epoch },
+            SessionRequest { principal: &Principal::ANONYMOUS, id, epoch },
             wishes(partitions),
             &forgotten,
             now,
@@ -425,7 +425,7 @@ mod tests {
         let topic = TopicKey::Name(Str::from_utf8(frame.slice(15..24)).expect("it is text"));
         let wishes = (0..3).map(|partition| ((topic.clone(), partition), wish(0))).collect();
         sessions
-            .begin(Asked { principal: &Principal::ANONYMOUS, id: 0, epoch: 0 }, wishes, &[], NOW, || 1)
+            .begin(SessionRequest { principal: &Principal::ANONYMOUS, id: 0, epoch: 0 }, wishes, &[], NOW, || 1)
             .expect("a new session");
         let address = |(key, _): &Key| match key {
             TopicKey::Name(name) => name.as_str().as_ptr(),
@@ -441,7 +441,7 @@ mod tests {
         let mut sessions = Sessions::new(4, u64::MAX);
         begin(&mut sessions, (0, 0), &[1], &[], NOW).expect("a new session");
         let by_id = vec![((TopicKey::Id(TopicId(7)), 1), wish(0))];
-        let asked = Asked { principal: &Principal::ANONYMOUS, id: 1, epoch: 1 };
+        let asked = SessionRequest { principal: &Principal::ANONYMOUS, id: 1, epoch: 1 };
         assert_eq!(sessions.begin(asked, by_id, &[], NOW, || 9), Err(ErrorCode::FetchSessionTopicIdError));
     }
 
@@ -457,7 +457,7 @@ mod tests {
     fn an_incremental_response_has_only_changed_partitions() {
         let mut sessions = Sessions::new(4, u64::MAX);
         begin(&mut sessions, (0, 0), &[1], &[], NOW).expect("a new session");
-        let told = Some(Told { high_watermark: 5, last_stable: 5, log_start: 0 });
+        let told = Some(SentOffsets { high_watermark: 5, last_stable: 5, log_start: 0 });
         assert!(sessions.is_news(1, &key(1), told));
         assert!(!sessions.is_news(1, &key(1), told));
         assert!(sessions.is_news(1, &key(1), None));

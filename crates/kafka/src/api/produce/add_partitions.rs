@@ -10,7 +10,7 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_coordinator::transaction::{
     AddMode, AddPartitionsToTxn, ProducerIdAndEpoch, TransactionPartitions, TransactionVersion, VERIFICATIONS_MAX,
 };
@@ -71,7 +71,7 @@ fn producer_of(item: &Item) -> Option<ProducerIdAndEpoch> {
 /// Returns the indexes in `items` of the batches that would be refused for lack of a permission,
 /// each with a new guard. Partitions that this broker does not lead refuse their batches later.
 async fn unverified(
-    cluster: &Cluster,
+    cluster: &ClusterShard,
     producer: ProducerIdAndEpoch,
     items: &[Item],
 ) -> Vec<(usize, VerificationGuard)> {
@@ -123,7 +123,7 @@ async fn verify(
 }
 
 /// Tells the partitions that these batches will be sent again, so that no later one overtakes them.
-async fn note_refused(cluster: &Cluster, items: Vec<Item>) {
+async fn note_refused(cluster: &ClusterShard, items: Vec<Item>) {
     let wanted = items.into_iter().map(|item| Ok((item.target, item.batch))).collect();
     let note = |partition: Rc<Partition>, batch| {
         partition.refused(&batch, rt::unix_ms());
@@ -134,7 +134,7 @@ async fn note_refused(cluster: &Cluster, items: Vec<Item>) {
 
 /// Returns the partitions by the names of their topics. A topic that was deleted meanwhile is left
 /// out; it gets no markers, and needs none.
-fn named(cluster: &Cluster, ids: impl Iterator<Item = TopicIdPartition>) -> TransactionPartitions {
+fn named(cluster: &ClusterShard, ids: impl Iterator<Item = TopicIdPartition>) -> TransactionPartitions {
     let (state, mut partitions) = (cluster.state(), TransactionPartitions::new());
     for id in ids {
         if let Some(topic) = state.topic_by_id(id.topic) {

@@ -4,7 +4,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::Acks;
 use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{AckPolicy, AppendOutcome, AppendedBatch, BacklogSlot, Partition};
@@ -32,7 +32,7 @@ pub(crate) fn late() -> Failure {
 /// the shard cannot take more records before the deadline, none of the batches is appended. Batches
 /// whose followers are far behind are appended later, in order.
 pub(crate) async fn append_all(
-    owner: Rc<Cluster>,
+    owner: Rc<ClusterShard>,
     batches: Vec<Item>,
     policy: AckPolicy,
     permit: Option<Arc<Foreign<Permit>>>,
@@ -90,7 +90,7 @@ pub(crate) async fn append_all(
 }
 
 async fn append_when_due(
-    owner: &Cluster,
+    owner: &ClusterShard,
     item: &Item,
     slot: BacklogSlot,
     policy: AckPolicy,
@@ -112,7 +112,7 @@ async fn append_when_due(
 }
 
 fn append(
-    owner: &Cluster,
+    owner: &ClusterShard,
     partition: Option<Rc<Partition>>,
     Item { batch, confirmed, .. }: &Item,
     acks: Acks,
@@ -135,11 +135,11 @@ fn append(
 }
 
 /// Returns `min.insync.replicas`, or the number of replicas if that is smaller.
-fn in_sync_min(owner: &Cluster, partition: &Partition) -> usize {
+fn in_sync_min(owner: &ClusterShard, partition: &Partition) -> usize {
     owner.state().in_sync_min(partition.id(), partition.config().min_insync_replicas)
 }
 
-async fn until_acked(owner: &Cluster, partition: &Partition, appended: AppendedBatch, acks: Acks) -> ItemResult {
+async fn until_acked(owner: &ClusterShard, partition: &Partition, appended: AppendedBatch, acks: Acks) -> ItemResult {
     let outcome = match appended.is_transactional {
         // If `write.caching` could lose the batch, its transaction would be committed without it.
         true => Box::pin(partition.until_committed(appended.receipt)).await,

@@ -4,7 +4,7 @@
 //! The new batches of one request may be far larger than the request. So the caller passes each
 //! batch to its owner before the next one is compressed, together with the permit that covers it.
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::state::Topic;
 use ailurus_record::{Codec, Compression, RecordError, Workspace};
 use ailurus_rt::{self as rt, Permit};
@@ -31,7 +31,7 @@ pub(crate) fn compression_of(topic: &Topic, config: &TopicConfig) -> Option<Comp
 
 /// Gives the batch of `item` the codec of its topic. Returns the permit for the new batch; `None`
 /// if the batch has that codec already.
-pub(super) async fn recompress(cluster: &Cluster, item: &mut Item) -> Result<Option<Permit>, Failure> {
+pub(super) async fn recompress(cluster: &ClusterShard, item: &mut Item) -> Result<Option<Permit>, Failure> {
     let (to, bytes_max) = {
         let state = cluster.state();
         let topic = state.topic_by_id(item.target.topic).ok_or(Failure::of(ErrorCode::UnknownTopicOrPartition))?;

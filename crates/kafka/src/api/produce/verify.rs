@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::state::Topic;
 use ailurus_model::{Acks, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::TransactionConfirmed;
@@ -121,7 +121,7 @@ pub(super) fn too_large((bytes_max, limit): (usize, Limit), batch: impl Display)
 }
 
 /// Finds the topic by its name, or from version 13 on by its id, if the client may write to it.
-fn topic_for(cluster: &Cluster, request: &Request, name: &str, id: TopicId) -> Result<Target, ErrorCode> {
+fn topic_for(cluster: &ClusterShard, request: &Request, name: &str, id: TopicId) -> Result<Target, ErrorCode> {
     let state = cluster.state();
     let topic = match request.version() {
         ..13 => state.topic(name),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_model::{PartitionId, ShardId, TopicId, TopicIdPartition};
 use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
@@ -18,12 +18,12 @@ const UNKNOWN_PARTITIONS_MAX: usize = 1000;
 
 /// Returns the largest number of partitions of a request or a session. Each gets an answer, which
 /// is much longer than its part of the request.
-pub(super) fn partitions_max(cluster: &Cluster) -> usize {
+pub(super) fn partitions_max(cluster: &ClusterShard) -> usize {
     cluster.state().partitions_count() + UNKNOWN_PARTITIONS_MAX
 }
 
 /// Refuses a request that names more than [`partitions_max`] partitions.
-pub(super) fn check_count(cluster: &Cluster, partitions: usize) -> Result<(), Explained> {
+pub(super) fn check_count(cluster: &ClusterShard, partitions: usize) -> Result<(), Explained> {
     let why = "the request names many more partitions than there are";
     match ailurus_rt::Limit::UnknownPartitions.admits(partitions <= partitions_max(cluster), why) {
         true => Ok(()),

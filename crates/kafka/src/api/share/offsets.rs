@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use ailurus_cluster::Cluster;
+use ailurus_cluster::ClusterShard;
 use ailurus_coordinator::share::GroupProgress;
 use ailurus_model::{Offset, TopicId, TopicIdPartition};
 use ailurus_security::acl::{Operation, ResourceType};
@@ -35,7 +35,7 @@ const LAG_VERSION_MIN: i16 = 1;
 type Logs = BTreeMap<TopicIdPartition, Range<Offset>>;
 
 /// Returns the id of a topic, or [`TopicId::NONE`] if it does not exist.
-fn id_of(cluster: &Cluster, name: &str) -> TopicId {
+fn id_of(cluster: &ClusterShard, name: &str) -> TopicId {
     cluster.state().topic(name).map_or(TopicId::NONE, |topic| topic.id)
 }
 
@@ -109,7 +109,7 @@ fn not_described((topic_name, partitions): (Str, Vec<i32>)) -> DescribeShareGrou
 }
 
 /// Returns the partitions of `progress` whose topics still exist, by the names of these topics.
-fn by_name(cluster: &Cluster, progress: &GroupProgress) -> Vec<(Str, Vec<i32>)> {
+fn by_name(cluster: &ClusterShard, progress: &GroupProgress) -> Vec<(Str, Vec<i32>)> {
     let (state, ids) = (cluster.state(), progress.keys().copied().collect::<Vec<_>>());
     let topic = |ids: &[TopicIdPartition]| {
         Some((Str::from(&*state.topic_by_id(ids[0].topic)?.name), ids.iter().map(|id| id.partition.0).collect()))
@@ -118,7 +118,7 @@ fn by_name(cluster: &Cluster, progress: &GroupProgress) -> Vec<(Str, Vec<i32>)> 
 }
 
 /// Asks the replicas of the partitions for their logs. The most advanced answer counts.
-async fn logs(cluster: &Cluster, progress: &GroupProgress) -> Logs {
+async fn logs(cluster: &ClusterShard, progress: &GroupProgress) -> Logs {
     let started: Vec<_> = progress.iter().filter(|(_, progress)| progress.is_some()).map(|(id, _)| *id).collect();
     let mut logs = Logs::new();
     if !started.is_empty() {

@@ -243,7 +243,7 @@ mod tests {
     #[test]
     fn announced_buffers_use_no_memory_before_they_are_written() {
         const TOTAL: usize = 32 << 20;
-        let machine = crate::run(crate::Config { shards: 1, ..crate::Config::small() }, || async {
+        let machine = crate::run(crate::RuntimeConfig { shards: 1, ..crate::RuntimeConfig::small() }, || async {
             let kept = || Shard::with(|shard| shard.slab.kept_bytes() as usize);
             for size in [MAPPED_MIN, 256 << 10, KEPT_MAX, KEPT_MAX + PAGE, 3 << 20] {
                 // With this many buffers, [`DmaBuf::new`] would have created arenas and kept some

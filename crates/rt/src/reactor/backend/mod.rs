@@ -7,7 +7,7 @@
 
 pub(crate) mod report;
 
-use crate::config::{Backend, Config, Error};
+use crate::config::{Backend, RuntimeConfig, RuntimeError};
 use crate::reactor::driver::Driver;
 use crate::reactor::shard::{Machine, Shard};
 use compio::driver::op::OpCodeFlag;
@@ -41,7 +41,7 @@ pub fn backend() -> BackendReport {
 
 /// Sets up the best available backend. This must run on the shard's own thread, because an io_uring
 /// instance with a single issuer accepts operations only from the thread that created it.
-pub(crate) fn climb(config: &Config) -> Result<Rc<Driver>, Error> {
+pub(crate) fn climb(config: &RuntimeConfig) -> Result<Rc<Driver>, RuntimeError> {
     let mut refused = Vec::new();
     for rung in Rung::REAL {
         match config.backend {
@@ -55,7 +55,7 @@ pub(crate) fn climb(config: &Config) -> Result<Rc<Driver>, Error> {
             Err(error) => refused.push(format!("{rung}: {error}")),
         }
     }
-    Err(Error::NoDriver(refused.join("; ")))
+    Err(RuntimeError::NoDriver(refused.join("; ")))
 }
 
 fn build(rung: Rung, entries: u32) -> io::Result<(Proactor, u32)> {

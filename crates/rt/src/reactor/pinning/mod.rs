@@ -161,7 +161,7 @@ fn usage(cpus: &[usize]) -> Option<Usage> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
+    use crate::config::RuntimeConfig;
     use crate::fs::space::Space;
 
     #[test]
@@ -179,7 +179,7 @@ mod tests {
     /// of this thread.
     fn with_pinned_thread(case: impl FnOnce(&Hub, Pinner, &dyn Fn() -> CpuSet)) {
         let Cpus { ids, set, .. } = Cpus::of_process();
-        let hub = Hub::new(Config::small(), 1, 0, Space::unlimited(), set).unwrap();
+        let hub = Hub::new(RuntimeConfig::small(), 1, 0, Space::unlimited(), set).unwrap();
         let (stop, stopped) = std::sync::mpsc::channel::<()>();
         let (tell, told) = std::sync::mpsc::channel();
         let shard = crate::reactor::thread::start_thread_on(Some(only(ids[0])), "shard", move || {

@@ -55,7 +55,7 @@ impl Holder {
         self.key.serialize_pem() + &self.certificate
     }
 
-    fn identity(&self) -> Identity {
+    fn identity(&self) -> TlsIdentity {
         parse(self.keystore()).unwrap()
     }
 
@@ -68,9 +68,9 @@ fn ca() -> Holder {
     Holder::self_signed(of_ca("ca"))
 }
 
-fn parse(keystore: impl Into<Vec<u8>>) -> Result<Identity, Error> {
+fn parse(keystore: impl Into<Vec<u8>>) -> Result<TlsIdentity, TlsConfigError> {
     let pem = Pem::new("store", keystore.into());
-    Identity::parse(&pem, &pem)
+    TlsIdentity::parse(&pem, &pem)
 }
 
 fn words(text: &str) -> Vec<String> {
@@ -86,7 +86,7 @@ fn for_brokers(subjects: &str) -> ServerOptions {
     ServerOptions { peers: Peers::Brokers { subjects: subjects.into() }, ..for_clients(ClientAuth::None) }
 }
 
-fn context(options: &ServerOptions, own: &Holder, ca: &Holder) -> Result<Context, Error> {
+fn context(options: &ServerOptions, own: &Holder, ca: &Holder) -> Result<Context, TlsConfigError> {
     Context::new(options, &own.identity(), &ca.trusted(), || NOW_MS)
 }
 
@@ -271,7 +271,7 @@ fn versions_and_cipher_suites_are_limited_as_configured() {
         context(&ServerOptions { protocols, cipher_suites, ..for_clients(ClientAuth::None) }, &own, &ca)
     };
     let old = config(&ClientOptions { protocols: words("TLSv1.2"), ..client(&ca, None) });
-    let with_old = |context: Result<Context, Error>| meet(old.clone(), "broker", &Tls::new(context.unwrap()));
+    let with_old = |context: Result<Context, TlsConfigError>| meet(old.clone(), "broker", &Tls::new(context.unwrap()));
     assert_says(with_old(server("TLSv1.3", "")), "PeerIncompatible");
     assert_says(with_old(server("", "TLS_AES_256_GCM_SHA384")), "PeerIncompatible");
     assert!(with_old(server("", "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384")).is_ok());

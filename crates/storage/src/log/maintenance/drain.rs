@@ -10,7 +10,7 @@ use crate::error::StorageError;
 use crate::log::budget::Hold;
 use crate::log::replica_log::Log;
 use crate::log::state::LogStatus;
-use crate::segment::{DrainRound, Frame, SegmentCheckpoint, SegmentError, TailFacts};
+use crate::segment::{DrainRound, SegmentCheckpoint, SegmentError, SegmentFrame, TailFacts};
 
 /// A part of the tail that was written to segments but is not flushed there yet. Holds the lock
 /// that keeps drains and checkpoints of this log apart.
@@ -78,9 +78,9 @@ impl Drainer<'_> {
             // not flush them.
             let written = self.log.segments().end().index;
             let frames = state.tail.frames_until(upto).into_iter();
-            (frames.filter(|frame| frame.index >= written).collect::<Vec<Frame>>(), state.tail_since_ms)
+            (frames.filter(|frame| frame.index >= written).collect::<Vec<SegmentFrame>>(), state.tail_since_ms)
         };
-        let bytes = frames.iter().map(Frame::encoded_len).sum();
+        let bytes = frames.iter().map(SegmentFrame::encoded_len).sum();
         let written = self.write_segments(&frames, since_ms, round).await;
         let rolled = written.map_err(|error| self.log.failed_if(error))?;
         let is_new = !frames.is_empty() || rolled || self.log.segments().end().index > self.log.drained().index;
@@ -90,7 +90,7 @@ impl Drainer<'_> {
     /// Appends `frames` to the segments. Returns whether the last segment was closed afterwards.
     async fn write_segments(
         self,
-        frames: &[Frame],
+        frames: &[SegmentFrame],
         since_ms: i64,
         round: &mut DrainRound,
     ) -> Result<bool, SegmentError> {

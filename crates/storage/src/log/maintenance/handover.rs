@@ -9,7 +9,7 @@ use crate::journal::gather::{Due, Payload};
 use crate::log::replica_log::Log;
 use crate::log::state::LogStatus;
 use crate::log::tail::TailEntry;
-use crate::position::Position;
+use crate::position::LogPosition;
 use crate::recovery::checkpoint::{CheckpointFile, encode_names};
 use crate::recovery::collect::RecoveredLog;
 use crate::segment::SegmentCheckpoint;
@@ -56,7 +56,7 @@ impl Handover<'_> {
 
     /// Stops accepting entries, if all entries of the log are in segments, which end at `end`.
     /// Returns false if not.
-    pub(crate) fn leave(self, end: Position) -> bool {
+    pub(crate) fn leave(self, end: LogPosition) -> bool {
         let mut state = self.log.state_mut();
         state.leaving = end.index > state.frontiers.appended;
         state.leaving

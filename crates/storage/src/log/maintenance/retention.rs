@@ -12,7 +12,7 @@ use crate::config::LogConfig;
 use crate::log::replica_log::Log;
 use crate::log::state::LogState;
 use crate::log::tail::TailEntry;
-use crate::position::{LogStart, Position};
+use crate::position::{LogPosition, LogStart};
 use crate::segment::SegmentError;
 
 /// Applies retention to one log.
@@ -125,7 +125,7 @@ fn is_expired(state: &LogState, entry: &TailEntry, config: &LogConfig, now_ms: i
 
 /// Returns the position after the last tail entry that lies completely before the durable log
 /// start.
-fn tail_end_before_start(state: &LogState) -> Option<Position> {
+fn tail_end_before_start(state: &LogState) -> Option<LogPosition> {
     let start: Index = state.durable_start().index;
     state.tail.entries().iter().take_while(|entry| entry.last < start).last().map(TailEntry::end)
 }

@@ -16,7 +16,7 @@ use crate::Background;
 use crate::config::LogConfig;
 use crate::segment::dir::remove_file;
 use crate::segment::files::SegmentFiles;
-use crate::segment::format::frame::{Body, Frame, Seal};
+use crate::segment::format::frame::{FrameBody, Seal, SegmentFrame};
 use crate::segment::format::header::FileHeader;
 use crate::segment::format::summary::Summary;
 use crate::segment::index_files::IndexFiles;
@@ -27,7 +27,7 @@ use crate::segment::read::walker::StoredFrame;
 use crate::segment::rewrite::install::{RewriteInstaller, Rewritten};
 use crate::segment::scrub::SegmentChecker;
 use crate::segment::write::blocks::BlockWriter;
-use crate::segment::{Position, SegmentError};
+use crate::segment::{LogPosition, SegmentError};
 
 /// The result of a compaction pass.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -388,7 +388,7 @@ impl<'a> SegmentCompactor<'a> {
         group: &[Rc<Segment>],
         facts: &[CompactionFacts],
         sieve: &Sieve<'_>,
-    ) -> Result<(FileHeader, Position), SegmentError> {
+    ) -> Result<(FileHeader, LogPosition), SegmentError> {
         let base = self.indexes.summary(&group[0]).await?.base;
         let end = self.indexes.summary(&group[group.len() - 1]).await?.end;
         let header = FileHeader {
@@ -429,12 +429,12 @@ async fn sift(sieve: &Sieve<'_>, walked: &StoredFrame) -> Result<Sieved, Segment
     }
 }
 
-fn frame_of(walked: StoredFrame, sieved: Sieved) -> Option<Frame> {
+fn frame_of(walked: StoredFrame, sieved: Sieved) -> Option<SegmentFrame> {
     let StoredFrame { header, payload, .. } = walked;
     let body = match sieved {
         Sieved::Whole => header.body(payload),
-        Sieved::Part(part) => Body::Batch(part),
+        Sieved::Part(part) => FrameBody::Batch(part),
         Sieved::Gone => return None,
     };
-    Some(Frame { term: header.term, index: header.index, body })
+    Some(SegmentFrame { term: header.term, index: header.index, body })
 }

@@ -221,7 +221,7 @@ impl Judge for Sifting<'_> {
 mod tests {
     use super::*;
     use ailurus_model::Term;
-    use ailurus_record::{BatchBuilder, MarkerRecord, Outcome, records};
+    use ailurus_record::{BatchBuilder, MarkerRecord, TransactionOutcome, records};
     use ailurus_rt::sim::{Sim, SimConfig};
 
     /// The producer whose transactions are aborted.
@@ -338,7 +338,7 @@ mod tests {
     fn transaction(producer: i64) -> [Bytes; 2] {
         let mut builder = BatchBuilder::new().at(Offset(0), Term(1)).producer(producer, 0, 0).transactional();
         builder.push(10, Some(b"a"), Some(b"1"), &[]);
-        let outcome = if producer == ABORTING { Outcome::Abort } else { Outcome::Commit };
+        let outcome = if producer == ABORTING { TransactionOutcome::Abort } else { TransactionOutcome::Commit };
         let marker = MarkerRecord { outcome, coordinator_epoch: 0 };
         [builder.build(), marker.build(BatchBuilder::new().at(Offset(1), Term(1)), producer, 0, 10)]
     }

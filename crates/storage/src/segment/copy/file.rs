@@ -8,18 +8,18 @@ use ailurus_record::BatchHeader;
 use ailurus_rt::{self as rt, DmaBuf, File, IoClass};
 use bytes::Bytes;
 
-use super::piece::Piece;
+use super::piece::SegmentPiece;
 use crate::log::controls::TERM_START;
 use crate::log::epochs::EpochTable;
 use crate::segment::files::SegmentFiles;
-use crate::segment::format::frame::{Body, CONTROL_BYTES_MAX, Frame, PAYLOAD_BYTES_MAX, Seal};
+use crate::segment::format::frame::{CONTROL_BYTES_MAX, FrameBody, PAYLOAD_BYTES_MAX, Seal, SegmentFrame};
 use crate::segment::format::header::{FILE_HEADER_LEN, FileHeader};
 use crate::segment::format::index::SparseIndex;
 use crate::segment::format::name::SegmentName;
 use crate::segment::format::summary::Summary;
 use crate::segment::shard::BLOCK;
 use crate::segment::write::blocks::BlockWriter;
-use crate::segment::{Position, SegmentError};
+use crate::segment::{LogPosition, SegmentError};
 
 /// Maximum number of control entries that may be missing in one piece. Each one takes a row of the
 /// epoch table, so an invalid position must not claim any number of them.
@@ -58,7 +58,7 @@ impl Drop for Temporary {
 
 impl CopyFile {
     /// Creates the file for a copy that begins at `base`.
-    pub(super) async fn create(files: &Rc<SegmentFiles>, base: Position) -> Result<CopyFile, SegmentError> {
+    pub(super) async fn create(files: &Rc<SegmentFiles>, base: LogPosition) -> Result<CopyFile, SegmentError> {
         files.dir().remove_abandoned().await?;
         let _lock = files.lock().await?;
         files.make_dir().await?;
@@ -85,7 +85,7 @@ impl CopyFile {
     }
 
     /// Returns the position at which the next piece begins.
-    pub(crate) fn end(&self) -> Position {
+    pub(crate) fn end(&self) -> LogPosition {
         self.summary.end
     }
 
@@ -109,7 +109,7 @@ impl CopyFile {
     }
 
     /// Appends a piece. An invalid piece leaves the file unchanged.
-    pub(crate) async fn append(&mut self, piece: &Piece) -> Result<(), SegmentError> {
+    pub(crate) async fn append(&mut self, piece: &SegmentPiece) -> Result<(), SegmentError> {
         check(self.end(), piece).map_err(|what| self.invalid(what))?;
         let (mut writer, path) = (self.take_writer()?, self.path());
         if piece.tombstones_removed_below > self.end().offset {
@@ -118,11 +118,11 @@ impl CopyFile {
         }
         for frame in &piece.frames {
             let starts_term =
-                matches!(&frame.body, Body::Control { payload, .. } if payload.first() == Some(&TERM_START));
+                matches!(&frame.body, FrameBody::Control { payload, .. } if payload.first() == Some(&TERM_START));
             let before = frame.header().base(frame.term);
             let follows_lost_start = before.controls() > self.end().controls() && !starts_term;
             let term = if follows_lost_start { frame.term } else { self.end().term };
-            self.skip_to(&mut writer, Position { term, ..before });
+            self.skip_to(&mut writer, LogPosition { term, ..before });
             self.put(&mut writer, frame);
             writer.write_full(&self.file).await.map_err(SegmentError::io("write", &path))?;
             rt::yield_if_needed().await;
@@ -133,18 +133,18 @@ impl CopyFile {
     }
 
     /// Moves the end over a gap.
-    fn skip_to(&mut self, writer: &mut BlockWriter, to: Position) {
+    fn skip_to(&mut self, writer: &mut BlockWriter, to: LogPosition) {
         // A file without records becomes the growing segment, which must not have gaps. So control
         // entries that were lost to damage are replaced by entries without an effect.
         while to.offset == self.summary.base.offset && self.end().index < to.index {
-            let body = Body::Control { offset: to.offset, payload: Bytes::from_static(&[TERM_START]) };
-            self.put(writer, &Frame { term: to.term, index: self.end().index, body });
+            let body = FrameBody::Control { offset: to.offset, payload: Bytes::from_static(&[TERM_START]) };
+            self.put(writer, &SegmentFrame { term: to.term, index: self.end().index, body });
         }
         self.epochs.on_gap(self.summary.end, to);
         self.summary.end = to;
     }
 
-    fn put(&mut self, writer: &mut BlockWriter, frame: &Frame) {
+    fn put(&mut self, writer: &mut BlockWriter, frame: &SegmentFrame) {
         let header = frame.header();
         self.name_term.get_or_insert(frame.term);
         if self.summary.max_timestamp < 0 && header.max_timestamp() >= 0 {
@@ -197,7 +197,7 @@ impl CopyFile {
 }
 
 /// Checks that `piece` can continue a log at `from`.
-fn check(from: Position, piece: &Piece) -> Result<(), String> {
+fn check(from: LogPosition, piece: &SegmentPiece) -> Result<(), String> {
     let mut end = from;
     for frame in &piece.frames {
         if !is_storable(frame) {
@@ -216,13 +216,13 @@ fn check(from: Position, piece: &Piece) -> Result<(), String> {
     }
 }
 
-fn is_storable(frame: &Frame) -> bool {
+fn is_storable(frame: &SegmentFrame) -> bool {
     let (width, bytes_max) = match &frame.body {
-        Body::Batch(bytes) => match BatchHeader::parse(bytes) {
+        FrameBody::Batch(bytes) => match BatchHeader::parse(bytes) {
             Ok(header) if header.size_in_bytes() == bytes.len() => (header.offsets_count(), PAYLOAD_BYTES_MAX),
             _ => return false,
         },
-        Body::Control { .. } => (1, CONTROL_BYTES_MAX),
+        FrameBody::Control { .. } => (1, CONTROL_BYTES_MAX),
     };
     frame.payload_len() <= bytes_max as usize && frame.index.0.checked_add(width).is_some()
 }

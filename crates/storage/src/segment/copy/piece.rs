@@ -3,23 +3,23 @@
 use ailurus_model::{Index, Offset};
 use ailurus_rt::IoClass;
 
-use crate::segment::damage::Damage;
+use crate::segment::damage::DamagedRange;
 use crate::segment::files::SegmentFiles;
-use crate::segment::format::frame::{Frame, FrameHeader};
+use crate::segment::format::frame::{FrameHeader, SegmentFrame};
 use crate::segment::index_files::IndexFiles;
 use crate::segment::markers::Markers;
 use crate::segment::read::source::{LocalSource, Seek, SegmentLocation};
 use crate::segment::read::walker::{FrameOrDamage, StoredFrame};
-use crate::segment::{Position, SegmentError};
+use crate::segment::{LogPosition, SegmentError};
 
 /// All stored entries of a range of a log. The range lies within one segment.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Piece {
+pub struct SegmentPiece {
     /// The entries in order. There may be gaps before, between and after them, and there may be no
     /// entries at all.
-    pub frames: Vec<Frame>,
+    pub frames: Vec<SegmentFrame>,
     /// The end of the range, where the next piece begins.
-    pub end: Position,
+    pub end: LogPosition,
     /// Whether `end` is the end of a closed segment or of the drained entries.
     pub ends_segment: bool,
     /// No tombstone at or after this offset had expired in the log when the read ended.
@@ -32,9 +32,9 @@ pub struct Piece {
 /// The range from which a piece is read.
 #[derive(Clone, Copy)]
 pub(crate) struct PieceRange {
-    pub(crate) from: Position,
+    pub(crate) from: LogPosition,
     /// The piece ends here at the latest.
-    pub(crate) until: Position,
+    pub(crate) until: LogPosition,
     /// An index from which the log is known to be stored.
     pub(crate) stored_from: Index,
 }
@@ -54,14 +54,14 @@ impl<'a> PieceReader<'a> {
 
     /// Reads the first piece of `range`. The result, including an error, is valid only if
     /// [`SegmentFiles::revision`] has not changed meanwhile.
-    pub(crate) async fn try_piece(&self, range: PieceRange, max_bytes: usize) -> Result<Piece, SegmentError> {
+    pub(crate) async fn try_piece(&self, range: PieceRange, max_bytes: usize) -> Result<SegmentPiece, SegmentError> {
         let compacted_below = self.markers.compacted_below().await?;
         let (frames, end, ends_segment) = match range.from.index < range.until.index {
             true => self.first_frames(range, max_bytes).await?,
             false => (Vec::new(), range.from, false),
         };
         let tombstones_removed_below = self.markers.tombstones_removed_below();
-        Ok(Piece { frames, end, ends_segment, tombstones_removed_below, compacted_below })
+        Ok(SegmentPiece { frames, end, ends_segment, tombstones_removed_below, compacted_below })
     }
 
     /// Returns the frames of a piece, its end, and whether a closed segment ends there.
@@ -69,7 +69,7 @@ impl<'a> PieceReader<'a> {
         &self,
         PieceRange { from, until, stored_from }: PieceRange,
         max_bytes: usize,
-    ) -> Result<(Vec<Frame>, Position, bool), SegmentError> {
+    ) -> Result<(Vec<SegmentFrame>, LogPosition, bool), SegmentError> {
         if from.offset < self.files.start_offset()
             || until.index > self.files.end().index
             || self.files.list().segments_count() == 0
@@ -97,7 +97,10 @@ impl<'a> PieceReader<'a> {
 
     /// Returns the segment with the entry after `from`. Also returns its end, unless it is growing
     /// or its last records are damaged.
-    async fn locate_after(&self, from: Position) -> Result<Option<(SegmentLocation, Option<Position>)>, SegmentError> {
+    async fn locate_after(
+        &self,
+        from: LogPosition,
+    ) -> Result<Option<(SegmentLocation, Option<LogPosition>)>, SegmentError> {
         let seek = Seek::Index(from.index);
         // The segment that ends at this offset may end with control entries after `from`.
         for offset in [Offset(from.offset.0 - 1), from.offset] {
@@ -116,10 +119,10 @@ impl<'a> PieceReader<'a> {
     async fn frames_between(
         &self,
         location: SegmentLocation,
-        from: Position,
-        until: Position,
+        from: LogPosition,
+        until: LogPosition,
         max_bytes: usize,
-    ) -> Result<(Vec<Frame>, Position), SegmentError> {
+    ) -> Result<(Vec<SegmentFrame>, LogPosition), SegmentError> {
         let (least, most) = self.files.shard().limits.read_bytes;
         let mut walker = self.source.walk(location, IoClass::Background, max_bytes.clamp(least, most)).await?;
         let wanted = |header: &FrameHeader| header.end().index > from.index && header.index < until.index;
@@ -146,18 +149,18 @@ impl<'a> PieceReader<'a> {
                 return Ok((frames, end));
             }
             (left, end) = (left.saturating_sub(payload.len()), header.end());
-            frames.push(Frame { term: header.term, index: header.index, body: header.body(payload) });
+            frames.push(SegmentFrame { term: header.term, index: header.index, body: header.body(payload) });
         }
         Ok((frames, until))
     }
 
     /// Records damage that [`PieceReader::try_piece`] has returned, once its result is known to be
     /// valid, and returns it as an error.
-    pub(crate) fn damaged(&self, damage: Damage) -> SegmentError {
+    pub(crate) fn damaged(&self, damage: DamagedRange) -> SegmentError {
         self.source.damaged(damage)
     }
 
-    fn out_of_range(&self, from: Position) -> SegmentError {
+    fn out_of_range(&self, from: LogPosition) -> SegmentError {
         SegmentError::OutOfRange { wanted: from.offset, start: self.files.start_offset(), end: self.files.end().offset }
     }
 }

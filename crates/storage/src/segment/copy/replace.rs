@@ -12,13 +12,13 @@ use crate::segment::index_files::IndexFiles;
 use crate::segment::list::Segment;
 use crate::segment::markers::Markers;
 use crate::segment::read::log_cache::LogCache;
-use crate::segment::{Position, SegmentError};
+use crate::segment::{LogPosition, SegmentError};
 
 /// A closed segment that a copy is to replace.
 pub(crate) struct Replaced {
     segment: Rc<Segment>,
     /// The end of the segment.
-    pub(crate) until: Position,
+    pub(crate) until: LogPosition,
 }
 
 /// Replaces closed segments of one log by copies.
@@ -46,7 +46,7 @@ impl<'a> SegmentReplacer<'a> {
     pub(crate) async fn begin_replacement(
         &self,
         offset: Offset,
-        boundary_from: &dyn Fn(Offset) -> Position,
+        boundary_from: &dyn Fn(Offset) -> LogPosition,
     ) -> Result<Option<(CopyFile, Replaced)>, SegmentError> {
         let find = async || {
             let Some((segment, end)) = self.files.closed_at(offset.max(self.files.start_offset())) else {
@@ -63,7 +63,7 @@ impl<'a> SegmentReplacer<'a> {
         };
         let Some((from, replaced)) = self.files.retry_if_changed(find).await? else { return Ok(None) };
         let name = replaced.segment.name;
-        let base = Position { index: from.index.plus(name.base.0 - from.offset.0), offset: name.base, ..from };
+        let base = LogPosition { index: from.index.plus(name.base.0 - from.offset.0), offset: name.base, ..from };
         let mut copy = CopyFile::create(self.files, base).await?;
         copy.name_term = Some(name.term);
         if let Some(old) = replaced.segment.summary() {
@@ -74,7 +74,7 @@ impl<'a> SegmentReplacer<'a> {
     }
 
     /// Returns the position between the segments that meet at `offset`, if one of them tells it.
-    async fn boundary_at(&self, offset: Offset) -> Result<Option<Position>, SegmentError> {
+    async fn boundary_at(&self, offset: Offset) -> Result<Option<LogPosition>, SegmentError> {
         let Some((after, _)) = self.files.closed_at(offset) else {
             let list = self.files.list();
             return Ok(Some(list.growing().map_or(list.end(), |growing| growing.summary().base)));

@@ -16,7 +16,7 @@ use super::frame::Seal;
 use super::index::{IndexRow, ROW_LEN};
 use super::name::SegmentName;
 use super::summary::Summary;
-use crate::segment::Position;
+use crate::segment::LogPosition;
 
 /// The checkpoint format version that this code writes.
 pub const CHECKPOINT_VERSION: u8 = 1;
@@ -26,7 +26,7 @@ pub const CHECKPOINT_VERSION: u8 = 1;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SegmentCheckpoint {
     /// All entries before this position are flushed in segments, or were removed by retention.
-    pub end: Position,
+    pub end: LogPosition,
     /// The growing segment, if there is one. It ends at `end`.
     pub growing: Option<GrowingCheckpoint>,
 }
@@ -44,7 +44,7 @@ pub struct GrowingCheckpoint {
 
 impl SegmentCheckpoint {
     /// Returns the checkpoint of a log that has no segments and whose next entry is at `end`.
-    pub fn empty(end: Position) -> Self {
+    pub fn empty(end: LogPosition) -> Self {
         SegmentCheckpoint { end, growing: None }
     }
 
@@ -94,18 +94,18 @@ impl SegmentCheckpoint {
     }
 }
 
-fn put_position(out: &mut Vec<u8>, position: &Position) {
+fn put_position(out: &mut Vec<u8>, position: &LogPosition) {
     out.extend_from_slice(&position.index.0.to_le_bytes());
     out.extend_from_slice(&position.offset.0.to_le_bytes());
     out.extend_from_slice(&position.term.0.to_le_bytes());
 }
 
 impl ByteCursor<'_> {
-    fn position(&mut self) -> Option<Position> {
-        Some(Position { index: Index(self.word()?), offset: Offset(self.word()?), term: self.term()? })
+    fn position(&mut self) -> Option<LogPosition> {
+        Some(LogPosition { index: Index(self.word()?), offset: Offset(self.word()?), term: self.term()? })
     }
 
-    fn growing(&mut self, replica: ReplicaId, end: Position) -> Option<GrowingCheckpoint> {
+    fn growing(&mut self, replica: ReplicaId, end: LogPosition) -> Option<GrowingCheckpoint> {
         let name = SegmentName { base: Offset(self.word()?), term: self.term()? };
         let summary = Summary {
             base: self.position()?,
@@ -132,10 +132,10 @@ mod tests {
 
     #[test]
     fn a_checkpoint_is_decoded_unchanged() {
-        let end = Position { index: Index(105), offset: Offset(100), term: Term(4) };
+        let end = LogPosition { index: Index(105), offset: Offset(100), term: Term(4) };
         let summary = Summary {
             seal: Seal { replica: ReplicaId(9), salt: u64::MAX - 1 },
-            base: Position { index: Index(5), offset: Offset(3), term: Term(1) },
+            base: LogPosition { index: Index(5), offset: Offset(3), term: Term(1) },
             end,
             bytes: 9000,
             max_timestamp: 77,

@@ -19,7 +19,7 @@ use ailurus_record::header::CRC_START;
 use ailurus_record::{BatchHeader, HEADER_LEN, crc_ok};
 use bytes::Bytes;
 
-use crate::segment::Position;
+use crate::segment::LogPosition;
 
 /// Length of the frame header in bytes. The payload follows it.
 pub const FRAME_HEADER_LEN: usize = 24;
@@ -48,7 +48,7 @@ pub enum FrameKind {
 
 /// The content of an entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Body {
+pub enum FrameBody {
     /// A Kafka v2 batch with its final offsets.
     Batch(Bytes),
     /// A control entry, written by Raft. Clients never see it.
@@ -60,39 +60,39 @@ pub enum Body {
     },
 }
 
-impl Body {
+impl FrameBody {
     /// Returns whether this is a batch of a producer. Control entries and transaction markers are
     /// not, and may use the reserve of a full disk.
     pub fn is_data(&self) -> bool {
-        matches!(self, Body::Batch(batch) if !BatchHeader::parse(batch).is_ok_and(|header| header.is_control()))
+        matches!(self, FrameBody::Batch(batch) if !BatchHeader::parse(batch).is_ok_and(|header| header.is_control()))
     }
 
     /// Returns the bytes of the batch, or the payload of the control entry.
     pub(crate) fn bytes(&self) -> &Bytes {
         match self {
-            Body::Batch(bytes) => bytes,
-            Body::Control { payload, .. } => payload,
+            FrameBody::Batch(bytes) => bytes,
+            FrameBody::Control { payload, .. } => payload,
         }
     }
 
-    /// Like [`Body::bytes`], but mutable, so that the bytes can be moved to other memory.
+    /// Like [`FrameBody::bytes`], but mutable, so that the bytes can be moved to other memory.
     pub(crate) fn bytes_mut(&mut self) -> &mut Bytes {
         match self {
-            Body::Batch(bytes) => bytes,
-            Body::Control { payload, .. } => payload,
+            FrameBody::Batch(bytes) => bytes,
+            FrameBody::Control { payload, .. } => payload,
         }
     }
 }
 
 /// A log entry with its term and index.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Frame {
+pub struct SegmentFrame {
     /// The term in which the entry was appended.
     pub term: Term,
     /// The first index of the entry.
     pub index: Index,
     /// The content of the entry.
-    pub body: Body,
+    pub body: FrameBody,
 }
 
 /// Values that the header CRC includes in addition to the frame's own bytes. They tie a frame to
@@ -141,17 +141,17 @@ impl FrameHeader {
     }
 
     /// Returns the position before this entry, given the term of the previous entry.
-    pub fn base(&self, term_before: Term) -> Position {
-        Position { index: self.index, offset: self.offset, term: term_before }
+    pub fn base(&self, term_before: Term) -> LogPosition {
+        LogPosition { index: self.index, offset: self.offset, term: term_before }
     }
 
     /// Returns the position after this entry.
-    pub fn end(&self) -> Position {
+    pub fn end(&self) -> LogPosition {
         let (index, offset) = match &self.batch {
             Some(batch) => (self.index.plus(batch.offsets_count()), batch.next_offset()),
             None => (self.index.next(), self.offset),
         };
-        Position { index, offset, term: self.term }
+        LogPosition { index, offset, term: self.term }
     }
 
     /// Returns the largest timestamp of the records; -1 if there are none.
@@ -209,10 +209,10 @@ impl FrameHeader {
     }
 
     /// Returns the content of the entry as a slice of `payload`.
-    pub fn body(&self, payload: Bytes) -> Body {
+    pub fn body(&self, payload: Bytes) -> FrameBody {
         match self.kind {
-            FrameKind::Batch => Body::Batch(payload),
-            FrameKind::Control => Body::Control { offset: self.offset, payload: payload.slice(8..) },
+            FrameKind::Batch => FrameBody::Batch(payload),
+            FrameKind::Control => FrameBody::Control { offset: self.offset, payload: payload.slice(8..) },
         }
     }
 }
@@ -241,12 +241,12 @@ fn header_crc(header: &[u8; FRAME_HEADER_LEN], covered: &[u8], seal: Seal) -> u3
     crc::crc32c_append(crc, covered)
 }
 
-impl Frame {
+impl SegmentFrame {
     /// Returns the length of the payload on disk in bytes.
     pub fn payload_len(&self) -> usize {
         match &self.body {
-            Body::Batch(bytes) => bytes.len(),
-            Body::Control { payload, .. } => 8 + payload.len(),
+            FrameBody::Batch(bytes) => bytes.len(),
+            FrameBody::Control { payload, .. } => 8 + payload.len(),
         }
     }
 
@@ -261,7 +261,7 @@ impl Frame {
     /// If the payload is longer than its type allows, because such an entry could not be read back.
     pub fn encode(&self, seal: Seal, mut put: impl FnMut(&[u8])) {
         put(&self.head(seal));
-        if let Body::Control { offset, .. } = &self.body {
+        if let FrameBody::Control { offset, .. } = &self.body {
             put(&offset.0.to_be_bytes());
         }
         put(self.body.bytes());
@@ -270,7 +270,7 @@ impl Frame {
     /// Returns the batch of this frame, if it has at least `bytes` bytes.
     pub(in crate::segment) fn batch_of_at_least(&self, bytes: usize) -> Option<&Bytes> {
         match &self.body {
-            Body::Batch(batch) if batch.len() >= bytes => Some(batch),
+            FrameBody::Batch(batch) if batch.len() >= bytes => Some(batch),
             _ => None,
         }
     }
@@ -278,8 +278,8 @@ impl Frame {
     /// Returns the encoded header of the frame.
     pub(in crate::segment) fn head(&self, seal: Seal) -> [u8; FRAME_HEADER_LEN] {
         let kind = match &self.body {
-            Body::Batch(_) => FrameKind::Batch,
-            Body::Control { .. } => FrameKind::Control,
+            FrameBody::Batch(_) => FrameKind::Batch,
+            FrameBody::Control { .. } => FrameKind::Control,
         };
         let len = u32::try_from(self.payload_len()).unwrap_or(u32::MAX);
         assert!(covered_len(kind, len).is_ok(), "a {kind:?} entry of {} bytes cannot be stored", self.payload_len());
@@ -289,8 +289,8 @@ impl Frame {
         head[12..16].copy_from_slice(&self.term.0.to_le_bytes());
         head[16..24].copy_from_slice(&self.index.0.to_le_bytes());
         let crc = match &self.body {
-            Body::Batch(bytes) => header_crc(&head, &bytes[..BATCH_BYTES_COVERED], seal),
-            Body::Control { offset, payload } => {
+            FrameBody::Batch(bytes) => header_crc(&head, &bytes[..BATCH_BYTES_COVERED], seal),
+            FrameBody::Control { offset, payload } => {
                 let mut covered = offset.0.to_be_bytes().to_vec();
                 covered.extend_from_slice(payload);
                 header_crc(&head, &covered, seal)
@@ -306,11 +306,11 @@ impl Frame {
     /// If the batch is invalid. The caller must have verified it and set its offsets.
     pub fn header(&self) -> FrameHeader {
         let (kind, offset, batch) = match &self.body {
-            Body::Batch(bytes) => {
+            FrameBody::Batch(bytes) => {
                 let batch = BatchHeader::parse(bytes).expect("a stamped batch has a sound header");
                 (FrameKind::Batch, Offset(batch.base_offset), Some(batch))
             }
-            Body::Control { offset, .. } => (FrameKind::Control, *offset, None),
+            FrameBody::Control { offset, .. } => (FrameKind::Control, *offset, None),
         };
         FrameHeader { len: self.payload_len() as u32, kind, term: self.term, index: self.index, offset, batch }
     }
@@ -323,20 +323,20 @@ mod tests {
 
     const SEAL: Seal = Seal { replica: ReplicaId(3), salt: 99 };
 
-    fn batch(base: i64) -> Frame {
+    fn batch(base: i64) -> SegmentFrame {
         let mut builder = BatchBuilder::new().at(Offset(base), Term(4));
         for n in 0..3 {
             builder.push(100 + n, Some(b"key"), Some(b"value"), &[]);
         }
-        Frame { term: Term(4), index: Index(base + 2), body: Body::Batch(builder.build()) }
+        SegmentFrame { term: Term(4), index: Index(base + 2), body: FrameBody::Batch(builder.build()) }
     }
 
-    fn control(index: i64) -> Frame {
-        let body = Body::Control { offset: Offset(index - 2), payload: Bytes::from_static(b"term start") };
-        Frame { term: Term(4), index: Index(index), body }
+    fn control(index: i64) -> SegmentFrame {
+        let body = FrameBody::Control { offset: Offset(index - 2), payload: Bytes::from_static(b"term start") };
+        SegmentFrame { term: Term(4), index: Index(index), body }
     }
 
-    fn encode(frame: &Frame, seal: Seal) -> Vec<u8> {
+    fn encode(frame: &SegmentFrame, seal: Seal) -> Vec<u8> {
         let mut out = Vec::new();
         frame.encode(seal, |piece| out.extend_from_slice(piece));
         assert_eq!(out.len() as u64, frame.encoded_len());
@@ -357,7 +357,7 @@ mod tests {
 
     #[test]
     fn a_header_tells_the_position_after_its_entry() {
-        let place = |index, offset| Position { index: Index(index), offset: Offset(offset), term: Term(4) };
+        let place = |index, offset| LogPosition { index: Index(index), offset: Offset(offset), term: Term(4) };
         assert_eq!(batch(10).header().end(), place(15, 13));
         assert_eq!(control(12).header().end(), place(13, 10));
     }

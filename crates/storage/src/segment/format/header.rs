@@ -14,7 +14,7 @@ use ailurus_base::crc;
 use ailurus_model::{Index, Offset, ReplicaId, Term};
 
 use super::frame::Seal;
-use crate::segment::Position;
+use crate::segment::LogPosition;
 
 /// Length of the header in bytes. The first frame begins here.
 pub const FILE_HEADER_LEN: usize = 128;
@@ -30,7 +30,7 @@ pub struct FileHeader {
     /// The values that the header CRC of every frame in this file includes.
     pub seal: Seal,
     /// The position before the first entry.
-    pub base: Position,
+    pub base: LogPosition,
     /// Time at which the file was created, in ms since 1970. For a compacted file, the creation
     /// time of the oldest file that was merged into it.
     pub created_ms: i64,
@@ -39,13 +39,13 @@ pub struct FileHeader {
     pub cleaned_below: Offset,
     /// The position after the last entry, which compaction may have removed. `None` for a file that
     /// was written by appends.
-    pub end: Option<Position>,
+    pub end: Option<LogPosition>,
 }
 
 impl FileHeader {
     /// Returns the encoded header.
     pub fn encode(&self) -> [u8; FILE_HEADER_LEN] {
-        let end = self.end.unwrap_or(Position { index: Index(-1), offset: Offset(-1), term: Term(-1) });
+        let end = self.end.unwrap_or(LogPosition { index: Index(-1), offset: Offset(-1), term: Term(-1) });
         let mut out = [0; FILE_HEADER_LEN];
         out[0..8].copy_from_slice(MAGIC);
         out[8..10].copy_from_slice(&FORMAT_VERSION.to_le_bytes());
@@ -90,7 +90,7 @@ impl FileHeader {
 }
 
 fn decode(bytes: &[u8; FILE_HEADER_LEN]) -> FileHeader {
-    let position = |index_at: usize, offset_at: usize, term_at: usize| Position {
+    let position = |index_at: usize, offset_at: usize, term_at: usize| LogPosition {
         index: Index(i64::from_le_bytes(eight(bytes, index_at))),
         offset: Offset(i64::from_le_bytes(eight(bytes, offset_at))),
         term: Term(i32::from_le_bytes(four(bytes, term_at))),
@@ -123,7 +123,7 @@ mod tests {
     fn header() -> FileHeader {
         FileHeader {
             seal: Seal { replica: ReplicaId(7), salt: 0xfeed },
-            base: Position { index: Index(12), offset: Offset(10), term: Term(3) },
+            base: LogPosition { index: Index(12), offset: Offset(10), term: Term(3) },
             created_ms: 1_700_000_000_000,
             cleaned_below: Offset(10),
             end: None,
@@ -133,7 +133,8 @@ mod tests {
     #[test]
     fn a_header_is_decoded_unchanged() {
         let grown = header();
-        let whole = FileHeader { end: Some(Position { index: Index(40), offset: Offset(37), term: Term(4) }), ..grown };
+        let whole =
+            FileHeader { end: Some(LogPosition { index: Index(40), offset: Offset(37), term: Term(4) }), ..grown };
         assert_eq!(FileHeader::parse(&grown.encode(), ReplicaId(7)), Ok(grown));
         assert_eq!(FileHeader::parse(&whole.encode(), ReplicaId(7)), Ok(whole));
     }

@@ -17,7 +17,7 @@ use ailurus_model::{Index, Offset, ReplicaId, Term};
 use super::frame::{FrameHeader, Seal};
 use super::header::{FILE_HEADER_LEN, FileHeader};
 use super::index::{INDEX_ROWS_MAX, IndexRow, ROW_LEN, SparseIndex};
-use crate::segment::Position;
+use crate::segment::LogPosition;
 
 /// The version of the index file format that this code writes.
 pub const INDEX_FILE_VERSION: u16 = 1;
@@ -31,9 +31,9 @@ pub struct Summary {
     /// The values that the header CRC of every frame in this segment includes.
     pub seal: Seal,
     /// The position before the first entry.
-    pub base: Position,
+    pub base: LogPosition,
     /// The position after the last entry.
-    pub end: Position,
+    pub end: LogPosition,
     /// Size in bytes, from the start of the file to the end of the last frame.
     pub bytes: u64,
     /// Upper bound for the timestamps of the records; -1 if there are none. If the segment was
@@ -81,7 +81,7 @@ impl Summary {
     }
 }
 
-fn put_position(out: &mut Vec<u8>, position: &Position) {
+fn put_position(out: &mut Vec<u8>, position: &LogPosition) {
     out.extend_from_slice(&position.index.0.to_le_bytes());
     out.extend_from_slice(&position.offset.0.to_le_bytes());
     out.extend_from_slice(&position.term.0.to_le_bytes());
@@ -135,7 +135,7 @@ fn decode_summary(bytes: &[u8]) -> Option<Summary> {
     let word = |at: usize| Some(i64::from_le_bytes(bytes.get(at..at + 8)?.try_into().ok()?));
     let position = |at: usize| {
         let term = i32::from_le_bytes(bytes.get(at + 16..at + 20)?.try_into().ok()?);
-        Some(Position { index: Index(word(at)?), offset: Offset(word(at + 8)?), term: Term(term) })
+        Some(LogPosition { index: Index(word(at)?), offset: Offset(word(at + 8)?), term: Term(term) })
     };
     Some(Summary {
         seal: Seal { replica: ReplicaId(word(16)? as u64), salt: word(24)? as u64 },
@@ -156,8 +156,8 @@ mod tests {
     fn index_file() -> (Summary, SparseIndex) {
         let summary = Summary {
             seal: Seal { replica: ReplicaId(9), salt: 1 << 63 },
-            base: Position { index: Index(5), offset: Offset(3), term: Term(1) },
-            end: Position { index: Index(105), offset: Offset(100), term: Term(4) },
+            base: LogPosition { index: Index(5), offset: Offset(3), term: Term(1) },
+            end: LogPosition { index: Index(105), offset: Offset(100), term: Term(4) },
             bytes: 9000,
             max_timestamp: 77,
             created_ms: 1,

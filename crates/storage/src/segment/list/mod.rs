@@ -21,7 +21,7 @@ use super::format::header::FILE_HEADER_LEN;
 use super::format::index::CHECKPOINT_ROWS_MAX;
 use super::format::name::SegmentName;
 use crate::config::LogConfig;
-use crate::position::Position;
+use crate::position::LogPosition;
 pub(crate) use closed::Segment;
 pub(crate) use growing::Growing;
 
@@ -34,9 +34,9 @@ pub(crate) struct SegmentList {
     closed_bytes: u64,
     growing: Option<Growing>,
     /// The position after the last entry that was written to a segment.
-    end: Position,
+    end: LogPosition,
     /// The position up to which all entries are flushed.
-    flushed: Position,
+    flushed: LogPosition,
     /// Everything below this offset is in segments that the last durable checkpoint lists as
     /// closed.
     checkpointed: Offset,
@@ -86,7 +86,7 @@ pub(crate) struct Unflushed {
 impl SegmentList {
     /// Returns the state of a log that continues at `end`, before its files are read. The last
     /// durable checkpoint lists the segments below `checkpointed` as closed.
-    pub(crate) fn new(config: LogConfig, end: Position, checkpointed: Offset, dir_exists: bool) -> Self {
+    pub(crate) fn new(config: LogConfig, end: LogPosition, checkpointed: Offset, dir_exists: bool) -> Self {
         assert!(checkpointed <= end.offset, "segments are closed up to {checkpointed}, but the log ends at {end}");
         SegmentList {
             config,
@@ -133,12 +133,12 @@ impl SegmentList {
     }
 
     /// Returns the position after the last entry that was written to a segment.
-    pub(crate) fn end(&self) -> Position {
+    pub(crate) fn end(&self) -> LogPosition {
         self.end
     }
 
     /// Returns the position up to which all entries are flushed.
-    pub(crate) fn flushed(&self) -> Position {
+    pub(crate) fn flushed(&self) -> LogPosition {
         self.flushed
     }
 
@@ -368,7 +368,7 @@ impl SegmentList {
     /// Removes the first `count` closed segments, which end before `to`. If `to` is at or after the
     /// end, removes all segments, and the log continues at `to`. Returns the id and the name of
     /// each removed file.
-    pub(crate) fn remove_before(&mut self, to: Position, count: usize) -> Vec<(u64, SegmentName)> {
+    pub(crate) fn remove_before(&mut self, to: LogPosition, count: usize) -> Vec<(u64, SegmentName)> {
         let all = to.index >= self.end.index;
         let count = if all { self.closed.len() } else { count };
         let mut removed: Vec<_> = self.closed.drain(..count).map(|segment| (segment.id, segment.name)).collect();
@@ -448,13 +448,13 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::segment::format::frame::{Body, Frame, Seal};
+    use crate::segment::format::frame::{FrameBody, Seal, SegmentFrame};
     use crate::segment::format::header::FileHeader;
     use crate::segment::format::index::SparseIndex;
 
     /// Returns the state of a log whose growing segment has no frames yet.
     fn begun() -> SegmentList {
-        let mut state = SegmentList::new(LogConfig::default(), Position::START, Offset(0), true);
+        let mut state = SegmentList::new(LogConfig::default(), LogPosition::START, Offset(0), true);
         let seal = Seal { replica: ReplicaId(1), salt: 2 };
         let header = FileHeader { seal, base: state.end(), created_ms: 0, cleaned_below: Offset(0), end: None };
         let name = SegmentName { base: Offset(0), term: Term(1) };
@@ -462,14 +462,14 @@ mod tests {
         state
     }
 
-    fn push(state: &mut SegmentList, body: Body) {
-        state.push(&Frame { term: Term(1), index: state.end().index, body }.header());
+    fn push(state: &mut SegmentList, body: FrameBody) {
+        state.push(&SegmentFrame { term: Term(1), index: state.end().index, body }.header());
     }
 
     fn push_record(state: &mut SegmentList) {
         let mut batch = BatchBuilder::new().at(state.end().offset, Term(1));
         batch.push(0, None, Some(b"value"), &[]);
-        push(state, Body::Batch(batch.build()));
+        push(state, FrameBody::Batch(batch.build()));
     }
 
     fn close(state: &mut SegmentList) {
@@ -511,7 +511,7 @@ mod tests {
     #[should_panic(expected = "would get the same name")]
     fn a_segment_without_records_is_not_closed() {
         let mut state = begun();
-        push(&mut state, Body::Control { offset: Offset(0), payload: Bytes::new() });
+        push(&mut state, FrameBody::Control { offset: Offset(0), payload: Bytes::new() });
         close(&mut state);
     }
 

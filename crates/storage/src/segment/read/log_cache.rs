@@ -10,7 +10,7 @@ use bytes::BytesMut;
 use super::cache::CachedBatch;
 use super::consumers::Consumers;
 use super::readers::Readers;
-use crate::segment::format::frame::{Body, Frame, FrameHeader};
+use crate::segment::format::frame::{FrameBody, FrameHeader, SegmentFrame};
 use crate::segment::shard::SegmentShard;
 
 /// Drained batches up to this total size are copied for the cache. Without the copy, the cache
@@ -75,17 +75,17 @@ impl LogCache {
 
     /// Caches the batches among the drained frames that consumers are about to read. The frames
     /// begin at `start`.
-    pub(in crate::segment) fn cache_drained(&self, start: Offset, frames: &[Frame], headers: &[FrameHeader]) {
+    pub(in crate::segment) fn cache_drained(&self, start: Offset, frames: &[SegmentFrame], headers: &[FrameHeader]) {
         let drained = headers.iter().map(FrameHeader::frame_len).sum();
         let Some(wanted) = self.worth_caching_from(start, drained) else { return };
         let read = headers.partition_point(|header| header.end().offset <= wanted);
         let start = headers[..read].last().map_or(start, |header| header.end().offset);
         let mut batches: Vec<CachedBatch> = (frames.iter().zip(headers).skip(read))
             .filter_map(|(frame, header)| match &frame.body {
-                Body::Batch(bytes) => {
+                FrameBody::Batch(bytes) => {
                     Some(CachedBatch { base: header.offset, end: header.end().offset, bytes: bytes.clone() })
                 }
-                Body::Control { .. } => None,
+                FrameBody::Control { .. } => None,
             })
             .collect();
         let bytes = batches.iter().map(|batch| batch.bytes.len()).sum();

@@ -17,7 +17,7 @@ use super::readers::ReadCursor;
 use super::source::{LocalSource, Seek, SegmentLocation, bad_payload};
 use super::walker::{FrameOrDamage, StoredFrame, Walker};
 use crate::segment::SegmentError;
-use crate::segment::format::frame::{Frame, FrameHeader};
+use crate::segment::format::frame::{FrameHeader, SegmentFrame};
 
 /// The result of [`SegmentReader::read`].
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -223,11 +223,21 @@ impl SegmentReader {
     ///
     /// # Errors
     /// As [`SegmentReader::read`].
-    pub async fn read_entries(&self, from: Index, below: Index, max_bytes: usize) -> Result<Vec<Frame>, SegmentError> {
+    pub async fn read_entries(
+        &self,
+        from: Index,
+        below: Index,
+        max_bytes: usize,
+    ) -> Result<Vec<SegmentFrame>, SegmentError> {
         self.source.retry_if_changed(async || self.try_read_entries(from, below, max_bytes).await).await
     }
 
-    async fn try_read_entries(&self, from: Index, below: Index, max_bytes: usize) -> Result<Vec<Frame>, SegmentError> {
+    async fn try_read_entries(
+        &self,
+        from: Index,
+        below: Index,
+        max_bytes: usize,
+    ) -> Result<Vec<SegmentFrame>, SegmentError> {
         let below = below.min(self.source.end().index);
         let mut found = Vec::new();
         if from >= below {
@@ -253,7 +263,7 @@ impl SegmentReader {
                 }
                 left = left.saturating_sub(size);
                 let StoredFrame { header, payload, .. } = walked;
-                found.push(Frame { term: header.term, index: header.index, body: header.body(payload) });
+                found.push(SegmentFrame { term: header.term, index: header.index, body: header.body(payload) });
                 ailurus_rt::yield_if_needed().await;
             }
             if last {

@@ -11,14 +11,14 @@ use ailurus_model::{Index, Offset};
 use ailurus_rt::{File, IoClass, Pass};
 
 use super::walker::{FrameOrDamage, OffsetSpan, StoredFrame, Walk, Walker};
-use crate::segment::damage::Damage;
+use crate::segment::damage::DamagedRange;
 use crate::segment::files::SegmentFiles;
 use crate::segment::format::frame::{FRAME_HEADER_LEN, Seal};
 use crate::segment::format::header::FILE_HEADER_LEN;
 use crate::segment::format::index::SparseIndex;
 use crate::segment::index_files::IndexFiles;
 use crate::segment::list::Segment;
-use crate::segment::{Position, SegmentError};
+use crate::segment::{LogPosition, SegmentError};
 
 /// A segment and the position in it from which it is to be read.
 pub(crate) struct SegmentLocation {
@@ -26,7 +26,7 @@ pub(crate) struct SegmentLocation {
     pub(crate) path: PathBuf,
     pub(crate) pinned: Option<File>,
     pub(crate) seal: Seal,
-    pub(crate) base: Position,
+    pub(crate) base: LogPosition,
     pub(crate) limit: u64,
     pub(crate) gaps: bool,
     /// The offset at which the next segment begins.
@@ -81,7 +81,7 @@ impl LocalSource {
     }
 
     /// Returns the position after the last entry that can be read.
-    pub(super) fn end(&self) -> Position {
+    pub(super) fn end(&self) -> LogPosition {
         self.files.end()
     }
 
@@ -157,7 +157,7 @@ impl LocalSource {
         let (summary, index) = match self.indexes().load(segment).await {
             // Without a header and an index file the whole segment is unreadable.
             Err(SegmentError::Corrupt { path, position, what }) => {
-                return Err(self.damaged(Damage { from: segment.name.base, to: end, path, position, what }));
+                return Err(self.damaged(DamagedRange { from: segment.name.base, to: end, path, position, what }));
             }
             loaded => loaded?,
         };
@@ -251,7 +251,7 @@ impl LocalSource {
     }
 
     /// Records the damage and returns it as an error.
-    pub(in crate::segment) fn damaged(&self, damage: Damage) -> SegmentError {
+    pub(in crate::segment) fn damaged(&self, damage: DamagedRange) -> SegmentError {
         self.files.shard().damages.note(self.files.replica(), &damage);
         SegmentError::Damaged(Box::new(damage))
     }

@@ -7,10 +7,10 @@ use ailurus_model::Offset;
 use ailurus_rt::{DmaBuf, File, IoClass};
 use bytes::Bytes;
 
-use crate::segment::damage::Damage;
+use crate::segment::damage::DamagedRange;
 use crate::segment::format::frame::{FRAME_HEADER_LEN, FrameFault, FrameHeader, Seal};
 use crate::segment::shard::BLOCK;
-use crate::segment::{Position, SegmentError};
+use crate::segment::{LogPosition, SegmentError};
 
 /// The parameters of a [`Walker`].
 pub(crate) struct Walk {
@@ -22,7 +22,7 @@ pub(crate) struct Walk {
     /// End of the last frame, or of the bytes that may contain one.
     pub(crate) limit: u64,
     /// The log position before the first frame, if it is known.
-    pub(crate) from: Option<Position>,
+    pub(crate) from: Option<LogPosition>,
     pub(crate) span: OffsetSpan,
     /// Whether frames may be missing between other frames, as after a compaction.
     pub(crate) gaps: bool,
@@ -71,7 +71,7 @@ pub(crate) enum WalkStep {
 /// The next item for a reader that continues after damage.
 pub(crate) enum FrameOrDamage {
     Frame(StoredFrame),
-    Damage(Damage),
+    Damage(DamagedRange),
 }
 
 pub(crate) struct Walker {
@@ -174,7 +174,7 @@ impl Walker {
     ) -> Result<Option<FrameOrDamage>, SegmentError> {
         let to = self.find_frame().await?.max(from);
         let path = self.walk.path.clone();
-        Ok(Some(FrameOrDamage::Damage(Damage { from, to, path, position, what: what.to_owned() })))
+        Ok(Some(FrameOrDamage::Damage(DamagedRange { from, to, path, position, what: what.to_owned() })))
     }
 
     /// Returns the offsets between the end of this file and the next file as damage, if there are
@@ -182,7 +182,7 @@ impl Walker {
     fn missing_end(&mut self) -> Option<FrameOrDamage> {
         let OffsetSpan { to, next, .. } = self.walk.span;
         self.walk.span.to = next;
-        let damage = || Damage {
+        let damage = || DamagedRange {
             from: to,
             to: next,
             path: self.walk.path.clone(),

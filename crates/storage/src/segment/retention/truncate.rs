@@ -13,7 +13,7 @@ use crate::segment::format::summary::Summary;
 use crate::segment::index_files::IndexFiles;
 use crate::segment::list::{Growing, Segment};
 use crate::segment::read::log_cache::LogCache;
-use crate::segment::{Position, SegmentError};
+use crate::segment::{LogPosition, SegmentError};
 
 /// Finds and removes the segments that one log need not keep.
 pub(crate) struct SegmentRetention<'a> {
@@ -33,13 +33,13 @@ impl<'a> SegmentRetention<'a> {
     ///
     /// # Errors
     /// [`SegmentError::Io`] takes the log offline.
-    pub(crate) async fn truncate_prefix(&self, to: Position) -> Result<(), SegmentError> {
+    pub(crate) async fn truncate_prefix(&self, to: LogPosition) -> Result<(), SegmentError> {
         let _lock = self.files.lock().await?;
         let removed = self.remove_before(to).await;
         self.files.fail_on_error(removed)
     }
 
-    async fn remove_before(&self, to: Position) -> Result<(), SegmentError> {
+    async fn remove_before(&self, to: LogPosition) -> Result<(), SegmentError> {
         let count = self.segments_before(to).await;
         let gone = self.files.list_mut().remove_before(to, count);
         if !gone.is_empty() {
@@ -54,7 +54,7 @@ impl<'a> SegmentRetention<'a> {
     }
 
     /// Returns the number of closed segments that are completely before `to`.
-    async fn segments_before(&self, to: Position) -> usize {
+    async fn segments_before(&self, to: LogPosition) -> usize {
         let (closed, before, at) = {
             let list = self.files.list();
             let ends: Vec<Offset> = (0..list.closed().len()).map(|place| list.end_of(place)).collect();
@@ -85,7 +85,7 @@ impl<'a> SegmentRetention<'a> {
         now_ms: i64,
         high_watermark: Offset,
         tail_bytes: &dyn Fn() -> u64,
-    ) -> Result<Option<Position>, SegmentError> {
+    ) -> Result<Option<LogPosition>, SegmentError> {
         self.files.retry_if_changed(async || self.try_retention(now_ms, high_watermark, tail_bytes).await).await
     }
 
@@ -94,7 +94,7 @@ impl<'a> SegmentRetention<'a> {
         now_ms: i64,
         high_watermark: Offset,
         tail_bytes: &dyn Fn() -> u64,
-    ) -> Result<Option<Position>, SegmentError> {
+    ) -> Result<Option<LogPosition>, SegmentError> {
         let (mut plan, closed) = {
             let tail_bytes = tail_bytes();
             let list = self.files.list();
@@ -154,7 +154,7 @@ impl<'a> SegmentRetention<'a> {
     }
 
     /// Returns the position after the first `count` segments.
-    async fn start_behind(&self, count: usize) -> Result<Option<Position>, SegmentError> {
+    async fn start_behind(&self, count: usize) -> Result<Option<LogPosition>, SegmentError> {
         let Some(last) = count.checked_sub(1) else { return Ok(None) };
         let (closed, growing) = {
             let list = self.files.list();

@@ -15,14 +15,14 @@ use super::install::{RewriteInstaller, Rewritten};
 use crate::Background;
 use crate::segment::compaction::sieve::Sieved;
 use crate::segment::files::SegmentFiles;
-use crate::segment::format::frame::{Body, Frame};
+use crate::segment::format::frame::{FrameBody, SegmentFrame};
 use crate::segment::format::summary::Summary;
 use crate::segment::index_files::IndexFiles;
 use crate::segment::list::Segment;
 use crate::segment::read::source::{LocalSource, Seek};
 use crate::segment::read::walker::{FrameOrDamage, StoredFrame};
 use crate::segment::write::blocks::BlockWriter;
-use crate::segment::{Position, SegmentError};
+use crate::segment::{LogPosition, SegmentError};
 
 /// Erases deleted records from the first segment of one log.
 pub(crate) struct PrefixEraser<'a> {
@@ -43,7 +43,7 @@ impl<'a> PrefixEraser<'a> {
 
     /// Returns about how many bytes [`PrefixEraser::erase_before`] would copy, or `None` if no
     /// segment has records before `start`.
-    pub(crate) async fn bytes_to_erase_before(&self, start: Position) -> Result<Option<u64>, SegmentError> {
+    pub(crate) async fn bytes_to_erase_before(&self, start: LogPosition) -> Result<Option<u64>, SegmentError> {
         self.files
             .retry_if_changed(async || {
                 let base = self.files.start_offset();
@@ -57,7 +57,7 @@ impl<'a> PrefixEraser<'a> {
     }
 
     /// Returns whether the first records of the segment at `base` are before `start`.
-    async fn begins_with_deleted(&self, base: Offset, start: Position) -> Result<bool, SegmentError> {
+    async fn begins_with_deleted(&self, base: Offset, start: LogPosition) -> Result<bool, SegmentError> {
         let Some(location) = self.source.locate(base, Seek::Start).await? else { return Ok(false) };
         let mut walker =
             self.source.walk(location, IoClass::Background, self.files.shard().limits.read_bytes.0).await?;
@@ -80,7 +80,7 @@ impl<'a> PrefixEraser<'a> {
     /// # Errors
     /// [`SegmentError::Damaged`], for records from `start` on, and [`SegmentError::Full`] leave the
     /// log unchanged. After [`SegmentError::Io`] it may be offline.
-    pub(crate) async fn erase_before(&self, start: Position) -> Result<bool, SegmentError> {
+    pub(crate) async fn erase_before(&self, start: LogPosition) -> Result<bool, SegmentError> {
         // Compaction of this log writes the same temporary file, so the two must not overlap.
         let (turns, _) = self.files.compaction_lane();
         let _turn = turns.acquire(1).await;
@@ -107,7 +107,7 @@ impl<'a> PrefixEraser<'a> {
         &self,
         segment: &Rc<Segment>,
         end: Offset,
-        start: Position,
+        start: LogPosition,
         temporary: &Path,
     ) -> Result<Rewritten, SegmentError> {
         let header = self.installer.header_without_damage(segment, end).await?;
@@ -129,10 +129,10 @@ impl<'a> PrefixEraser<'a> {
             };
             let body = match self.sift_before(&walked, start).await {
                 Sieved::Whole => walked.header.body(walked.payload),
-                Sieved::Part(part) => Body::Batch(part),
+                Sieved::Part(part) => FrameBody::Batch(part),
                 Sieved::Gone => continue,
             };
-            let frame = Frame { term: walked.header.term, index: walked.header.index, body };
+            let frame = SegmentFrame { term: walked.header.term, index: walked.header.index, body };
             let header = frame.header();
             index.note(&header, summary.bytes, summary.max_timestamp);
             summary.push(&header);
@@ -147,7 +147,7 @@ impl<'a> PrefixEraser<'a> {
     }
 
     /// Returns what is left of an entry without the records before `start`.
-    async fn sift_before(&self, StoredFrame { header, payload, .. }: &StoredFrame, start: Position) -> Sieved {
+    async fn sift_before(&self, StoredFrame { header, payload, .. }: &StoredFrame, start: LogPosition) -> Sieved {
         if header.end().index <= start.index && header.end().offset <= start.offset {
             return Sieved::Gone;
         }

@@ -25,7 +25,7 @@ use crate::segment::format::summary::Summary;
 use crate::segment::index_files::IndexFiles;
 use crate::segment::list::Segment;
 use crate::segment::read::log_cache::LogCache;
-use crate::segment::{Position, SegmentError};
+use crate::segment::{LogPosition, SegmentError};
 
 /// A new segment file that is written and flushed.
 pub(crate) struct Rewritten {
@@ -64,7 +64,7 @@ impl<'a> RewriteInstaller<'a> {
                 let base = segment.name.base;
                 let index = behind.index.plus(base.0 - end.0);
                 let term = Term(segment.name.term.0.min(behind.term.0));
-                (Position { index, offset: base, term }, ailurus_rt::unix_ms(), base)
+                (LogPosition { index, offset: base, term }, ailurus_rt::unix_ms(), base)
             }
             Err(other) => return Err(other),
         };
@@ -72,7 +72,7 @@ impl<'a> RewriteInstaller<'a> {
     }
 
     /// Returns the position at which the segment with base offset `end` begins.
-    async fn place_behind(&self, end: Offset) -> Result<Position, SegmentError> {
+    async fn place_behind(&self, end: Offset) -> Result<LogPosition, SegmentError> {
         let next = self.files.list().closed().iter().find(|segment| segment.name.base == end).cloned();
         if let Some(next) = next {
             return Ok(self.indexes.summary(&next).await?.base);

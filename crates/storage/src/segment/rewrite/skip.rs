@@ -11,9 +11,9 @@ use ailurus_rt::IoClass;
 
 use super::install::{RewriteInstaller, Rewritten};
 use crate::segment::SegmentError;
-use crate::segment::damage::Damage;
+use crate::segment::damage::DamagedRange;
 use crate::segment::files::SegmentFiles;
-use crate::segment::format::frame::Frame;
+use crate::segment::format::frame::SegmentFrame;
 use crate::segment::format::summary::Summary;
 use crate::segment::list::Segment;
 use crate::segment::read::source::{LocalSource, Seek};
@@ -45,7 +45,7 @@ impl<'a> DamageRemover<'a> {
     /// # Errors
     /// [`SegmentError::Full`] leaves the log unchanged. After [`SegmentError::Io`] it may be
     /// offline (`SegmentSet::failed`).
-    pub(crate) async fn skip_damage(&self, offset: Offset) -> Result<Vec<Damage>, SegmentError> {
+    pub(crate) async fn skip_damage(&self, offset: Offset) -> Result<Vec<DamagedRange>, SegmentError> {
         // Compaction of this log writes the same temporary file, so the two must not overlap.
         let (turns, _) = self.files.compaction_lane();
         let _turn = turns.acquire(1).await;
@@ -78,7 +78,7 @@ impl<'a> DamageRemover<'a> {
         let (mut summary, mut index) = (Summary::of_empty(&header), self.files.new_index());
         match self.source.locate_closed(segment, end, Seek::Start).await {
             Ok(location) => {
-                let copy = async |frame: Frame| {
+                let copy = async |frame: SegmentFrame| {
                     let header = frame.header();
                     index.note(&header, summary.bytes, summary.max_timestamp);
                     summary.push(&header);

@@ -14,19 +14,21 @@ use bytes::Bytes;
 use super::model::{NONE_ABORTED, REPLICA, dir};
 use crate::config::LogConfig;
 use crate::segment::files::HANDLE_RETRY;
-use crate::segment::format::frame::{Body, Frame};
-use crate::segment::{CompactionReport, OpenAt, Position, SegmentCheckpoint, SegmentLimits, SegmentSet, SegmentShard};
+use crate::segment::format::frame::{FrameBody, SegmentFrame};
+use crate::segment::{
+    CompactionReport, LogPosition, OpenAt, SegmentCheckpoint, SegmentLimits, SegmentSet, SegmentShard,
+};
 
 type Value = Option<Bytes>;
 
 /// All records that were ever appended.
 struct Log {
     dice: Dice,
-    entries: Vec<Frame>,
+    entries: Vec<SegmentFrame>,
     /// Key and value by offset.
     records: BTreeMap<Offset, (Bytes, Value)>,
-    controls: Vec<Frame>,
-    start: Position,
+    controls: Vec<SegmentFrame>,
+    start: LogPosition,
     checkpoint: Option<SegmentCheckpoint>,
     config: LogConfig,
     /// The last offset of the last batch, by producer.
@@ -51,22 +53,22 @@ impl Log {
             entries: Vec::new(),
             records: BTreeMap::new(),
             controls: Vec::new(),
-            start: Position::START,
+            start: LogPosition::START,
             checkpoint: None,
             config,
             producers: BTreeMap::new(),
         }))
     }
 
-    fn end(&self) -> Position {
-        self.entries.last().map_or(Position::START, |last| last.header().end())
+    fn end(&self) -> LogPosition {
+        self.entries.last().map_or(LogPosition::START, |last| last.header().end())
     }
 
     fn grow(&mut self) {
         let end = self.end();
         if self.dice.below(10) == 0 {
-            let body = Body::Control { offset: end.offset, payload: Bytes::from_static(b"control") };
-            let frame = Frame { term: Term(1), index: end.index, body };
+            let body = FrameBody::Control { offset: end.offset, payload: Bytes::from_static(b"control") };
+            let frame = SegmentFrame { term: Term(1), index: end.index, body };
             self.controls.push(frame.clone());
             return self.entries.push(frame);
         }
@@ -83,7 +85,7 @@ impl Log {
         let bytes = builder.build();
         let last = BatchHeader::parse(&bytes).expect("sound").last_offset();
         self.producers.insert(producer, last);
-        self.entries.push(Frame { term: Term(1), index: end.index, body: Body::Batch(bytes) });
+        self.entries.push(SegmentFrame { term: Term(1), index: end.index, body: FrameBody::Batch(bytes) });
     }
 
     /// Returns the newest value of each key, as seen by a reader that applies records in order.
@@ -109,7 +111,7 @@ async fn open(log: &Shared, limits: SegmentLimits) -> Rc<SegmentSet> {
     let at = OpenAt { checkpoint: checkpoint.as_ref(), start };
     let set =
         SegmentSet::open(SegmentShard::with(limits), dir(), REPLICA, config, at).await.map(Rc::new).expect("opens");
-    let least = checkpoint.map_or(Position::START, |checkpoint| checkpoint.end);
+    let least = checkpoint.map_or(LogPosition::START, |checkpoint| checkpoint.end);
     assert!(set.end().index >= least.index, "what was flushed is there");
     set
 }
@@ -125,8 +127,8 @@ async fn compare(log: &Shared, set: &SegmentSet) {
         at = last.header().end().index;
         for frame in frames {
             match &frame.body {
-                Body::Control { .. } => controls.push(frame),
-                Body::Batch(bytes) => {
+                FrameBody::Control { .. } => controls.push(frame),
+                FrameBody::Batch(bytes) => {
                     let header = frame.header().batch.expect("a batch");
                     if header.records_count == 0 {
                         empty.push((header.producer_id, header.last_offset()));
@@ -146,7 +148,7 @@ async fn compare(log: &Shared, set: &SegmentSet) {
     let expected = Log::table(held.map(|(_, record)| record.clone()));
     assert_eq!(Log::table(read.into_iter().map(|(_, record)| record)), expected);
     let first = log.start.index;
-    let kept: Vec<&Frame> =
+    let kept: Vec<&SegmentFrame> =
         log.controls.iter().filter(|frame| frame.index >= first && frame.index < end.index).collect();
     assert_eq!(controls.iter().filter(|frame| frame.index >= first).collect::<Vec<_>>(), kept, "control entries stay");
 }
@@ -176,7 +178,7 @@ async fn live(log: Shared, steps: u64) {
         let choice = log.borrow_mut().dice.below(12);
         match choice {
             0..=4 => {
-                let frames: Vec<Frame> = {
+                let frames: Vec<SegmentFrame> = {
                     let mut log = log.borrow_mut();
                     (0..log.dice.below(20)).for_each(|_| log.grow());
                     let end = set.end().index;
@@ -263,7 +265,7 @@ fn compaction_survives_a_lack_of_file_handles() {
         let fill = async move || {
             let set = open(&filled, SegmentLimits::tiny()).await;
             for _ in 0..30 {
-                let frames: Vec<Frame> = {
+                let frames: Vec<SegmentFrame> = {
                     let mut log = filled.borrow_mut();
                     (0..10).for_each(|_| log.grow());
                     let end = set.end().index;
@@ -278,7 +280,7 @@ fn compaction_survives_a_lack_of_file_handles() {
         sim.disk().lack_handles(after, 3);
         let compact = async move || {
             let (config, checkpoint) = (log.borrow().config.clone(), log.borrow().checkpoint.clone());
-            let at = OpenAt { checkpoint: checkpoint.as_ref(), start: Position::START };
+            let at = OpenAt { checkpoint: checkpoint.as_ref(), start: LogPosition::START };
             let set = loop {
                 let shard = SegmentShard::with(SegmentLimits::tiny());
                 match SegmentSet::open(shard, dir(), REPLICA, config.clone(), at).await.map(Rc::new) {
@@ -318,7 +320,7 @@ fn loading_a_thousand_keys_reads_little_more_than_their_records() {
         let key = format!("group-7/topic/{:05}", n % KEYS);
         let mut builder = BatchBuilder::new().at(Offset(n), Term(1));
         builder.push(n, Some(key.as_bytes()), Some(&[0; 24]), &[]);
-        Frame { term: Term(1), index: ailurus_model::Index(n), body: Body::Batch(builder.build()) }
+        SegmentFrame { term: Term(1), index: ailurus_model::Index(n), body: FrameBody::Batch(builder.build()) }
     };
     let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
     let main = async move || {
@@ -336,7 +338,7 @@ fn loading_a_thousand_keys_reads_little_more_than_their_records() {
         let live = KEYS as u64 * commit(0).encoded_len();
         let mut worst = 0;
         for start in (0..COMMITS).step_by(500) {
-            let frames: Vec<Frame> = (start..start + 500).map(commit).collect();
+            let frames: Vec<SegmentFrame> = (start..start + 500).map(commit).collect();
             set.writer().append(&frames).await.expect("appends");
             checkpoint(&log, &set).await;
             while set.compactor().compact(set.end().offset, &|_| None, NONE_ABORTED).await.expect("compacts").is_some()
@@ -364,7 +366,10 @@ fn compacted(memory: u64, batches: Vec<Bytes>) -> (Vec<CompactionReport>, Vec<(i
         let set = open(&log, SegmentLimits { compaction_map_bytes: 1 << 20, ..SegmentLimits::tiny() }).await;
         for batch in batches {
             let index = ailurus_model::Index(BatchHeader::parse(&batch).expect("sound").base_offset);
-            set.writer().append(&[Frame { term: Term(1), index, body: Body::Batch(batch) }]).await.expect("appends");
+            set.writer()
+                .append(&[SegmentFrame { term: Term(1), index, body: FrameBody::Batch(batch) }])
+                .await
+                .expect("appends");
         }
         checkpoint(&log, &set).await;
         let mut reports = Vec::new();

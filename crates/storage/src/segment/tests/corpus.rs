@@ -15,34 +15,34 @@ use bytes::Bytes;
 
 use super::model::{REPLICA, dir, shard, tiny};
 use crate::segment::format::checkpoint::GrowingCheckpoint;
-use crate::segment::format::frame::{Body, Frame, Seal};
+use crate::segment::format::frame::{FrameBody, Seal, SegmentFrame};
 use crate::segment::format::header::{FORMAT_VERSION, FileHeader};
 use crate::segment::format::index::{INDEX_ROWS_MAX, SparseIndex};
 use crate::segment::format::name::SegmentName;
 use crate::segment::format::summary::{Summary, encode_index_file};
-use crate::segment::{OpenAt, Position, SegmentCheckpoint, SegmentSet};
+use crate::segment::{LogPosition, OpenAt, SegmentCheckpoint, SegmentSet};
 
-fn batch(index: i64, offset: i64, term: i32, codec: Codec) -> Frame {
+fn batch(index: i64, offset: i64, term: i32, codec: Codec) -> SegmentFrame {
     let mut builder = BatchBuilder::new().at(Offset(offset), Term(term)).codec(codec).producer(9, 1, 0);
     for n in 0..3 {
         let key = format!("key {}", offset + n);
         builder.push(1_700_000_000_000 + offset + n, Some(key.as_bytes()), Some(b"value"), &[(b"header", None)]);
     }
-    Frame { term: Term(term), index: Index(index), body: Body::Batch(builder.build()) }
+    SegmentFrame { term: Term(term), index: Index(index), body: FrameBody::Batch(builder.build()) }
 }
 
-fn control(index: i64, offset: i64, term: i32) -> Frame {
-    let body = Body::Control { offset: Offset(offset), payload: Bytes::from_static(b"term start") };
-    Frame { term: Term(term), index: Index(index), body }
+fn control(index: i64, offset: i64, term: i32) -> SegmentFrame {
+    let body = FrameBody::Control { offset: Offset(offset), payload: Bytes::from_static(b"term start") };
+    SegmentFrame { term: Term(term), index: Index(index), body }
 }
 
 /// Returns a compacted segment with a gap, a closed segment whose index file is lost, and the
 /// growing segment.
-fn segments() -> [(Position, Option<Position>, Vec<Frame>); 3] {
-    let place = |index, offset, term| Position { index: Index(index), offset: Offset(offset), term: Term(term) };
+fn segments() -> [(LogPosition, Option<LogPosition>, Vec<SegmentFrame>); 3] {
+    let place = |index, offset, term| LogPosition { index: Index(index), offset: Offset(offset), term: Term(term) };
     [
         (
-            Position::START,
+            LogPosition::START,
             Some(place(13, 12, 1)),
             vec![control(0, 0, 1), batch(1, 0, 1, Codec::None), batch(7, 6, 1, Codec::None)],
         ),
@@ -139,17 +139,18 @@ async fn read_corpus(files: Vec<(String, Vec<u8>)>) {
         }
     }
     let checkpoint = checkpoint.expect("a checkpoint that can be read");
-    let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
+    let at = OpenAt { checkpoint: Some(&checkpoint), start: LogPosition::START };
     let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.map(Rc::new).expect("opens");
     let mut entries = Vec::new();
-    while let Some(next) = entries.last().map_or(Some(Index(0)), |last: &Frame| Some(last.header().end().index)) {
+    while let Some(next) = entries.last().map_or(Some(Index(0)), |last: &SegmentFrame| Some(last.header().end().index))
+    {
         let read = set.reader().read_entries(next, set.end().index, 100).await.expect("readable");
         if read.is_empty() {
             break;
         }
         entries.extend(read);
     }
-    let expected: Vec<Frame> = segments().into_iter().flat_map(|(_, _, frames)| frames).collect();
+    let expected: Vec<SegmentFrame> = segments().into_iter().flat_map(|(_, _, frames)| frames).collect();
     assert!(entries == expected, "{} entries instead of {}", entries.len(), expected.len());
     let read = set.reader().read(Offset(4), Offset(100), 1 << 20, true).await.expect("readable");
     assert_eq!(read.batches.first().map(|batch| batch[7]), Some(6), "the first batch behind the gap");

@@ -12,10 +12,10 @@ use bytes::Bytes;
 
 use super::model::{NONE_ABORTED, REPLICA, dir, shard};
 use crate::config::LogConfig;
-use crate::segment::format::frame::{Body, FRAME_HEADER_LEN, Frame};
+use crate::segment::format::frame::{FRAME_HEADER_LEN, FrameBody, SegmentFrame};
 use crate::segment::format::header::FILE_HEADER_LEN;
 use crate::segment::format::name::SegmentName;
-use crate::segment::{OpenAt, Position, SegmentCheckpoint, SegmentError, SegmentSet};
+use crate::segment::{LogPosition, OpenAt, SegmentCheckpoint, SegmentError, SegmentSet};
 
 /// Number of records per batch.
 const WIDTH: i64 = 5;
@@ -27,21 +27,21 @@ const CONTROL: i64 = 3;
 /// header, and the records.
 const PLACES: [u64; 18] = [0, 3, 4, 8, 9, 12, 16, 24, 31, 32, 41, 43, 45, 47, 50, 60, 78, 90];
 
-fn frames(from: Position) -> Vec<Frame> {
+fn frames(from: LogPosition) -> Vec<SegmentFrame> {
     let mut frames = Vec::new();
     let mut end = from;
     for number in 0..FRAMES {
         let body = match number % 4 {
-            CONTROL => Body::Control { offset: end.offset, payload: Bytes::from_static(&[7; 100]) },
+            CONTROL => FrameBody::Control { offset: end.offset, payload: Bytes::from_static(&[7; 100]) },
             _ => {
                 let mut builder = BatchBuilder::new().at(end.offset, Term(1));
                 for offset in end.offset.0..end.offset.0 + WIDTH {
                     builder.push(offset, Some(b"key"), Some(&offset.to_be_bytes()), &[]);
                 }
-                Body::Batch(builder.build())
+                FrameBody::Batch(builder.build())
             }
         };
-        frames.push(Frame { term: Term(1), index: end.index, body });
+        frames.push(SegmentFrame { term: Term(1), index: end.index, body });
         end = frames[frames.len() - 1].header().end();
     }
     frames
@@ -56,13 +56,13 @@ async fn open(checkpoint: Option<&SegmentCheckpoint>) -> Rc<SegmentSet> {
 }
 
 async fn open_with(config: LogConfig, checkpoint: Option<&SegmentCheckpoint>) -> Rc<SegmentSet> {
-    let at = OpenAt { checkpoint, start: Position::START };
+    let at = OpenAt { checkpoint, start: LogPosition::START };
     SegmentSet::open(shard(), dir(), REPLICA, config, at).await.map(Rc::new).expect("opens")
 }
 
 /// Returns the checkpoint of three segments with the same frames each, of which the last one is
 /// growing, and the frames.
-async fn fill() -> (SegmentCheckpoint, Vec<Frame>) {
+async fn fill() -> (SegmentCheckpoint, Vec<SegmentFrame>) {
     let set = open(None).await;
     let mut all = Vec::new();
     for segment in 0..3 {
@@ -157,7 +157,7 @@ async fn remove_index_files() {
     }
 }
 
-fn turn_bit(segment: i64, frames: &[Frame], position: u64) {
+fn turn_bit(segment: i64, frames: &[SegmentFrame], position: u64) {
     let name = SegmentName { base: frames[(segment * FRAMES) as usize].header().offset, term: Term(1) };
     assert!(with_disk(|disk| disk.flip_bit(dir().join(name.log()), position, 5)).expect("there"));
 }
@@ -176,7 +176,7 @@ fn a_flipped_bit_damages_at_most_one_batch() {
                     let (checkpoint, frames) = fill().await;
                     let first = (segment * FRAMES) as usize;
                     let hit = first + number as usize;
-                    let before: u64 = frames[first..hit].iter().map(Frame::encoded_len).sum();
+                    let before: u64 = frames[first..hit].iter().map(SegmentFrame::encoded_len).sum();
                     turn_bit(segment, &frames, FILE_HEADER_LEN as u64 + before + place);
                     if !index_file {
                         remove_index_files().await;
@@ -273,7 +273,7 @@ fn a_tombstone_stays_while_damage_keeps_the_value_that_it_deletes() {
             let end = set.end();
             let mut builder = BatchBuilder::new().at(end.offset, Term(1));
             builder.push(end.offset.0, Some(key.as_bytes()), value, &[]);
-            let frame = Frame { term: Term(1), index: end.index, body: Body::Batch(builder.build()) };
+            let frame = SegmentFrame { term: Term(1), index: end.index, body: FrameBody::Batch(builder.build()) };
             set.writer().append(std::slice::from_ref(&frame)).await.expect("appends");
             frame
         };

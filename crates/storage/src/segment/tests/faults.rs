@@ -10,8 +10,8 @@ use ailurus_rt::sim::{Dice, DiskFaults, DiskOp, Outcome, Sim, SimConfig};
 
 use super::model::{Model, dir, shard, tiny};
 use super::random::{Shared, checkpoint, live, open};
-use crate::segment::format::frame::Body;
-use crate::segment::{Frame, SegmentError, SegmentSet};
+use crate::segment::format::frame::FrameBody;
+use crate::segment::{SegmentError, SegmentFrame, SegmentSet};
 
 fn machine(seed: u64, disk: DiskFaults) -> (Sim, Shared) {
     let sim = Sim::new(seed, SimConfig { shards: 1, disk, ..SimConfig::default() });
@@ -29,7 +29,7 @@ async fn fill(model: Shared, count: usize) {
 }
 
 async fn append(model: &Shared, set: &Rc<SegmentSet>) -> Result<(), SegmentError> {
-    let frames: Vec<Frame> = {
+    let frames: Vec<SegmentFrame> = {
         let model = model.borrow();
         model.between(set.end().index, model.end().index)
     };
@@ -43,7 +43,7 @@ async fn read_each(model: Shared) -> usize {
     let mut offline = 0;
     for entry in entries {
         let header = entry.header();
-        let Body::Batch(bytes) = &entry.body else { continue };
+        let FrameBody::Batch(bytes) = &entry.body else { continue };
         match set.reader().read(header.offset, header.end().offset, usize::MAX, true).await {
             Ok(read) => {
                 let bases: Vec<u8> = read.batches.iter().map(|batch| batch[7]).collect();

@@ -11,9 +11,9 @@ use bytes::Bytes;
 
 use crate::config::LogConfig;
 use crate::segment::compaction::sieve::Aborting;
-use crate::segment::format::frame::{Body, Frame};
+use crate::segment::format::frame::{FrameBody, SegmentFrame};
 use crate::segment::{
-    OpenAt, Position, SegmentCheckpoint, SegmentError, SegmentLimits, SegmentSet, SegmentShard, TimeFound,
+    LogPosition, OpenAt, SegmentCheckpoint, SegmentError, SegmentLimits, SegmentSet, SegmentShard, TimeFound,
 };
 
 pub(super) const REPLICA: ReplicaId = ReplicaId(42);
@@ -25,8 +25,8 @@ pub(super) const NONE_ABORTED: &Aborting = &Aborting(-1);
 pub(super) struct Model {
     pub(super) dice: Dice,
     /// All entries that were ever appended, up to the end.
-    pub(super) entries: Vec<Frame>,
-    pub(super) start: Position,
+    pub(super) entries: Vec<SegmentFrame>,
+    pub(super) start: LogPosition,
     pub(super) term: Term,
     pub(super) clock: i64,
     pub(super) checkpoint: Option<SegmentCheckpoint>,
@@ -38,7 +38,7 @@ impl Model {
         Model {
             dice: Dice::new(seed),
             entries: Vec::new(),
-            start: Position::START,
+            start: LogPosition::START,
             term: Term(1),
             clock: 1000,
             checkpoint: None,
@@ -46,8 +46,8 @@ impl Model {
         }
     }
 
-    pub(super) fn end(&self) -> Position {
-        self.entries.last().map_or(Position::START, |last| last.header().end())
+    pub(super) fn end(&self) -> LogPosition {
+        self.entries.last().map_or(LogPosition::START, |last| last.header().end())
     }
 
     /// Adds a random entry.
@@ -59,11 +59,11 @@ impl Model {
         let body = match self.dice.below(6) {
             0 => {
                 let payload = Bytes::from(vec![7; self.dice.below(200) as usize]);
-                Body::Control { offset: end.offset, payload }
+                FrameBody::Control { offset: end.offset, payload }
             }
-            _ => Body::Batch(self.batch(end.offset)),
+            _ => FrameBody::Batch(self.batch(end.offset)),
         };
-        self.entries.push(Frame { term: self.term, index: end.index, body });
+        self.entries.push(SegmentFrame { term: self.term, index: end.index, body });
     }
 
     fn batch(&mut self, base: Offset) -> Bytes {
@@ -79,7 +79,7 @@ impl Model {
     }
 
     /// Moves the log start to a random entry that is not after `ceiling`.
-    pub(super) fn advance_start(&mut self, ceiling: Index) -> Position {
+    pub(super) fn advance_start(&mut self, ceiling: Index) -> LogPosition {
         let first = self.entries.partition_point(|entry| entry.index < self.start.index);
         let last = self.entries.partition_point(|entry| entry.header().end().index <= ceiling);
         if last > first {
@@ -89,7 +89,7 @@ impl Model {
         self.start
     }
 
-    pub(super) fn between(&self, from: Index, to: Index) -> Vec<Frame> {
+    pub(super) fn between(&self, from: Index, to: Index) -> Vec<SegmentFrame> {
         let range = |index| self.entries.partition_point(|entry| entry.index < index);
         self.entries[range(from)..range(to)].to_vec()
     }
@@ -103,8 +103,8 @@ impl Model {
     fn batches(&self, from: Offset, below: Offset) -> Vec<(BatchHeader, Bytes)> {
         (self.entries.iter())
             .filter_map(|entry| match &entry.body {
-                Body::Batch(bytes) => Some((entry.header().batch.expect("a batch"), bytes.clone())),
-                Body::Control { .. } => None,
+                FrameBody::Batch(bytes) => Some((entry.header().batch.expect("a batch"), bytes.clone())),
+                FrameBody::Control { .. } => None,
             })
             .filter(|(header, _)| header.next_offset() > from && header.base_offset < below.0)
             .collect()
@@ -190,7 +190,7 @@ impl Model {
     }
 }
 
-fn outline(frames: &[Frame]) -> Vec<(Index, Term, u64)> {
+fn outline(frames: &[SegmentFrame]) -> Vec<(Index, Term, u64)> {
     frames.iter().map(|frame| (frame.index, frame.term, frame.encoded_len())).collect()
 }
 

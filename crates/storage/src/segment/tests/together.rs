@@ -15,21 +15,21 @@ use bytes::Bytes;
 use super::model::{Model, NONE_ABORTED, REPLICA, dir, shard, tiny};
 use super::random::open;
 use crate::config::LogConfig;
-use crate::segment::format::frame::{Body, Frame};
+use crate::segment::format::frame::{FrameBody, SegmentFrame};
 use crate::segment::format::name::SegmentName;
 use crate::segment::write::append::{DrainRound, ROLLS_MAX};
-use crate::segment::{OpenAt, Position, SegmentLimits, SegmentSet, SegmentShard};
+use crate::segment::{LogPosition, OpenAt, SegmentLimits, SegmentSet, SegmentShard};
 
 /// Returns a batch of one record whose value is its offset. It has one of twenty keys.
-fn batch(at: Position) -> Frame {
+fn batch(at: LogPosition) -> SegmentFrame {
     let mut builder = BatchBuilder::new().at(at.offset, Term(1));
     let key = format!("key-{}", at.offset.0 % 20);
     builder.push(at.offset.0, Some(key.as_bytes()), Some(&at.offset.0.to_be_bytes()), &[(b"pad", Some(&[0; 100]))]);
-    Frame { term: Term(1), index: at.index, body: Body::Batch(builder.build()) }
+    SegmentFrame { term: Term(1), index: at.index, body: FrameBody::Batch(builder.build()) }
 }
 
-fn batches(from: Position, count: i64) -> Vec<Frame> {
-    let place = |n| Position { index: from.index.plus(n), offset: from.offset.plus(n), term: Term(1) };
+fn batches(from: LogPosition, count: i64) -> Vec<SegmentFrame> {
+    let place = |n| LogPosition { index: from.index.plus(n), offset: from.offset.plus(n), term: Term(1) };
     (0..count).map(|n| batch(place(n))).collect()
 }
 
@@ -146,9 +146,9 @@ fn sequential_reads_are_read_ahead() {
     let main = async || {
         let model = Rc::new(RefCell::new(Model::new(1, tiny())));
         let set = open(&model).await;
-        set.writer().append(&batches(Position::START, 2000)).await.expect("appends");
+        set.writer().append(&batches(LogPosition::START, 2000)).await.expect("appends");
         let checkpoint = set.flusher().flush().await.expect("flushes");
-        let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
+        let at = OpenAt { checkpoint: Some(&checkpoint), start: LogPosition::START };
         let limits = SegmentLimits { cache_bytes: 1 << 20, ..SegmentLimits::tiny() };
         let cold = SegmentShard::with(limits.clone());
         let set = SegmentSet::open(cold.clone(), dir(), REPLICA, tiny(), at).await.map(Rc::new).expect("opens");
@@ -174,7 +174,7 @@ fn retention_returns_the_log_start_for_its_limits() {
     let main = async || {
         let model = Rc::new(RefCell::new(Model::new(1, tiny())));
         let set = open(&model).await;
-        set.writer().append(&batches(Position::START, 300)).await.expect("appends");
+        set.writer().append(&batches(LogPosition::START, 300)).await.expect("appends");
         let end = set.end().offset;
         let ask = async |config: LogConfig, now| {
             set.set_config(LogConfig { segment_bytes: 8 << 10, ..config });
@@ -192,7 +192,7 @@ fn retention_returns_the_log_start_for_its_limits() {
         assert!(older <= 150, "{older}: a segment goes when its youngest record is older");
         assert_eq!(ask(by_time, 10_000).await, Some(300), "all of it, the growing one too");
         let before = set.size_bytes();
-        let place = Position { index: ailurus_model::Index(start), offset: Offset(start), term: Term(1) };
+        let place = LogPosition { index: ailurus_model::Index(start), offset: Offset(start), term: Term(1) };
         set.retention().truncate_prefix(place).await.expect("removes");
         assert!(set.size_bytes() >= 20 << 10 && set.size_bytes() < before);
         assert_eq!(set.start_offset(), Offset(start));
@@ -210,9 +210,9 @@ fn a_drain_that_is_behind_writes_large_batches_in_fewer_pieces() {
             let frame = |n| {
                 let mut builder = BatchBuilder::new().at(Offset(n), Term(1));
                 builder.push(n, None, Some(&vec![7; value_len]), &[]);
-                Frame { term: Term(1), index: ailurus_model::Index(n), body: Body::Batch(builder.build()) }
+                SegmentFrame { term: Term(1), index: ailurus_model::Index(n), body: FrameBody::Batch(builder.build()) }
             };
-            let frames: Vec<Frame> = (0..40).map(frame).collect();
+            let frames: Vec<SegmentFrame> = (0..40).map(frame).collect();
             set.writer().append_within(&frames, 0, &mut DrainRound::new(is_behind)).await.expect("appends");
             set.files().close().await;
             ailurus_rt::stats().disk(ailurus_rt::IoClass::Raft).writes
@@ -231,7 +231,7 @@ fn a_tiny_segment_size_closes_few_segments_per_append() {
         let config = LogConfig { segment_bytes: 14, ..tiny() };
         let set =
             SegmentSet::open(shard(), dir(), REPLICA, config, OpenAt::default()).await.map(Rc::new).expect("opens");
-        set.writer().append(&batches(Position::START, 500)).await.expect("appends");
+        set.writer().append(&batches(LogPosition::START, 500)).await.expect("appends");
         assert_eq!(set.segments_count(), ROLLS_MAX + 1, "the last segment has all remaining batches");
         let is_growing = || set.files().list().growing().is_some();
         assert!(is_growing());
@@ -260,7 +260,7 @@ fn lost_index_files_are_rewritten_and_unused_ones_removed() {
     let main = async || {
         let model = Rc::new(RefCell::new(Model::new(1, tiny())));
         let set = open(&model).await;
-        set.writer().append(&batches(Position::START, 100)).await.expect("appends");
+        set.writer().append(&batches(LogPosition::START, 100)).await.expect("appends");
         let checkpoint = set.flusher().flush().await.expect("flushes");
         set.files().close().await;
         let first = SegmentName { base: Offset(0), term: Term(1) };
@@ -273,7 +273,7 @@ fn lost_index_files_are_rewritten_and_unused_ones_removed() {
         for path in &rubbish {
             fs::write(path, b"of what is gone").await.expect("written");
         }
-        let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
+        let at = OpenAt { checkpoint: Some(&checkpoint), start: LogPosition::START };
         let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.map(Rc::new).expect("opens");
         for path in &rubbish {
             assert!(!fs::exists(path).await.expect("known"), "{} was left", path.display());
@@ -295,7 +295,7 @@ fn a_lack_of_file_handles_does_not_affect_index_files() {
         let main = async move || {
             let set =
                 SegmentSet::open(shard(), dir(), REPLICA, tiny(), OpenAt::default()).await.map(Rc::new).expect("opens");
-            set.writer().append(&batches(Position::START, 100)).await.expect("appends");
+            set.writer().append(&batches(LogPosition::START, 100)).await.expect("appends");
             let checkpoint = set.flusher().flush().await.expect("flushes");
             set.files().close().await;
             let index_file = dir().join(SegmentName { base: Offset(0), term: Term(1) }.index());
@@ -303,7 +303,7 @@ fn a_lack_of_file_handles_does_not_affect_index_files() {
             if gone {
                 fs::remove_file(&index_file).await.expect("was there");
             }
-            let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
+            let at = OpenAt { checkpoint: Some(&checkpoint), start: LogPosition::START };
             let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.map(Rc::new).expect("opens");
             // The segment file is opened first, its index file second.
             ailurus_rt::sim::with_disk(|disk| disk.lack_handles(1, 1));
@@ -324,7 +324,7 @@ fn a_index_file_is_not_rewritten_from_a_damaged_segment() {
     let fill = async move || {
         let set =
             SegmentSet::open(shard(), dir(), REPLICA, tiny(), OpenAt::default()).await.map(Rc::new).expect("opens");
-        set.writer().append(&batches(Position::START, 100)).await.expect("appends");
+        set.writer().append(&batches(LogPosition::START, 100)).await.expect("appends");
         let checkpoint = set.flusher().flush().await.expect("flushes");
         set.files().close().await;
         fs::remove_file(&dir().join(name.index())).await.expect("was there");
@@ -335,7 +335,7 @@ fn a_index_file_is_not_rewritten_from_a_damaged_segment() {
     // Flip a bit in the last value of the last batch.
     assert!(sim.disk().flip_bit(dir().join(name.log()), bytes - 2, 0).expect("there"));
     let main = async move || {
-        let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
+        let at = OpenAt { checkpoint: Some(&checkpoint), start: LogPosition::START };
         let set = SegmentSet::open(shard(), dir(), REPLICA, tiny(), at).await.map(Rc::new).expect("opens");
         let read =
             set.reader().read(Offset(0), Offset(i64::MAX), 100, true).await.expect("what comes before is readable");
@@ -352,7 +352,7 @@ fn real_files_contain_the_appended_batches() {
     for backend in [ailurus_rt::Backend::Auto, ailurus_rt::Backend::Epoll] {
         let path = std::env::temp_dir().join(format!("ailurus-segment-{}-{backend:?}", std::process::id()));
         let log = path.join("log");
-        let config = ailurus_rt::Config { shards: 1, backend, ..ailurus_rt::Config::small() };
+        let config = ailurus_rt::RuntimeConfig { shards: 1, backend, ..ailurus_rt::RuntimeConfig::small() };
         let ran = ailurus_rt::run(config, move || on_real_files(log));
         std::fs::remove_dir_all(&path).expect("was there");
         ran.expect("runs");
@@ -372,7 +372,7 @@ async fn on_real_files(log: PathBuf) {
     set.flusher().checkpoint_durable(&checkpoint);
     set.compactor().compact(Offset(10_000), &|_| None, NONE_ABORTED).await.expect("compacts").expect("it pays");
     set.files().close().await;
-    let at = OpenAt { checkpoint: Some(&checkpoint), start: Position::START };
+    let at = OpenAt { checkpoint: Some(&checkpoint), start: LogPosition::START };
     let set = SegmentSet::open(SegmentShard::with(limits), log, REPLICA, config, at).await.map(Rc::new).expect("opens");
     assert_eq!(set.end().offset, Offset(16_000));
     let (mut from, mut count) = (Offset(0), 0);

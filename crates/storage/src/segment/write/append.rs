@@ -11,7 +11,7 @@ use super::roll::{HURRIED_BYTES, TailFacts, close_at, how_many_fit, is_overdue, 
 use crate::segment::SegmentError;
 use crate::segment::compaction::plan::roll_bytes;
 use crate::segment::files::SegmentFiles;
-use crate::segment::format::frame::{Frame, FrameHeader, Seal};
+use crate::segment::format::frame::{FrameHeader, Seal, SegmentFrame};
 use crate::segment::format::header::{FILE_HEADER_LEN, FileHeader};
 use crate::segment::format::name::SegmentName;
 use crate::segment::format::summary::Summary;
@@ -72,7 +72,7 @@ impl<'a> SegmentWriter<'a> {
     /// # Panics
     /// If the frames do not follow the end of the segments and each other. The journal assigns
     /// their indexes.
-    pub async fn append(&self, frames: &[Frame]) -> Result<(), SegmentError> {
+    pub async fn append(&self, frames: &[SegmentFrame]) -> Result<(), SegmentError> {
         self.append_within(frames, ailurus_rt::unix_ms(), &mut DrainRound::new(false)).await
     }
 
@@ -84,12 +84,12 @@ impl<'a> SegmentWriter<'a> {
     /// As [`SegmentWriter::append`].
     pub(crate) async fn append_within(
         &self,
-        frames: &[Frame],
+        frames: &[SegmentFrame],
         since_ms: i64,
         round: &mut DrainRound,
     ) -> Result<(), SegmentError> {
         let lock = self.files.lock().await?;
-        let headers: Vec<FrameHeader> = frames.iter().map(Frame::header).collect();
+        let headers: Vec<FrameHeader> = frames.iter().map(SegmentFrame::header).collect();
         let mut done = 0;
         while done < frames.len() {
             let appended = self.append_some(&lock, &frames[done..], &headers[done..], since_ms, round).await;
@@ -103,7 +103,7 @@ impl<'a> SegmentWriter<'a> {
     async fn append_some(
         &self,
         lock: &Units,
-        frames: &[Frame],
+        frames: &[SegmentFrame],
         headers: &[FrameHeader],
         since_ms: i64,
         round: &mut DrainRound,
@@ -200,7 +200,7 @@ impl<'a> SegmentWriter<'a> {
 
     /// Creates the file of a segment that begins with `first`. The file header is written together
     /// with the first frames.
-    async fn start_segment(&self, first: &Frame, created_ms: i64) -> Result<(), SegmentError> {
+    async fn start_segment(&self, first: &SegmentFrame, created_ms: i64) -> Result<(), SegmentError> {
         self.files.make_dir().await?;
         let end = self.files.end();
         let name = SegmentName { base: end.offset, term: first.term };
@@ -217,23 +217,23 @@ impl<'a> SegmentWriter<'a> {
 
     /// Writes the frames after the end of the growing segment. The caller updates the state
     /// afterwards.
-    async fn write(&self, frames: &[Frame], is_behind: bool) -> Result<(), SegmentError> {
+    async fn write(&self, frames: &[SegmentFrame], is_behind: bool) -> Result<(), SegmentError> {
         let (id, path, seal, position) = self.growing(|growing| {
             let Summary { seal, bytes, .. } = *growing.summary();
             (growing.id(), growing.path().to_owned(), seal, bytes)
         });
         let file = self.files.shard().file(id, &path).await.map_err(SegmentError::io("open", &path))?;
         let tail = self.clean_tail(&file, &path).await?;
-        let bytes: u64 = frames.iter().map(Frame::encoded_len).sum();
+        let bytes: u64 = frames.iter().map(SegmentFrame::encoded_len).sum();
         self.grow(&file, &path, position + bytes).await?;
         // The part of the last block before the end does not change.
         self.growing(Growing::begin_write);
         let limits = &self.files.shard().limits;
-        let large = |frame| Frame::batch_of_at_least(frame, limits.aligned_bytes_min);
+        let large = |frame| SegmentFrame::batch_of_at_least(frame, limits.aligned_bytes_min);
         // A large batch ends the buffer for copied bytes, so the later frames need no space in it.
-        let copied = frames.iter().take_while(|frame| large(frame).is_none()).map(Frame::encoded_len).sum();
+        let copied = frames.iter().take_while(|frame| large(frame).is_none()).map(SegmentFrame::encoded_len).sum();
         // Copied bytes need extra memory, so writes are enlarged only if few bytes are copied.
-        let small = || frames.iter().filter(|frame| large(frame).is_none()).map(Frame::encoded_len).sum::<u64>();
+        let small = || frames.iter().filter(|frame| large(frame).is_none()).map(SegmentFrame::encoded_len).sum::<u64>();
         let factor = if is_behind && small() < limits.write_bytes as u64 { BEHIND_WRITE_FACTOR } else { 1 };
         let mut writer = BlockWriter::new(position, &tail, copied, factor * limits.write_bytes, IoClass::Raft);
         for frame in frames {
@@ -298,7 +298,7 @@ impl<'a> SegmentWriter<'a> {
     }
 
     /// Adds the written frames to the list, the index and the cache.
-    fn note(&self, frames: &[Frame], headers: &[FrameHeader]) {
+    fn note(&self, frames: &[SegmentFrame], headers: &[FrameHeader]) {
         let start = self.files.end().offset;
         let mut list = self.files.list_mut();
         for header in headers {

@@ -32,7 +32,7 @@ pub(crate) async fn answer(mut request: Request) -> Answer {
         request.log_refusal(format!("a request is malformed: {} {}: {error}", api.name(), request.version()));
         Answer::Close
     });
-    if !request.origin().trail().is_settled() {
+    if !request.origin().pending_audits().is_settled() {
         answer = Box::pin(once_audited(&mut request, answer)).await;
     }
     request.shard().stats().count(api, rt::now() - request.received());
@@ -51,7 +51,7 @@ async fn once_audited(request: &mut Request, answer: Answer) -> Answer {
     }
     drop(answer);
     request.log_refusal("audit.lossless is set, and the audit log takes no further record at the moment");
-    request.witness().expect("only the audit log holds connections back").refuse().await;
+    request.audit_handle().expect("only the audit log holds connections back").refuse().await;
     Answer::Close
 }
 

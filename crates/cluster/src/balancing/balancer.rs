@@ -9,7 +9,7 @@ use ailurus_model::NodeId;
 use ailurus_rt::{self as rt, Lane};
 
 use super::measuring::{ANSWER_TIME_MAX, INTERVAL};
-use super::outlook::{self, BalanceReport};
+use super::report::{self, BalanceReport};
 use crate::controller::Unavailable;
 use crate::controller::orders::{self, Order};
 use crate::peers::messages::{ReplicaPosition, Request, call};
@@ -45,28 +45,28 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>) {
 }
 
 async fn round(cluster: &ClusterShard, vacated: &mut Vacated, age_max: Duration) -> Result<(), Unavailable> {
-    let outlook = outlook::take(cluster, age_max, false).await;
-    cluster.order(about_brokers(cluster, &outlook, vacated)).await?;
-    begin(cluster, &outlook).await?;
-    for (broker, pace) in &outlook.paces {
+    let report = report::take(cluster, age_max, false).await;
+    cluster.order(about_brokers(cluster, &report, vacated)).await?;
+    begin(cluster, &report).await?;
+    for (broker, pace) in &report.paces {
         tell_pace(cluster, *broker, pace.bytes_per_second).await;
     }
-    recover_pairs(cluster, &outlook).await
+    recover_pairs(cluster, &report).await
 }
 
-/// Begins the moves that `outlook` proposes.
+/// Begins the moves that `report` proposes.
 ///
 /// # Errors
 /// [`Unavailable`]. Some of the moves may have begun.
-pub async fn begin(cluster: &ClusterShard, outlook: &BalanceReport) -> Result<(), Unavailable> {
-    cluster.order(outlook.proposal.steps.iter().cloned().map(Order::Begin).collect()).await.map(drop)
+pub async fn begin(cluster: &ClusterShard, report: &BalanceReport) -> Result<(), Unavailable> {
+    cluster.order(report.proposal.steps.iter().cloned().map(Order::Begin).collect()).await.map(drop)
 }
 
 /// Returns the orders that record changed numbers of active shards, and that remove decommissioned
 /// brokers.
-fn about_brokers(cluster: &ClusterShard, outlook: &BalanceReport, vacated: &mut Vacated) -> Vec<Order> {
+fn about_brokers(cluster: &ClusterShard, report: &BalanceReport, vacated: &mut Vacated) -> Vec<Order> {
     let state = cluster.state();
-    let counts = outlook.loads.iter().map(|(broker, load)| (*broker, load.broker.active_shards));
+    let counts = report.loads.iter().map(|(broker, load)| (*broker, load.broker.active_shards));
     let changed = counts.filter(|(broker, shards)| state.plan().shards.get(broker) != Some(shards));
     let has_no_vote =
         |broker: &NodeId| cluster.controller().is_some_and(|it| it.accepts() && !it.quorum().voters.contains(broker));
@@ -100,8 +100,8 @@ pub(crate) async fn set_pace(cluster: &ClusterShard, bytes_per_second: u64) {
 /// Refounds the partitions that have lost a disk while they had learners and at most two voters, as
 /// admission does for partitions without learners. With two voters, each of them has all committed
 /// entries.
-async fn recover_pairs(cluster: &ClusterShard, outlook: &BalanceReport) -> Result<(), Unavailable> {
-    let leaderless = outlook.facts.partitions.iter().filter(|partition| partition.in_sync.is_empty());
+async fn recover_pairs(cluster: &ClusterShard, report: &BalanceReport) -> Result<(), Unavailable> {
+    let leaderless = report.facts.partitions.iter().filter(|partition| partition.in_sync.is_empty());
     let leaderless: BTreeMap<_, _> = leaderless.map(|partition| (partition.id, partition.revision)).collect();
     if leaderless.is_empty() {
         return Ok(());

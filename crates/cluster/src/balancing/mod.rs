@@ -3,7 +3,7 @@
 //! | module | runs on | task |
 //! |---|---|---|
 //! | `measuring` | each broker | collects the load of its shards, and that of other brokers |
-//! | [`outlook`] | any broker | gives the facts to the planner |
+//! | [`report`] | any broker | gives the facts to the planner |
 //! | [`balancer`] | the controller | stores the proposed moves, and sets their pace |
 //! | `members` | each leader | changes the members of its log, and ends moves |
 //! | `cores` | each broker | sets its active shards, and spreads its replicas over them |
@@ -15,6 +15,6 @@ pub mod balancer;
 pub(crate) mod cores;
 pub(crate) mod measuring;
 pub(crate) mod members;
-pub mod outlook;
 mod relocation;
+pub mod report;
 pub(crate) mod shard_state;

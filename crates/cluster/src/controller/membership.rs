@@ -200,7 +200,7 @@ mod tests {
         Address { host: host.into(), port: 1 }
     }
 
-    /// Admits and registers a broker without a wish for an id. Returns its id.
+    /// Admits and registers a broker that asks for no id. Returns its id.
     fn join(state: &mut ClusterState, host: &str, directory: u128) -> i32 {
         let (directory, address) = (DirectoryId(directory), address(host));
         let reply = run(state, Command::Admit(Candidate { wanted: None, directory, address: address.clone() }));

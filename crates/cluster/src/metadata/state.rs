@@ -206,7 +206,7 @@ impl ClusterState {
         self.nodes().filter(|broker| !self.plan.is_leaving(*broker))
     }
 
-    /// Returns the moves that are under way, and the wishes of operators.
+    /// Returns the moves that are under way, and what operators have asked for.
     pub fn plan(&self) -> &Plan {
         &self.plan
     }

@@ -33,7 +33,7 @@ struct Row {
     reason: Option<MoveReason>,
     /// Whether a move of replicas is under way or decided.
     is_moving: bool,
-    restraint: Option<BlockedReason>,
+    blocked_reason: Option<BlockedReason>,
 }
 
 impl<'a> Draft<'a> {
@@ -74,7 +74,7 @@ impl<'a> Draft<'a> {
             // Moves that cannot end must not keep others from beginning.
             self.moves += usize::from(!partition.in_sync.is_empty() && under_way.reason != MoveReason::ByHand);
         }
-        self.rows.push(Row { brokers, reason: None, is_moving: partition.under_way.is_some(), restraint: None });
+        self.rows.push(Row { brokers, reason: None, is_moving: partition.under_way.is_some(), blocked_reason: None });
     }
 
     pub(super) fn places(&self, ids: &[NodeId]) -> Vec<usize> {
@@ -121,8 +121,8 @@ impl<'a> Draft<'a> {
     }
 
     /// Records why a partition cannot make a necessary move.
-    pub(super) fn restrain(&mut self, partition: usize, restraint: BlockedReason) {
-        self.rows[partition].restraint.get_or_insert(restraint);
+    pub(super) fn restrain(&mut self, partition: usize, blocked_reason: BlockedReason) {
+        self.rows[partition].blocked_reason.get_or_insert(blocked_reason);
     }
 
     /// Returns whether the limit of concurrent moves is reached.
@@ -227,13 +227,13 @@ impl<'a> Draft<'a> {
             Some(PlannedMove { partition: facts.id, revision: facts.revision, target, reason })
         };
         let pause = self.pause();
-        let restraint = |(partition, row): (usize, &Row)| {
-            row.restraint
+        let blocked_reason = |(partition, row): (usize, &Row)| {
+            row.blocked_reason
                 .or_else(|| (!row.is_moving && row.reason.is_none()).then(|| self.why_unmoved(partition, pause)))
         };
         ProposedMoves {
             steps: self.rows.iter().zip(&self.facts.partitions).filter_map(step).collect(),
-            restraints: self.rows.iter().enumerate().map(restraint).collect(),
+            blocked_reasons: self.rows.iter().enumerate().map(blocked_reason).collect(),
             pause,
         }
     }

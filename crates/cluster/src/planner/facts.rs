@@ -150,7 +150,7 @@ pub struct ProposedMoves {
     /// The moves that should begin.
     pub steps: Vec<PlannedMove>,
     /// For each of [`Facts::partitions`], the reason why it does not move, or not any further.
-    pub restraints: Vec<Option<BlockedReason>>,
+    pub blocked_reasons: Vec<Option<BlockedReason>>,
     /// The reason why nothing is evened out at present.
     pub pause: Option<BlockedReason>,
 }

@@ -74,11 +74,13 @@ fn leave_gone_brokers(draft: &mut Draft<'_>, partition: usize, internal_min: Opt
         let is_surplus = topic.is_factor_set && !facts.is_pinned && count > usize::from(topic.factor);
         let is_growth = facts.under_way.as_ref().is_some_and(|it| count > it.origin.len());
         match destination(draft, partition, Some(from), reason, |_| true) {
-            Err(restraint @ (BlockedReason::NoLeader(_) | BlockedReason::Queued)) => {
-                draft.restrain(partition, restraint)
+            Err(blocked_reason @ (BlockedReason::NoLeader(_) | BlockedReason::Queued)) => {
+                draft.restrain(partition, blocked_reason)
             }
             Ok(to) if !is_surplus => draft.exchange(partition, from, to, reason),
-            Err(restraint) if !(may_shrink || is_surplus || is_growth) => draft.restrain(partition, restraint),
+            Err(blocked_reason) if !(may_shrink || is_surplus || is_growth) => {
+                draft.restrain(partition, blocked_reason)
+            }
             _ => remove(draft, partition, from, reason),
         }
     }
@@ -92,12 +94,12 @@ fn meet_factor(draft: &mut Draft<'_>, partition: usize, staying: usize) {
     while draft.brokers(partition).len() < least {
         match destination(draft, partition, None, reason, |_| true) {
             Ok(to) => draft.set(partition, [draft.brokers(partition), &[to]].concat(), reason),
-            Err(restraint) => return draft.restrain(partition, restraint),
+            Err(blocked_reason) => return draft.restrain(partition, blocked_reason),
         }
     }
     while topic.is_factor_set && draft.brokers(partition).len() > factor {
-        if let Err(restraint) = check_movable(draft, partition, reason) {
-            return draft.restrain(partition, restraint);
+        if let Err(blocked_reason) = check_movable(draft, partition, reason) {
+            return draft.restrain(partition, blocked_reason);
         }
         let dispensability = |broker: &usize| {
             (
@@ -120,7 +122,7 @@ fn spread_over_racks(draft: &mut Draft<'_>, partition: usize) {
         if mates > 0 && candidates(draft, partition).any(is_emptier) {
             match destination(draft, partition, Some(from), reason, is_emptier) {
                 Ok(to) => draft.exchange(partition, from, to, reason),
-                Err(restraint) => draft.restrain(partition, restraint),
+                Err(blocked_reason) => draft.restrain(partition, blocked_reason),
             }
         }
     }
@@ -139,7 +141,7 @@ fn relieve_disk(draft: &mut Draft<'_>, from: usize, partitions: &[usize]) {
             let suits = |to| draft.has_spare_disk(partition, to) && draft.keeps_racks(partition, from, to);
             match destination(draft, partition, Some(from), reason, suits) {
                 Ok(to) => draft.exchange(partition, from, to, reason),
-                Err(restraint) => draft.restrain(partition, restraint),
+                Err(blocked_reason) => draft.restrain(partition, blocked_reason),
             }
         }
     }

@@ -166,13 +166,14 @@ impl Stage {
 
     fn plan(&mut self, explained: &[&str]) -> Vec<String> {
         let (proposal, mut lines) = (planner::propose(&self.facts), Vec::new());
-        for (partition, restraint) in self.facts.partitions.iter().zip(proposal.restraints) {
+        for (partition, blocked_reason) in self.facts.partitions.iter().zip(proposal.blocked_reasons) {
             let (name, step) = (self.name(partition.id), proposal.steps.iter().find(|it| it.partition == partition.id));
             lines.extend(
                 step.map(|it| format!("{name} {} -> {}: {}", show(&partition.target), show(&it.target), it.reason)),
             );
-            let restraint = restraint.filter(|restraint| restraint.unmet().is_some() || explained.contains(&&*name));
-            lines.extend(restraint.map(|restraint| format!("{name} stays: {restraint}")));
+            let blocked_reason =
+                blocked_reason.filter(|blocked_reason| blocked_reason.unmet().is_some() || explained.contains(&&*name));
+            lines.extend(blocked_reason.map(|blocked_reason| format!("{name} stays: {blocked_reason}")));
         }
         proposal.steps.iter().for_each(|step| complete(&mut self.facts, step));
         for (broker, pace) in pace::paces(&self.facts, Duration::from_secs(3600), 200 << 20) {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ailurus_base::HashMap;
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::balancing::balancer;
-use ailurus_cluster::balancing::outlook::{self, BalanceReport};
+use ailurus_cluster::balancing::report::{self, BalanceReport};
 use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigResource, HowToAlter, Reply};
 use ailurus_cluster::controller::orders::Order;
 use ailurus_cluster::controller::topics::TopicRefusal;
@@ -39,12 +39,12 @@ pub(crate) async fn describe_balance(request: &mut Request, body: DescribeBalanc
         return refused(ErrorCode::BrokerNotAvailable);
     }
     let leaving_broker_id = body.leaving_broker_id;
-    let outlook = match leaving_broker_id {
-        ..0 => Ok(outlook::present(cluster, body.is_forced).await),
-        broker => outlook::without(cluster, NodeId(broker)).await,
+    let report = match leaving_broker_id {
+        ..0 => Ok(report::present(cluster, body.is_forced).await),
+        broker => report::without(cluster, NodeId(broker)).await,
     };
-    match outlook {
-        Ok(outlook) => DescribeBalanceResponse { leaving_broker_id, ..describe(cluster, &outlook, topic).await },
+    match report {
+        Ok(report) => DescribeBalanceResponse { leaving_broker_id, ..describe(cluster, &report, topic).await },
         Err(why) => DescribeBalanceResponse { leaving_broker_id, refusal: Some(why.into()), ..Default::default() },
     }
 }
@@ -52,13 +52,13 @@ pub(crate) async fn describe_balance(request: &mut Request, body: DescribeBalanc
 /// Returns the partitions that are unable to leave a broker that is being decommissioned, each with
 /// this broker and the reason.
 pub(crate) async fn blocked_decommissions(cluster: &ClusterShard) -> BTreeMap<TopicIdPartition, (NodeId, String)> {
-    let (outlook, mut blocked) = (outlook::present(cluster, false).await, BTreeMap::new());
-    let proposed: BTreeSet<_> = outlook.proposal.steps.iter().map(|step| step.partition).collect();
-    for (facts, restraint) in outlook.facts.partitions.iter().zip(&outlook.proposal.restraints) {
+    let (report, mut blocked) = (report::present(cluster, false).await, BTreeMap::new());
+    let proposed: BTreeSet<_> = report.proposal.steps.iter().map(|step| step.partition).collect();
+    for (facts, blocked_reason) in report.facts.partitions.iter().zip(&report.proposal.blocked_reasons) {
         let before = facts.under_way.iter().flat_map(|under_way| &under_way.origin);
         let leaving = facts.target.iter().chain(before).find(|broker| cluster.state().plan().is_leaving(**broker));
         if let Some(leaving) = leaving.filter(|_| !proposed.contains(&facts.id)) {
-            let PartitionBalance { state, reason, .. } = partition(cluster, &outlook, facts, None, *restraint);
+            let PartitionBalance { state, reason, .. } = partition(cluster, &report, facts, None, *blocked_reason);
             if matches!(&*state, "blocked" | "waiting") {
                 blocked.insert(facts.id, (*leaving, reason.to_string()));
             }
@@ -69,27 +69,27 @@ pub(crate) async fn blocked_decommissions(cluster: &ClusterShard) -> BTreeMap<To
 }
 
 /// Describes the brokers, and the partitions of `topic` or else those that move or should move.
-async fn describe(cluster: &ClusterShard, outlook: &BalanceReport, topic: Option<TopicId>) -> DescribeBalanceResponse {
-    let steps: HashMap<_, _> = outlook.proposal.steps.iter().map(|step| (step.partition, step)).collect();
-    let mut brokers: Vec<_> = outlook.facts.brokers.iter().map(|facts| broker(cluster, outlook, facts)).collect();
+async fn describe(cluster: &ClusterShard, report: &BalanceReport, topic: Option<TopicId>) -> DescribeBalanceResponse {
+    let steps: HashMap<_, _> = report.proposal.steps.iter().map(|step| (step.partition, step)).collect();
+    let mut brokers: Vec<_> = report.facts.brokers.iter().map(|facts| broker(cluster, report, facts)).collect();
     let mut partitions = Vec::new();
-    for (facts, restraint) in outlook.facts.partitions.iter().zip(&outlook.proposal.restraints) {
+    for (facts, blocked_reason) in report.facts.partitions.iter().zip(&report.proposal.blocked_reasons) {
         count(cluster, facts, &mut brokers);
         let step = steps.get(&facts.id).copied();
         let should_move =
-            step.is_some() || facts.under_way.is_some() || restraint.and_then(BlockedReason::unmet).is_some();
+            step.is_some() || facts.under_way.is_some() || blocked_reason.and_then(BlockedReason::unmet).is_some();
         if topic.map_or(should_move, |topic| topic == facts.id.topic) {
-            let replicas = topic.map(|_| replicas(cluster, outlook, facts.id)).unwrap_or_default();
-            partitions.push(PartitionBalance { replicas, ..partition(cluster, outlook, facts, step, *restraint) });
+            let replicas = topic.map(|_| replicas(cluster, report, facts.id)).unwrap_or_default();
+            partitions.push(PartitionBalance { replicas, ..partition(cluster, report, facts, step, *blocked_reason) });
         }
         rt::yield_if_needed().await;
     }
-    let pause = outlook.proposal.pause.map(|pause| pause.to_string().into());
+    let pause = report.proposal.pause.map(|pause| pause.to_string().into());
     DescribeBalanceResponse { pause, brokers, partitions, ..Default::default() }
 }
 
-fn broker(cluster: &ClusterShard, outlook: &BalanceReport, facts: &BrokerFacts) -> BrokerBalance {
-    let shards = outlook.loads.get(&facts.id).into_iter().flat_map(|load| &load.broker.shards);
+fn broker(cluster: &ClusterShard, report: &BalanceReport, facts: &BrokerFacts) -> BrokerBalance {
+    let shards = report.loads.get(&facts.id).into_iter().flat_map(|load| &load.broker.shards);
     BrokerBalance {
         broker_id: facts.id.0,
         mode: cluster.state().plan().modes.get(&facts.id).map(|mode| mode.to_string().into()),
@@ -117,19 +117,19 @@ fn count(cluster: &ClusterShard, facts: &PartitionFacts, brokers: &mut [BrokerBa
 
 fn partition(
     cluster: &ClusterShard,
-    outlook: &BalanceReport,
+    report: &BalanceReport,
     facts: &PartitionFacts,
     step: Option<&PlannedMove>,
-    restraint: Option<BlockedReason>,
+    blocked_reason: Option<BlockedReason>,
 ) -> PartitionBalance {
     let ids = |brokers: &[NodeId]| brokers.iter().map(|broker| broker.0).collect();
     let copies = |step: &PlannedMove| step.target.iter().any(|broker| !facts.target.contains(broker));
-    let is_silent = |broker: &NodeId| !outlook.loads.contains_key(broker);
-    let is_outrun = |broker| outlook.paces.get(&broker).is_some_and(|pace| pace.time_left().is_none());
-    let (state, reason, bytes_left) = match (step, restraint, &facts.under_way) {
+    let is_silent = |broker: &NodeId| !report.loads.contains_key(broker);
+    let is_outrun = |broker| report.paces.get(&broker).is_some_and(|pace| pace.time_left().is_none());
+    let (state, reason, bytes_left) = match (step, blocked_reason, &facts.under_way) {
         (Some(step), ..) => ("proposed", step.reason.to_string(), if copies(step) { facts.bytes } else { 0 }),
-        (_, Some(restraint), _) if restraint.unmet().is_some() => ("blocked", restraint.to_string(), 0),
-        (_, restraint, None) => ("staying", restraint.unwrap_or(BlockedReason::Even).to_string(), 0),
+        (_, Some(blocked_reason), _) if blocked_reason.unmet().is_some() => ("blocked", blocked_reason.to_string(), 0),
+        (_, blocked_reason, None) => ("staying", blocked_reason.unwrap_or(BlockedReason::Even).to_string(), 0),
         (.., Some(it)) => match facts.added().find(is_silent) {
             _ if facts.in_sync.is_empty() => {
                 ("waiting", format!("{}, but the partition has no leader", it.reason), it.bytes_left)
@@ -146,7 +146,7 @@ fn partition(
             _ => ("switching", it.reason.to_string(), 0),
         },
     };
-    let time_left = facts.added().filter_map(|broker| outlook.paces.get(&broker)?.time_left()).max();
+    let time_left = facts.added().filter_map(|broker| report.paces.get(&broker)?.time_left()).max();
     PartitionBalance {
         topic: cluster.state().topic_by_id(facts.id.topic).map(|topic| (&*topic.name).into()).unwrap_or_default(),
         partition_index: facts.id.partition.0,
@@ -166,9 +166,9 @@ fn partition(
     }
 }
 
-fn replicas(cluster: &ClusterShard, outlook: &BalanceReport, id: TopicIdPartition) -> Vec<ReplicaBalance> {
+fn replicas(cluster: &ClusterShard, report: &BalanceReport, id: TopicIdPartition) -> Vec<ReplicaBalance> {
     let replica = |broker: NodeId| {
-        let load = outlook.loads.get(&broker).and_then(|report| report.replica(id));
+        let load = report.loads.get(&broker).and_then(|load| load.replica(id));
         let rates = load.map(|load| load.rates).unwrap_or_default();
         ReplicaBalance {
             broker_id: broker.0,
@@ -207,8 +207,8 @@ async fn alter(request: &Request, body: &AlterBalanceRequest) -> Result<(), Topi
             .map_err(|_| TopicRefusal::UnknownTopic)?,
         "shards" => return set_shards(request, broker, body.shards).await,
         "balance" => {
-            let outlook = outlook::present(cluster, true).await;
-            return balancer::begin(cluster, &outlook).await.map_err(|_| TopicRefusal::Unavailable);
+            let report = report::present(cluster, true).await;
+            return balancer::begin(cluster, &report).await.map_err(|_| TopicRefusal::Unavailable);
         }
         _ => return Err(TopicRefusal::InvalidRequest("there is no such action".to_owned())),
     };
@@ -217,7 +217,7 @@ async fn alter(request: &Request, body: &AlterBalanceRequest) -> Result<(), Topi
 
 async fn set_shards(request: &Request, broker: NodeId, shards: i32) -> Result<(), TopicRefusal> {
     let refuse = |text| Err(TopicRefusal::InvalidRequest(text));
-    match outlook::loads(request.cluster()).await.get(&broker).map(|load| load.broker.shards.len()) {
+    match report::loads(request.cluster()).await.get(&broker).map(|load| load.broker.shards.len()) {
         None if request.cluster().state().broker(broker).is_none() => {
             return refuse(format!("there is no broker {broker}"));
         }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ailurus_cluster::ClusterShard;
-use ailurus_cluster::balancing::outlook::{self, Loads};
+use ailurus_cluster::balancing::report::{self, Loads};
 use ailurus_cluster::controller::orders::Order;
 use ailurus_cluster::controller::topics::check_replicas;
 use ailurus_cluster::metadata::moves::{Move, MoveReason};
@@ -151,7 +151,7 @@ pub(crate) async fn alter_partition_reassignments(
         return denied_reassignments(body, denial);
     }
     let change_factor = body.allow_replication_factor_change;
-    let loads = outlook::loads(request.cluster()).await;
+    let loads = report::loads(request.cluster()).await;
     let (mut responses, mut orders) = (Vec::new(), Vec::new());
     for topic in body.topics {
         let partition = |partition: &ReassignablePartition| {

@@ -34,10 +34,10 @@ pub(crate) async fn get_subscriptions(
     } else {
         body.client_instance_id
     };
-    let terms = terms(request, id).await;
-    let (subscription_id, interval) = (terms.id(id), terms.interval());
+    let effective = effective(request, id).await;
+    let (subscription_id, interval) = (effective.id(id), effective.interval());
     // A client that is asked for nothing takes no memory.
-    let asked = match terms.prefixes() {
+    let asked = match effective.prefixes() {
         [] => Ok(()),
         _ => at_owner(request, move |all| all.ask(rt::now(), id, subscription_id, interval)).await,
     };
@@ -52,7 +52,7 @@ pub(crate) async fn get_subscriptions(
         telemetry_max_bytes: request.shard().settings().telemetry_max_bytes,
         // Prometheus expects sums since the start, which also survive a lost push.
         delta_temporality: false,
-        requested_metrics: terms.prefixes().iter().map(|prefix| prefix.as_str().into()).collect(),
+        requested_metrics: effective.prefixes().iter().map(|prefix| prefix.as_str().into()).collect(),
         ..Default::default()
     }
 }
@@ -82,8 +82,8 @@ async fn receive(request: &Request, body: PushTelemetryRequest) -> Result<Report
     if id < INSTANCE_MIN {
         return Err(ErrorCode::InvalidRequest);
     }
-    let terms = terms(request, id).await;
-    let (subscription_id, interval) = (terms.id(id), terms.interval());
+    let effective = effective(request, id).await;
+    let (subscription_id, interval) = (effective.id(id), effective.interval());
     if body.subscription_id != subscription_id {
         return Err(ErrorCode::UnknownSubscriptionId);
     }
@@ -91,7 +91,7 @@ async fn receive(request: &Request, body: PushTelemetryRequest) -> Result<Report
     at_owner(request, move |all| all.begin_push(rt::now(), id, subscription_id, interval, is_terminating)).await?;
     let mut report = Report::new(id, shortened(request.client_id()));
     if !body.metrics.is_empty() {
-        decode(request, codec, &body.metrics, &terms, &mut report).await?;
+        decode(request, codec, &body.metrics, &effective, &mut report).await?;
     }
     Ok(report)
 }
@@ -100,7 +100,7 @@ async fn decode(
     request: &Request,
     codec: Codec,
     bytes: &[u8],
-    terms: &EffectiveSubscription,
+    effective: &EffectiveSubscription,
     report: &mut Report,
 ) -> Result<(), ErrorCode> {
     let bytes_max = request.shard().settings().telemetry_max_bytes as u64;
@@ -112,14 +112,14 @@ async fn decode(
         RecordError::TooLarge { .. } | RecordError::Memory { .. } => ErrorCode::TelemetryTooLarge,
         _ => ErrorCode::InvalidRecord,
     })?;
-    otlp::decode(&data, terms, report).map_err(|error| match error {
+    otlp::decode(&data, effective, report).map_err(|error| match error {
         Unreadable::Malformed => ErrorCode::InvalidRecord,
         Unreadable::TooManyFields => ErrorCode::TelemetryTooLarge,
     })
 }
 
 /// Returns what the current subscriptions ask of the request's client, which has the instance `id`.
-async fn terms(request: &Request, id: u128) -> EffectiveSubscription {
+async fn effective(request: &Request, id: u128) -> EffectiveSubscription {
     let (client_id, instance) = (shortened(request.client_id()), instance_text(id));
     let (software, version) = request.origin().software();
     let source = request.origin().address();

@@ -1,7 +1,7 @@
 //! Reports the events of one client, and holds its requests back if `audit.lossless` is set.
 //!
-//! With that setting, each event leaves its ticket in the connection's trail. A request *settles*
-//! the trail, which means that it waits for these records, before it is answered and before it does
+//! With that setting, each event leaves its ticket in the connection's pending audits. A request *settles*
+//! them, which means that it waits for these records, before it is answered and before it does
 //! something that cannot be undone.
 
 use std::time::Duration;
@@ -36,7 +36,7 @@ impl<'a> AuditHandle<'a> {
     /// Records an action of the client. Returns false if the action must not be carried out,
     /// because its record is required and cannot be written. Nothing more is answered then.
     pub(crate) fn note(&self, action: AuditAction<'_>) -> bool {
-        let (event, trail, topic) = (self.event(action), self.origin.trail(), self.recorder.topic());
+        let (event, pending_audits, topic) = (self.event(action), self.origin.pending_audits(), self.recorder.topic());
         if !self.recorder.selects(&event) {
             return true;
         }
@@ -45,26 +45,26 @@ impl<'a> AuditHandle<'a> {
             let is_stalled = topic.waiting() >= self.recorder.patience();
             match ticket {
                 Some(ticket) if topic.has_written(ticket) => {}
-                Some(ticket) if !is_stalled => trail.extend_to(ticket),
+                Some(ticket) if !is_stalled => pending_audits.extend_to(ticket),
                 _ if is_stalled && self.is_exempt() => {}
-                _ => trail.break_off(),
+                _ => pending_audits.break_off(),
             }
         }
-        !trail.is_broken()
+        !pending_audits.is_broken()
     }
 
     /// Waits until the records of the connection are durable. Returns false if the connection must
     /// be closed instead.
     pub(crate) async fn settle(&self) -> bool {
-        let (trail, topic) = (self.origin.trail(), self.recorder.topic());
-        let ticket = trail.awaited();
+        let (pending_audits, topic) = (self.origin.pending_audits(), self.recorder.topic());
+        let ticket = pending_audits.awaited();
         let may_go_on = || topic.has_written(ticket) || !self.recorder.is_lossless();
         if topic.until(self.recorder.patience(), may_go_on).await {
-            trail.settle_up_to(ticket);
+            pending_audits.settle_up_to(ticket);
         } else if !self.is_exempt() {
-            trail.break_off();
+            pending_audits.break_off();
         }
-        !trail.is_broken()
+        !pending_audits.is_broken()
     }
 
     /// Counts a request that is not answered, and delays the end of its connection.

@@ -2,7 +2,7 @@
 //! and to files. `ailurus_security::audit` selects, merges and encodes them.
 //!
 //! ```text
-//! Witness --> Recorder --+--> Output --writer--> leader of the topic, on any broker
+//! Handle  --> Recorder --+--> Output --writer--> leader of the topic, on any broker
 //!    ^                   +--> Output --writer--> files, on shard 0
 //!    +-- waits for its ticket, if `audit.lossless` is set
 //! ```
@@ -10,7 +10,7 @@
 //! `docs/operations/audit.md` states what is guaranteed.
 //!
 //! Reading order:
-//! - `witness`: reports the events of a request, and holds the request back; `trail`: the state of
+//! - `handle`: reports the events of a request, and holds the request back; `pending`: the state of
 //!   a connection for this; `changes`: the details of commands.
 //! - `recorder`: the part on one shard; `output`: the events that wait for one destination.
 //! - `log`: starts and stops the writers; `topic` and `files`: the destinations.

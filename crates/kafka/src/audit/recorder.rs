@@ -16,7 +16,7 @@ use super::output::{Output, OutputStats};
 /// Collects the audit events of one shard. It exists only with `audit.enable`.
 pub struct Recorder {
     cluster: Rc<ClusterShard>,
-    terms: RefCell<AuditSettings>,
+    audit_settings: RefCell<AuditSettings>,
     operators: BTreeSet<String>,
     topic: Rc<Output>,
     files: Option<Rc<Output>>,
@@ -53,7 +53,7 @@ impl Recorder {
             operators: principals(&operators.unwrap_or_default()).map(str::to_owned).collect(),
             topic: output(),
             files: settings.audit_file_dir.is_some().then(output),
-            terms: RefCell::new(AuditSettings::new(settings)),
+            audit_settings: RefCell::new(AuditSettings::new(settings)),
             refused: Cell::new(0),
             cluster,
         }
@@ -81,7 +81,7 @@ impl Recorder {
     }
 
     pub(super) fn selects(&self, event: &AuditEvent<'_>) -> bool {
-        self.terms().policy.selects(event)
+        self.audit_settings().policy.selects(event)
     }
 
     /// Adds an event to all outputs. Returns its ticket for the topic, unless it is dropped there.
@@ -109,25 +109,25 @@ impl Recorder {
     }
 
     pub(super) fn is_lossless(&self) -> bool {
-        self.terms().settings.audit_lossless
+        self.audit_settings().settings.audit_lossless
     }
 
     /// Returns the time after which an output counts as stalled.
     pub(super) fn patience(&self) -> Duration {
-        Duration::from_millis(self.terms().settings.audit_timeout_ms as u64)
+        Duration::from_millis(self.audit_settings().settings.audit_timeout_ms as u64)
     }
 
     pub(super) fn is_operator(&self, principal: &Principal) -> bool {
         self.operators.contains(principal.as_str())
     }
 
-    fn terms(&self) -> Ref<'_, AuditSettings> {
+    fn audit_settings(&self) -> Ref<'_, AuditSettings> {
         let settings = self.cluster.settings();
-        if !Rc::ptr_eq(&settings, &self.terms.borrow().settings) {
+        if !Rc::ptr_eq(&settings, &self.audit_settings.borrow().settings) {
             self.outputs().for_each(|output| output.set_window(window(&settings)));
-            self.terms.replace(AuditSettings::new(settings));
+            self.audit_settings.replace(AuditSettings::new(settings));
         }
-        self.terms.borrow()
+        self.audit_settings.borrow()
     }
 }
 

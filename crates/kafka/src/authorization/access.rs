@@ -73,7 +73,7 @@ impl Request {
     fn check(&self, operation: Operation, resource_type: ResourceType, name: Option<&str>) -> bool {
         let verdict = self.decide(operation, resource_type, name);
         let action = AuditAction::Authorization(operation, resource_type, name.unwrap_or(WILDCARD), verdict);
-        self.witness().is_none_or(|witness| witness.note(action)) && verdict != AccessDecision::Denied
+        self.audit_handle().is_none_or(|audit_handle| audit_handle.note(action)) && verdict != AccessDecision::Denied
     }
 
     fn decide(&self, operation: Operation, resource_type: ResourceType, name: Option<&str>) -> AccessDecision {

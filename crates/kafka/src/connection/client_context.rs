@@ -34,7 +34,7 @@ pub(crate) struct ClientContext {
     fetch_session: Cell<i32>,
     affinity: RefCell<Affinity>,
     throttle: Throttle,
-    trail: PendingAudits,
+    pending_audits: PendingAudits,
 }
 
 impl ClientContext {
@@ -50,7 +50,7 @@ impl ClientContext {
             fetch_session: Cell::new(0),
             affinity: RefCell::default(),
             throttle: Throttle::default(),
-            trail: PendingAudits::default(),
+            pending_audits: PendingAudits::default(),
         }
     }
 
@@ -99,8 +99,8 @@ impl ClientContext {
     }
 
     /// Returns the audit records that the connection's answers wait for.
-    pub(crate) fn trail(&self) -> &PendingAudits {
-        &self.trail
+    pub(crate) fn pending_audits(&self) -> &PendingAudits {
+        &self.pending_audits
     }
 
     /// Returns when the connection was accepted.

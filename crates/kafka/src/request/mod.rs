@@ -252,22 +252,22 @@ impl Request {
     }
 
     /// Returns the audit log for the events of this request, if `audit.enable` is set.
-    pub(crate) fn witness(&self) -> Option<AuditHandle<'_>> {
-        Some(self.witness_for(self.shard.recorder()?))
+    pub(crate) fn audit_handle(&self) -> Option<AuditHandle<'_>> {
+        Some(self.audit_handle_for(self.shard.recorder()?))
     }
 
-    fn witness_for<'a>(&'a self, recorder: &'a Recorder) -> AuditHandle<'a> {
+    fn audit_handle_for<'a>(&'a self, recorder: &'a Recorder) -> AuditHandle<'a> {
         AuditHandle::new(recorder, &self.origin, Some(&self.header))
     }
 
     /// Waits until the audit records of this request are durable, if `audit.lossless` requires it.
     /// If this returns false, the request must do nothing more; it will not be answered.
     pub(crate) async fn until_audited(&self) -> bool {
-        self.origin.trail().is_settled() || Box::pin(self.settle_trail()).await
+        self.origin.pending_audits().is_settled() || Box::pin(self.settle_pending_audits()).await
     }
 
-    async fn settle_trail(&self) -> bool {
-        self.witness().expect("only the audit log holds connections back").settle().await
+    async fn settle_pending_audits(&self) -> bool {
+        self.audit_handle().expect("only the audit log holds connections back").settle().await
     }
 
     /// Sends a command to the controller, unless this broker is cut off.
@@ -277,7 +277,7 @@ impl Request {
         }
         match self.shard.recorder() {
             None => self.cluster().submit(command).await,
-            Some(recorder) => Box::pin(async { self.witness_for(recorder).submit(command).await }).await,
+            Some(recorder) => Box::pin(async { self.audit_handle_for(recorder).submit(command).await }).await,
         }
     }
 

@@ -52,7 +52,7 @@ impl SaslConfig {
         let listed = settings
             .sasl_jaas_config
             .as_ref()
-            .map(|jaas| ListedUsers::parse(jaas.expose(), name_limit(&settings)))
+            .map(|jaas| ListedUsers::parse(jaas.expose(), name_limit(settings)))
             .transpose();
         let listed = listed.map_err(|reason| format!("sasl.jaas.config of {} {reason}", mechanism.name()))?;
         match mechanism {

@@ -44,7 +44,7 @@ impl EffectiveSubscription {
         self.prefixes == [ALL] || before.last().is_some_and(|prefix| name.starts_with(prefix))
     }
 
-    /// Returns the subscription id of these terms for one client instance. All brokers compute the
+    /// Returns the subscription id of this effective subscription for one client instance. All brokers compute the
     /// same id, so a client can send its metrics to a broker that it has not asked.
     pub(crate) fn id(&self, instance: u128) -> i32 {
         let start = crc32c_append(crc32c(&instance.to_be_bytes()), &self.interval_ms.to_be_bytes());
@@ -67,12 +67,12 @@ mod tests {
     #[test]
     fn subscriptions_are_combined() {
         let (first, second) = (subscription(&["b.c", "a."], 900), subscription(&["b.", "b.d"], 500));
-        let terms = EffectiveSubscription::of(&[&first, &second]);
-        assert_eq!(terms.prefixes(), ["a.", "b."]);
-        assert_eq!(terms.interval(), Duration::from_millis(500));
-        assert_eq!(["a.x", "b.e", "a", "c", ""].map(|name| terms.wants(name)), [true, true, false, false, false]);
-        assert_eq!(terms.id(7), EffectiveSubscription::of(&[&second, &first]).id(7));
-        assert_ne!(terms.id(7), EffectiveSubscription::of(&[&first]).id(7));
+        let effective = EffectiveSubscription::of(&[&first, &second]);
+        assert_eq!(effective.prefixes(), ["a.", "b."]);
+        assert_eq!(effective.interval(), Duration::from_millis(500));
+        assert_eq!(["a.x", "b.e", "a", "c", ""].map(|name| effective.wants(name)), [true, true, false, false, false]);
+        assert_eq!(effective.id(7), EffectiveSubscription::of(&[&second, &first]).id(7));
+        assert_ne!(effective.id(7), EffectiveSubscription::of(&[&first]).id(7));
 
         let all = EffectiveSubscription::of(&[&first, &subscription(&["*"], 900)]);
         assert!(all.prefixes() == ["*"] && all.wants("c"));

@@ -28,9 +28,9 @@ const EXPIRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One client instance.
 struct Instance {
-    /// The id of the terms that applied at its last request.
+    /// The id of the subscription that applied at its last request.
     subscription_id: i32,
-    /// The time at which it last asked for its terms.
+    /// The time at which it last asked for its subscription.
     asked_at: Option<Instant>,
     /// The time of the last push, if there was one since `asked_at`.
     pushed_at: Option<Instant>,
@@ -83,7 +83,7 @@ impl Instances {
         }
     }
 
-    /// Decides whether a client may ask for its terms, which have `subscription_id` and `interval`.
+    /// Decides whether a client may ask for its subscription, which has `subscription_id` and `interval`.
     /// It may do so once per interval. A client for which there is no memory is never throttled.
     pub(crate) fn ask(
         &mut self,
@@ -100,7 +100,7 @@ impl Instances {
         Ok(())
     }
 
-    /// Lets a client ask for its terms at once, after an error that makes it ask again.
+    /// Lets a client ask for its subscription at once, after an error that makes it ask again.
     pub(crate) fn let_ask(&mut self, id: u128) {
         if let Some(instance) = self.by_id.get_mut(&id) {
             (instance.asked_at, instance.pushed_at) = (None, None);
@@ -186,7 +186,7 @@ impl Instances {
             }
         };
         if instance.subscription_id != subscription_id {
-            // New terms begin a new interval.
+            // A new subscription begins a new interval.
             (instance.subscription_id, instance.asked_at, instance.pushed_at) = (subscription_id, None, None);
         }
         if !instance.is_terminated {

@@ -6,7 +6,7 @@
 //! and keeps their reports. Nothing is stored on disk.
 //!
 //! Reading order:
-//! - `terms`: what the subscriptions ask of one client.
+//! - `effective`: what the subscriptions ask of one client.
 //! - `protobuf`, `otlp`: decoding of the metrics; `report`: the result, with names that are valid
 //!   in Prometheus.
 //! - `instances`: the known clients, their throttling, expiry and memory.

@@ -40,8 +40,8 @@ const VALUE_BOOL: u64 = 2;
 const VALUE_INT: u64 = 3;
 const VALUE_DOUBLE: u64 = 4;
 
-/// Adds the metrics in `data` that `terms` ask for to `report`.
-pub(crate) fn decode(data: &[u8], terms: &EffectiveSubscription, report: &mut Report) -> Result<(), Unreadable> {
+/// Adds the metrics in `data` that `effective` asks for to `report`.
+pub(crate) fn decode(data: &[u8], effective: &EffectiveSubscription, report: &mut Report) -> Result<(), Unreadable> {
     let reader = &Reader::new(FIELDS_MAX);
     reader.each(data, DATA_RESOURCE_METRICS, |of_resource| {
         let resource = reader.last(of_resource, RESOURCE_METRICS_RESOURCE)?;
@@ -49,7 +49,7 @@ pub(crate) fn decode(data: &[u8], terms: &EffectiveSubscription, report: &mut Re
         reader.each(of_resource, RESOURCE_METRICS_SCOPES, |scope| {
             reader.each(scope, SCOPE_METRICS, |metric| {
                 let name = text(reader.last(metric, METRIC_NAME)?)?;
-                if terms.wants(name) { add_metric(reader, metric, name, &shared, report) } else { Ok(()) }
+                if effective.wants(name) { add_metric(reader, metric, name, &shared, report) } else { Ok(()) }
             })
         })
     })

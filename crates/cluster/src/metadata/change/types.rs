@@ -166,7 +166,7 @@ pub struct Snapshot {
     pub last_replica_id: u64,
     /// The lowest producer id that is still free.
     pub next_producer_id: i64,
-    /// The moves, and the wishes of operators.
+    /// The moves, and what operators have asked for.
     pub plan: Plan,
     /// The settings of groups, then those of telemetry subscriptions, each ordered by name.
     pub named_configs: Vec<NamedConfig>,

@@ -73,7 +73,7 @@ const ZSTD_VERSION_MIN: i16 = 10;
 struct Item {
     key: Key,
     target: Result<TopicIdPartition, ErrorCode>,
-    wish: PartitionFetch,
+    partition_fetch: PartitionFetch,
 }
 
 impl Item {
@@ -190,8 +190,8 @@ fn begin(request: &Request, body: FetchRequest) -> Result<Fetchable, ErrorCode> 
     let asked =
         SessionRequest { principal, id: body.session_id, epoch: if version < 7 { -1 } else { body.session_epoch } };
     let new_id = || (rt::random_u64() & i32::MAX as u64) as i32;
-    let (wishes, forgotten) = wishes(&body, version >= 13);
-    let fetchable = request.shard().sessions().begin(asked, wishes, &forgotten, rt::now(), new_id)?;
+    let (partition_fetches, forgotten) = partition_fetches(&body, version >= 13);
+    let fetchable = request.shard().sessions().begin(asked, partition_fetches, &forgotten, rt::now(), new_id)?;
     request.origin().fetch_session().set(fetchable.session);
     Ok(fetchable)
 }
@@ -199,26 +199,26 @@ fn begin(request: &Request, body: FetchRequest) -> Result<Fetchable, ErrorCode> 
 /// Returns the wanted partitions and the forgotten ones. The topic names of the wanted partitions
 /// are copies. Those of the forgotten partitions are slices of the frame, because they are dropped
 /// soon.
-fn wishes(body: &FetchRequest, by_id: bool) -> (Vec<(Key, PartitionFetch)>, Vec<Key>) {
+fn partition_fetches(body: &FetchRequest, by_id: bool) -> (Vec<(Key, PartitionFetch)>, Vec<Key>) {
     let topic_key = |name: Str, id: TopicId| if by_id { TopicKey::Id(id) } else { TopicKey::Name(name) };
-    let mut wishes = Vec::new();
+    let mut partition_fetches = Vec::new();
     for topic in &body.topics {
         let topic_key = topic_key(topic.topic.detached(), topic.topic_id);
-        wishes.extend(topic.partitions.iter().map(|partition| {
-            let wish = PartitionFetch {
+        partition_fetches.extend(topic.partitions.iter().map(|partition| {
+            let partition_fetch = PartitionFetch {
                 offset: partition.fetch_offset,
                 max_bytes: partition.partition_max_bytes,
                 current_leader_epoch: partition.current_leader_epoch,
                 last_fetched_epoch: partition.last_fetched_epoch,
             };
-            ((topic_key.clone(), partition.partition), wish)
+            ((topic_key.clone(), partition.partition), partition_fetch)
         }));
     }
     let forgotten = body.forgotten_topics_data.iter().flat_map(|topic| {
         let topic_key = topic_key(topic.topic.clone(), topic.topic_id);
         topic.partitions.iter().map(move |partition| (topic_key.clone(), *partition))
     });
-    (wishes, forgotten.collect())
+    (partition_fetches, forgotten.collect())
 }
 
 /// Returns the number of bytes that a fetch of these partitions keeps while it waits.
@@ -268,10 +268,10 @@ fn plan(request: &Request, fetchable: &Fetchable, is_replica: bool) -> Vec<Item>
             true => Ok(topic.partition(PartitionId(number))),
             false => Err(ErrorCode::UnknownTopicOrPartition),
         };
-        let item = |(key, wish): &(Key, PartitionFetch)| Item {
+        let item = |(key, partition_fetch): &(Key, PartitionFetch)| Item {
             key: key.clone(),
             target: topic.and_then(|topic| target(topic, key.1)),
-            wish: *wish,
+            partition_fetch: *partition_fetch,
         };
         items.extend(run.iter().map(item));
     }
@@ -304,7 +304,7 @@ type Owned = rt::Share<usize, (TopicIdPartition, PartitionFetch)>;
 fn by_owner(cluster: &ClusterShard, items: &[Item]) -> BTreeMap<ShardId, Owned> {
     let owned = items.iter().enumerate().filter_map(|(place, item)| {
         let target = item.target.ok()?;
-        Some((cluster.shard_of(target)?, place, (target, item.wish)))
+        Some((cluster.shard_of(target)?, place, (target, item.partition_fetch)))
     });
     rt::by_owner(owned)
 }

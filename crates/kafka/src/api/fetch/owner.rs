@@ -253,17 +253,17 @@ async fn until_enough(
 
 fn look(cluster: &ClusterShard, fetch: &OwnerFetch) -> Standing {
     let mut standing = Standing { available: 0, urgent: false };
-    for (target, wish) in &fetch.partitions {
+    for (target, partition_fetch) in &fetch.partitions {
         match cluster.partition(*target) {
-            Some(partition) if check(cluster, &partition, wish, &fetch.locality).is_ok() => {
-                let from = Offset(wish.offset);
+            Some(partition) if check(cluster, &partition, partition_fetch, &fetch.locality).is_ok() => {
+                let from = Offset(partition_fetch.offset);
                 let readable =
                     if fetch.read_committed { partition.stable_bytes(from) } else { partition.readable_bytes(from) };
                 // The first partition that has records returns its first batch whole, however
                 // large. The size of this batch is not known cheaply, so all readable bytes are
                 // counted. If the batch is smaller, the response comes sooner than necessary, with
                 // as many records as the partition's limit allows. It is never empty.
-                let most = if standing.available == 0 { readable } else { wish.max_bytes.max(0) as u64 };
+                let most = if standing.available == 0 { readable } else { partition_fetch.max_bytes.max(0) as u64 };
                 standing.available += readable.min(most);
             }
             _ => standing.urgent = true,
@@ -279,14 +279,14 @@ async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: Standing) ->
     let mut space = if permit.is_some() { wanted as usize } else { fetch.max_bytes.min(MEAGRE_BYTES) };
     let mut partitions = Vec::with_capacity(fetch.partitions.len());
     let (mut total, mut misfits) = (0, 0);
-    for (target, wish) in &fetch.partitions {
+    for (target, partition_fetch) in &fetch.partitions {
         // The first partition that has records returns at least one batch, however large.
-        let read = read_one(shard.cluster(), *target, wish, fetch, space, total == 0).await;
+        let read = read_one(shard.cluster(), *target, partition_fetch, fetch, space, total == 0).await;
         let bytes: usize = read.batches.iter().map(Bytes::len).sum();
         total += bytes;
         space = space.saturating_sub(bytes);
         let readable_end = if fetch.read_committed { read.last_stable } else { read.high_watermark };
-        if bytes == 0 && total > 0 && space < NEARLY_FULL_BYTES && wish.offset < readable_end {
+        if bytes == 0 && total > 0 && space < NEARLY_FULL_BYTES && partition_fetch.offset < readable_end {
             misfits += 1;
             if total >= LARGE_BYTES || misfits >= MISFITS_MAX {
                 space = 0;
@@ -304,7 +304,7 @@ async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: Standing) ->
 async fn read_one(
     cluster: &ClusterShard,
     target: TopicIdPartition,
-    wish: &PartitionFetch,
+    partition_fetch: &PartitionFetch,
     fetch: &OwnerFetch,
     space: usize,
     at_least_one: bool,
@@ -312,15 +312,15 @@ async fn read_one(
     let Some(partition) = cluster.partition(target) else {
         return PartitionRead::failed(ErrorCode::NotLeaderOrFollower);
     };
-    if let Err(read) = check(cluster, &partition, wish, &fetch.locality) {
+    if let Err(read) = check(cluster, &partition, partition_fetch, &fetch.locality) {
         // A client resets its position after this error. It may have read from a newer leader.
         if read.error == ErrorCode::OffsetOutOfRange && Box::pin(partition.replica().read_barrier()).await.is_err() {
             return PartitionRead::failed(ErrorCode::NotLeaderOrFollower);
         }
         return read;
     }
-    let max_bytes = space.min(wish.max_bytes.max(0) as usize);
-    let from = Offset(wish.offset);
+    let max_bytes = space.min(partition_fetch.max_bytes.max(0) as usize);
+    let from = Offset(partition_fetch.offset);
     let read = if fetch.read_committed {
         let read = partition.read_committed(from, max_bytes, at_least_one).await;
         read.map(|CommittedRead { read, last_stable, aborted }| PartitionRead::of(read, last_stable, aborted))
@@ -338,12 +338,12 @@ async fn read_one(
 fn check(
     cluster: &ClusterShard,
     partition: &Partition,
-    wish: &PartitionFetch,
+    partition_fetch: &PartitionFetch,
     locality: &Locality,
 ) -> Result<(), PartitionRead> {
     match locality {
-        Locality::Anywhere | Locality::Here if partition.is_leader() => check_position(partition, wish),
-        _ => check_by_locality(cluster, partition, wish, locality),
+        Locality::Anywhere | Locality::Here if partition.is_leader() => check_position(partition, partition_fetch),
+        _ => check_by_locality(cluster, partition, partition_fetch, locality),
     }
 }
 
@@ -351,16 +351,16 @@ fn check(
 fn check_by_locality(
     cluster: &ClusterShard,
     partition: &Partition,
-    wish: &PartitionFetch,
+    partition_fetch: &PartitionFetch,
     locality: &Locality,
 ) -> Result<(), PartitionRead> {
     if partition.is_leader() {
-        check_position(partition, wish)?;
-        let closer = locality.closer_replica(cluster, partition, Offset(wish.offset));
+        check_position(partition, partition_fetch)?;
+        let closer = locality.closer_replica(cluster, partition, Offset(partition_fetch.offset));
         return closer.map_or(Ok(()), |broker| Err(PartitionRead::advising(partition, Advice::ReadFrom(broker))));
     }
     // Only the leader can tell that a position is wrong. A follower may merely lack the records.
-    match locality.may_read_from(cluster, partition) && check_position(partition, wish).is_ok() {
+    match locality.may_read_from(cluster, partition) && check_position(partition, partition_fetch).is_ok() {
         true => Ok(()),
         false => Err(PartitionRead::failed(ErrorCode::NotLeaderOrFollower)),
     }
@@ -368,19 +368,19 @@ fn check_by_locality(
 
 /// Checks the client's epochs and offset against the log. Fails with an error, or with the point at
 /// which the logs diverge.
-fn check_position(partition: &Partition, wish: &PartitionFetch) -> Result<(), PartitionRead> {
+fn check_position(partition: &Partition, partition_fetch: &PartitionFetch) -> Result<(), PartitionRead> {
     let failed = |error| Err(PartitionRead::failed(error));
-    if let Err(mismatch) = partition.check_epoch(wish.current_leader_epoch) {
+    if let Err(mismatch) = partition.check_epoch(partition_fetch.current_leader_epoch) {
         return failed(errors::of_epoch(mismatch));
     }
-    let offset = Offset(wish.offset);
+    let offset = Offset(partition_fetch.offset);
     if offset < partition.log_start() {
         return failed(ErrorCode::OffsetOutOfRange);
     }
     // This check must come before the one of the upper bound. If the log was truncated below the
     // client's position, the response says where, and the client need not start from the beginning.
-    if wish.last_fetched_epoch >= 0 {
-        match partition.divergence(Term(wish.last_fetched_epoch), offset) {
+    if partition_fetch.last_fetched_epoch >= 0 {
+        match partition.divergence(Term(partition_fetch.last_fetched_epoch), offset) {
             Divergence::None => {}
             Divergence::At(epoch, end) => {
                 return Err(PartitionRead::advising(partition, Advice::Diverging(epoch.0, end.0)));

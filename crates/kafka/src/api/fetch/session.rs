@@ -61,7 +61,7 @@ pub(crate) struct SentOffsets {
 }
 
 struct Entry {
-    wish: PartitionFetch,
+    partition_fetch: PartitionFetch,
     told: Option<SentOffsets>,
 }
 
@@ -122,13 +122,13 @@ impl Sessions {
     pub(crate) fn begin(
         &mut self,
         asked: SessionRequest<'_>,
-        wishes: Vec<(Key, PartitionFetch)>,
+        partition_fetches: Vec<(Key, PartitionFetch)>,
         forgotten: &[Key],
         now: Instant,
         new_id: impl FnMut() -> i32,
     ) -> Result<Fetchable, ErrorCode> {
         if !matches!(asked.epoch, 0 | -1) {
-            return self.go_on(asked, wishes, forgotten, now);
+            return self.go_on(asked, partition_fetches, forgotten, now);
         }
         // Epoch 0 begins a new session, and epoch -1 uses none. Both end the session that the
         // request names.
@@ -136,16 +136,16 @@ impl Sessions {
             self.end(asked.id);
         }
         let session = match asked.epoch {
-            0 if !wishes.is_empty() => self.open(asked.principal, &wishes, now, new_id),
+            0 if !partition_fetches.is_empty() => self.open(asked.principal, &partition_fetches, now, new_id),
             _ => 0,
         };
-        Ok(Fetchable { session, incremental: false, partitions: wishes })
+        Ok(Fetchable { session, incremental: false, partitions: partition_fetches })
     }
 
     fn go_on(
         &mut self,
         asked: SessionRequest<'_>,
-        wishes: Vec<(Key, PartitionFetch)>,
+        partition_fetches: Vec<(Key, PartitionFetch)>,
         forgotten: &[Key],
         now: Instant,
     ) -> Result<Fetchable, ErrorCode> {
@@ -156,14 +156,14 @@ impl Sessions {
         }
         let names = |key: &Key| matches!(key.0, TopicKey::Name(_));
         let known = session.order.first().map(names);
-        if wishes.iter().any(|(key, _)| known.is_some_and(|known| known != names(key))) {
+        if partition_fetches.iter().any(|(key, _)| known.is_some_and(|known| known != names(key))) {
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
         session.epoch = next_epoch(session.epoch);
         session.last_used = now;
         let before = session.order.len();
         session.forget(forgotten);
-        session.wish(wishes);
+        session.partition_fetch(partition_fetches);
         self.partitions = self.partitions - before + session.order.len();
         if self.partitions > self.partitions_max {
             // On this error, the client names all of its partitions at once. If they are too many
@@ -171,7 +171,8 @@ impl Sessions {
             self.end(asked.id);
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
-        let partitions = session.order.iter().map(|key| (key.clone(), session.partitions[key].wish)).collect();
+        let partitions =
+            session.order.iter().map(|key| (key.clone(), session.partitions[key].partition_fetch)).collect();
         if session.order.is_empty() {
             self.end(asked.id);
             return Ok(Fetchable { session: 0, incremental: true, partitions });
@@ -213,11 +214,11 @@ impl Sessions {
     fn open(
         &mut self,
         principal: &Principal,
-        wishes: &[(Key, PartitionFetch)],
+        partition_fetches: &[(Key, PartitionFetch)],
         now: Instant,
         mut new_id: impl FnMut() -> i32,
     ) -> i32 {
-        if !self.make_space(wishes.len(), now) {
+        if !self.make_space(partition_fetches.len(), now) {
             return 0;
         }
         let mut id = new_id();
@@ -231,7 +232,7 @@ impl Sessions {
             order: Vec::new(),
             last_used: now,
         };
-        session.wish(wishes.iter().cloned());
+        session.partition_fetch(partition_fetches.iter().cloned());
         self.partitions += session.order.len();
         self.by_id.insert(id, session);
         id
@@ -269,18 +270,18 @@ impl Sessions {
 }
 
 impl Session {
-    fn wish(&mut self, wishes: impl IntoIterator<Item = (Key, PartitionFetch)>) {
+    fn partition_fetch(&mut self, partition_fetches: impl IntoIterator<Item = (Key, PartitionFetch)>) {
         // The partitions of a topic follow each other in the list and share one copy of its name.
         let mut last: Option<TopicKey> = None;
-        for (key, wish) in wishes {
+        for (key, partition_fetch) in partition_fetches {
             match self.partitions.get_mut(&key) {
-                Some(entry) => entry.wish = wish,
+                Some(entry) => entry.partition_fetch = partition_fetch,
                 None => {
                     let (topic, partition) = key;
                     let topic = last.take().filter(|last| *last == topic).unwrap_or_else(|| topic.detached());
                     last = Some(topic.clone());
                     self.order.push((topic.clone(), partition));
-                    self.partitions.insert((topic, partition), Entry { wish, told: None });
+                    self.partitions.insert((topic, partition), Entry { partition_fetch, told: None });
                 }
             }
         }
@@ -320,12 +321,12 @@ mod tests {
         (TopicKey::Name(Str::from_static("t")), partition)
     }
 
-    fn wish(offset: i64) -> PartitionFetch {
+    fn partition_fetch(offset: i64) -> PartitionFetch {
         PartitionFetch { offset, max_bytes: 1, current_leader_epoch: -1, last_fetched_epoch: -1 }
     }
 
-    fn wishes(partitions: &[i32]) -> Vec<(Key, PartitionFetch)> {
-        partitions.iter().map(|partition| (key(*partition), wish(0))).collect()
+    fn partition_fetches(partitions: &[i32]) -> Vec<(Key, PartitionFetch)> {
+        partitions.iter().map(|partition| (key(*partition), partition_fetch(0))).collect()
     }
 
     fn begin(
@@ -343,7 +344,7 @@ mod tests {
         };
         let fetchable = sessions.begin(
             SessionRequest { principal: &Principal::ANONYMOUS, id, epoch },
-            wishes(partitions),
+            partition_fetches(partitions),
             &forgotten,
             now,
             new_id,
@@ -423,9 +424,15 @@ mod tests {
         let mut sessions = Sessions::new(4, u64::MAX);
         let frame = bytes::Bytes::from(b"a frame with a long name in it".to_vec());
         let topic = TopicKey::Name(Str::from_utf8(frame.slice(15..24)).expect("it is text"));
-        let wishes = (0..3).map(|partition| ((topic.clone(), partition), wish(0))).collect();
+        let partition_fetches = (0..3).map(|partition| ((topic.clone(), partition), partition_fetch(0))).collect();
         sessions
-            .begin(SessionRequest { principal: &Principal::ANONYMOUS, id: 0, epoch: 0 }, wishes, &[], NOW, || 1)
+            .begin(
+                SessionRequest { principal: &Principal::ANONYMOUS, id: 0, epoch: 0 },
+                partition_fetches,
+                &[],
+                NOW,
+                || 1,
+            )
             .expect("a new session");
         let address = |(key, _): &Key| match key {
             TopicKey::Name(name) => name.as_str().as_ptr(),
@@ -440,7 +447,7 @@ mod tests {
     fn names_and_ids_do_not_mix() {
         let mut sessions = Sessions::new(4, u64::MAX);
         begin(&mut sessions, (0, 0), &[1], &[], NOW).expect("a new session");
-        let by_id = vec![((TopicKey::Id(TopicId(7)), 1), wish(0))];
+        let by_id = vec![((TopicKey::Id(TopicId(7)), 1), partition_fetch(0))];
         let asked = SessionRequest { principal: &Principal::ANONYMOUS, id: 1, epoch: 1 };
         assert_eq!(sessions.begin(asked, by_id, &[], NOW, || 9), Err(ErrorCode::FetchSessionTopicIdError));
     }

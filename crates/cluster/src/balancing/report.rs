@@ -41,21 +41,21 @@ pub struct BalanceReport {
     pub paces: BTreeMap<NodeId, Pace>,
 }
 
-/// Returns the present outlook. With `is_forced`, the planner ignores `balance.enable`.
+/// Returns the present report. With `is_forced`, the planner ignores `balance.enable`.
 pub async fn present(cluster: &ClusterShard, is_forced: bool) -> BalanceReport {
     let look = async move |first: Rc<ClusterShard>| take(&first, Duration::ZERO, is_forced).await;
     cluster.sharded().on_async(ShardId(0), Lane::Cluster, look).await
 }
 
-/// Returns the outlook as it would be if `leaving` were being decommissioned. It has only the
+/// Returns the report as it would be if `leaving` were being decommissioned. It has only the
 /// necessary moves.
 ///
 /// # Errors
 /// The reason for which the controller would refuse the decommission.
 pub async fn without(cluster: &ClusterShard, leaving: NodeId) -> Result<BalanceReport, String> {
     orders::set_mode(&cluster.state(), leaving, Some(BrokerMode::Decommissioning))?;
-    let mut outlook = present(cluster, false).await;
-    for broker in &mut outlook.facts.brokers {
+    let mut report = present(cluster, false).await;
+    for broker in &mut report.facts.brokers {
         match broker.fitness {
             _ if broker.id == leaving => broker.fitness = Fitness::Leaving,
             // The probation ends long before a decommission counts as blocked.
@@ -63,7 +63,7 @@ pub async fn without(cluster: &ClusterShard, leaving: NodeId) -> Result<BalanceR
             _ => {}
         }
     }
-    Ok(rt::run_blocking(move || BalanceReport { proposal: planner::forecast(&outlook.facts), ..outlook }).await)
+    Ok(rt::run_blocking(move || BalanceReport { proposal: planner::forecast(&report.facts), ..report }).await)
 }
 
 /// Returns the present load without planning.
@@ -89,11 +89,11 @@ pub(super) async fn take(cluster: &ClusterShard, age_max: Duration, is_forced: b
         facts,
         loads,
     };
-    let mut outlook = rt::run_blocking(plan).await;
-    for (broker, pace) in &mut outlook.paces {
+    let mut report = rt::run_blocking(plan).await;
+    for (broker, pace) in &mut report.paces {
         pace.bytes_per_second = pace.bytes_per_second.min(throttle(cluster, *broker).unwrap_or(u64::MAX));
     }
-    outlook
+    report
 }
 
 /// Returns the rate to which an operator has throttled the moves to a broker.

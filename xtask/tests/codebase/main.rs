@@ -16,4 +16,5 @@ mod layers;
 mod licences;
 mod repository;
 mod sources;
+mod structure;
 mod tokens;

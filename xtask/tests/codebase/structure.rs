@@ -1,0 +1,73 @@
+//! Checks that folders show the parts of a crate, and that names are unique.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::repository::{files, no_complaints, read, root, short};
+
+/// The maximum number of files directly in the `src` of a crate.
+const FILES_MAX: usize = 15;
+
+/// Returns the path and the text of each file in the `src` of a crate, except generated ones.
+fn sources() -> Vec<(String, String)> {
+    let is_source = |name: &str| name.starts_with("crates/") && name.contains("/src/") && !name.contains("/generated/");
+    files(&[".rs"]).iter().map(|path| (short(path), read(path))).filter(|(name, _)| is_source(name)).collect()
+}
+
+/// Returns the name of the type that `line` declares with `pub`.
+fn public_type(line: &str) -> Option<&str> {
+    let (keyword, rest) = line.strip_prefix("pub ")?.split_once(' ')?;
+    let name = rest.split(|letter: char| !letter.is_alphanumeric()).next();
+    name.filter(|_| ["struct", "enum", "trait", "type"].contains(&keyword))
+}
+
+#[test]
+fn a_crate_has_few_files_outside_its_folders() {
+    let mut counts = BTreeMap::<String, usize>::new();
+    for (name, _) in sources() {
+        if let Some(folder) = name.rsplit_once('/').map(|(folder, _)| folder).filter(|it| it.ends_with("/src")) {
+            *counts.entry(folder.to_owned()).or_default() += 1;
+        }
+    }
+    assert!(counts.contains_key("crates/rt/src"), "the test does not see the crates");
+    let crowded = counts.iter().filter(|(_, count)| **count > FILES_MAX);
+    let complaints: Vec<String> = crowded.map(|(folder, count)| format!("{folder}: {count} files")).collect();
+    no_complaints(&format!("a crate has at most {FILES_MAX} files directly in src"), &complaints);
+}
+
+#[test]
+fn no_two_public_types_have_the_same_name() {
+    let (sources, mut places) = (sources(), BTreeMap::<&str, Vec<&str>>::new());
+    for (file, text) in &sources {
+        text.lines().filter_map(public_type).for_each(|name| places.entry(name).or_default().push(file));
+    }
+    assert!(places.contains_key("Sharded"), "the test does not see the types");
+    let repeated = places.iter().filter(|(_, files)| files.len() > 1);
+    let complaints: Vec<String> = repeated.map(|(name, files)| format!("{name}: {}", files.join(", "))).collect();
+    no_complaints("the name of a public type says which one is meant", &complaints);
+}
+
+#[test]
+fn the_glossary_defines_each_term_once_and_names_existing_code() {
+    let (glossary, sources) = (read(&root().join("docs/glossary.md")), sources());
+    let exists = |path: &str| {
+        let parts: Vec<&str> = path.split("::").collect();
+        let folder = if parts[0] == "sim" { "sim/src".to_owned() } else { format!("crates/{}/src", parts[0]) };
+        let module = root().join(&folder).join(parts[1..].join("/"));
+        let declares = |text: &str, name: &str| {
+            ["struct", "enum", "trait", "type", "fn"].iter().any(|keyword| text.contains(&format!("{keyword} {name}")))
+        };
+        let is_item = || sources.iter().any(|(_, text)| declares(text, parts[parts.len() - 1]));
+        module.is_dir() || module.with_extension("rs").is_file() || is_item()
+    };
+    let (mut terms, mut complaints) = (BTreeSet::new(), Vec::new());
+    for row in glossary.lines().filter(|line| line.starts_with("| ") && !line.starts_with("| term | meaning")) {
+        let columns: Vec<&str> = row.split('|').map(str::trim).collect();
+        if !terms.insert(columns[1]) {
+            complaints.push(format!("{} is defined twice", columns[1]));
+        }
+        let paths = columns[3].split('`').skip(1).step_by(2).filter(|path| path.contains("::"));
+        complaints.extend(paths.filter(|path| !exists(path)).map(|path| format!("{path} does not exist")));
+    }
+    assert!(terms.contains("shard"), "the test does not see the terms");
+    no_complaints("docs/glossary.md", &complaints);
+}

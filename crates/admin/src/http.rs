@@ -58,7 +58,8 @@ pub enum Gathered {
     Nothing,
     /// The data for [`NeededData::Metrics`].
     Metrics(Result<Vec<Family>, String>),
-    /// The data for [`NeededData::Liveness`] and [`NeededData::Health`]: the number of shards that responded.
+    /// The data for [`NeededData::Liveness`] and [`NeededData::Health`]: the number of shards that
+    /// responded.
     Health(Result<u16, String>),
     /// The data for [`NeededData::Restart`].
     Restart(Result<ProbeResult, String>),

@@ -164,7 +164,7 @@ impl Admin {
     }
 
     /// Stops accepting connections, lets running requests finish for up to one second, and joins
-    /// the thread. Blocks, so it must be called only at the end of the process.
+    /// the thread. Blocks, so it must not be called on a shard.
     pub fn stop(self) {
         // Sending fails only if the server has already ended.
         let _ = self.stop.send(());

@@ -8,7 +8,7 @@
 //! - This crate changes no state of the process. Signals, resource limits, the umask, the logger
 //!   and the allocator belong to the program.
 //! - Ports and settings are checked before the data directory is changed.
-//! - Parts stop in the reverse of the order in which they started.
+//! - A part stops before the parts that it uses.
 //!
 //! Reading order:
 //! - `options`: the input of a start; `memory`: the division of `memory.bytes`.

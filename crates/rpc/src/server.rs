@@ -21,7 +21,8 @@ use crate::rpc::Rpc;
 
 /// Connections whose handshake may be in progress at the same time. Each of them takes a few KiB,
 /// or up to [`rt::net::TLS_HANDSHAKE_MEMORY_MAX`] with TLS, for at most
-/// [`crate::RpcConfig::opening_max`]. Beyond this limit, the address with the most loses its oldest.
+/// [`crate::RpcConfig::opening_max`]. Beyond this limit, the address with the most loses its
+/// oldest.
 const HANDSHAKES_MAX: usize = 256;
 
 /// The largest message of a sender that names no cluster. It only probes and joins, and sends no

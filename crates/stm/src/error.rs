@@ -19,7 +19,7 @@ pub enum StmError {
     /// The records were written for a producer of which the partition knows a later epoch.
     #[error("the producer is fenced")]
     ProducerFenced,
-    /// The partition has refused the records for a reason that does not pass.
+    /// The partition has refused the records for a permanent reason.
     #[error("the log has rejected the records")]
     Rejected,
 }

@@ -20,8 +20,8 @@
 //! - An operation, the append of its records and their replay are one atomic step.
 //! - [`Runtime::ask`] replies only after everything appended before is committed. So no client
 //!   learns of a state that can still be lost.
-//! - A runtime serves one term. When the log fails or its leader changes, the state is dropped, and
-//!   the next runtime loads it from the log.
+//! - A runtime serves one term. When a commit fails or the leader changes, the state is dropped,
+//!   and the next runtime loads it from the log.
 //!
 //! # Writing a state machine
 //!
@@ -33,7 +33,9 @@
 //!    records to its effects, and returns a reply that implements [`Refuse`], such as a `Result`.
 //!    It does not wait, reads no clock but its argument [`Now`], and leaves stored state unchanged.
 //! 3. Implement [`Stm`]. [`Stm::load`] and [`Stm::appended`] apply a record with the same code, so
-//!    a state that is loaded equals the state that wrote the log.
+//!    a state that is loaded equals the state that wrote the log. The log may take only the first
+//!    records of a decision, and [`Stm::append_failed`] gets the others. [`Stm::deliver`] runs
+//!    before the commit, so a sink waits with [`Runtime::until_acked_at`] before it tells a client.
 //! 4. Write a function that starts the state machine on a partition: it calls [`Runtime::new`], and
 //!    spawns a task that calls [`Runtime::read_log`] and then [`Runtime::serve`].
 //! 5. Keep one [`Runtimes`] on each shard. A task calls [`Runtimes::changed`], then

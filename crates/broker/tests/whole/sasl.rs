@@ -54,8 +54,8 @@ fn without_keys<F: Future<Output = ()>>(shards: u16, test: impl Fn(Broker) -> F 
     with_empty_keys(shards, true, test);
 }
 
-/// Runs `test` on a broker with [`SETTINGS`], whose start needs a file of keys. If the file
-/// `is_lost`, it disappears between the check of the settings and the first load.
+/// Runs `test` on a broker with [`SETTINGS`], whose start needs a file of keys. With `is_lost`,
+/// the file disappears between the check of the settings and the first load.
 fn with_empty_keys<F: Future<Output = ()>>(shards: u16, is_lost: bool, test: impl Fn(Broker) -> F + Copy + 'static) {
     let lose = async || {
         while !rt::fs::exists(DATA_DIR.as_ref()).await.unwrap() {

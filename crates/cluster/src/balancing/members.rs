@@ -25,8 +25,8 @@ const INTERVAL: Duration = Duration::from_millis(50);
 /// Time within which a voter must answer a probe.
 const PROBE_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// Changes the members and ends the moves of the partitions that [`crate::shard::leading`] has marked as
-/// pending. Runs until the future is dropped.
+/// Changes the members and ends the moves of the partitions that [`crate::shard::leading`] has
+/// marked as pending. Runs until the future is dropped.
 pub(crate) async fn run(cluster: Rc<ClusterShard>) {
     let pending = &cluster.balancing().pending;
     loop {

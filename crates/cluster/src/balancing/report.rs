@@ -41,7 +41,7 @@ pub struct BalanceReport {
     pub paces: BTreeMap<NodeId, Pace>,
 }
 
-/// Returns the present report. With `is_forced`, the planner ignores `balance.enable`.
+/// Returns the current report. With `is_forced`, the planner ignores `balance.enable`.
 pub async fn present(cluster: &ClusterShard, is_forced: bool) -> BalanceReport {
     let look = async move |first: Rc<ClusterShard>| take(&first, Duration::ZERO, is_forced).await;
     cluster.sharded().on_async(ShardId(0), Lane::Cluster, look).await

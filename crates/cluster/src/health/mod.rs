@@ -1,7 +1,5 @@
 //! Judges the cluster as one broker sees it: what is wrong, whether this broker can be restarted,
-//! and whether a partition needs a recovery. Pure; [`crate::health::survey`] collects the facts.
-//!
-//! [`survey`] collects the facts.
+//! and whether a partition needs a recovery. Pure; [`survey`] collects the facts.
 
 pub mod survey;
 

@@ -128,7 +128,7 @@ pub struct RegisteredEndpoint {
 /// The name of the listener that a broker has by default.
 const DEFAULT_LISTENER: &str = "PLAINTEXT";
 
-/// The listener to which an [`RegisteredEndpoint`] belongs. New variants are only added at the end.
+/// The listener to which a [`RegisteredEndpoint`] belongs. New variants are only added at the end.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum RegisteredListener {
     /// The default listener of a broker that is one node to clients.

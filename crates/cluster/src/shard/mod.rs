@@ -1,9 +1,9 @@
 //! One shard's part of the cluster service: its view of the metadata, the partitions that are open
 //! on the shard, and the way to the controller.
 //!
-//! Reads use the shard's own view and need no other shard. Changes go through [`ClusterShard::submit`],
-//! which sends a command through shard 0 to the controller, on whichever broker it is, and returns
-//! when this shard's view contains the result.
+//! Reads use the shard's own view and need no other shard. Changes go through
+//! [`ClusterShard::submit`], which sends a command through shard 0 to the controller, on whichever
+//! broker it is, and returns when this shard's view contains the result.
 //!
 //! Reading order:
 //! - `view`: the read copy of the metadata, with [`status`] and `configs`.

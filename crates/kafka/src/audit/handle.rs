@@ -1,8 +1,8 @@
 //! Reports the events of one client, and holds its requests back if `audit.lossless` is set.
 //!
-//! With that setting, each event leaves its ticket in the connection's pending audits. A request *settles*
-//! them, which means that it waits for these records, before it is answered and before it does
-//! something that cannot be undone.
+//! With that setting, each event leaves its ticket in the connection's pending audits. A request
+//! *settles* them, which means that it waits for these records, before it is answered and before it
+//! does something that cannot be undone.
 
 use std::time::Duration;
 
@@ -102,8 +102,8 @@ impl<'a> AuditHandle<'a> {
         reply
     }
 
-    /// Like [`AuditHandle::note`], but waits for room as long as the outputs make progress. A client
-    /// therefore cannot hide a change among many others.
+    /// Like [`AuditHandle::note`], but waits for room as long as the outputs make progress. A
+    /// client therefore cannot hide a change among many others.
     async fn note_change(&self, number: u64, change: &AuditedChange, progress: ChangeStage<'_>) -> bool {
         rt::yield_if_needed().await;
         let (action, patience) = (AuditAction::Change(number, change, progress), self.recorder.patience());

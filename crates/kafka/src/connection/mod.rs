@@ -7,7 +7,7 @@
 //! connection overlap, while its appends and its responses keep their order.
 //!
 //! Invariants:
-//! - A frame is read into memory that was granted for it (see `intake`).
+//! - A frame is read into memory that was granted for it (see `frame_reader`).
 //! - A connection has at most [`REPLIES_MAX`] outstanding responses. The responses that are ready
 //!   to be sent hold at most [`UNSENT_MAX`] bytes, plus one response. The unanswered produce
 //!   requests have at most [`UNANSWERED_MAX`] bytes, plus one request.

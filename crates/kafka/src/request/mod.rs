@@ -1,8 +1,8 @@
 //! A request while it is being handled: its decoded body, the memory that it holds, and its place
 //! in the order of the connection's requests.
 //!
-//! `request_memory` divides a shard's memory among the kinds of requests, and `duplicates` finds the
-//! items that a request names more than once.
+//! `request_memory` divides a shard's memory among the kinds of requests, and `duplicates` finds
+//! the items that a request names more than once.
 
 pub(crate) mod duplicates;
 pub(crate) mod request_memory;

@@ -4,7 +4,7 @@
 //! - No frame is read and no response is filled beyond the memory that was granted here.
 //! - Large frames, responses that clients do not read, and waiting fetches cannot use up the memory
 //!   for small frames, because each kind has its own part.
-//! - Incomplete frames hold at most half of each part for frames (see `intake`).
+//! - Incomplete frames hold at most half of each part for frames (see `connection::frame_reader`).
 
 use std::cell::RefCell;
 use std::rc::{Rc, Weak};

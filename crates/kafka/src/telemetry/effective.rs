@@ -44,7 +44,7 @@ impl EffectiveSubscription {
         self.prefixes == [ALL] || before.last().is_some_and(|prefix| name.starts_with(prefix))
     }
 
-    /// Returns the subscription id of this effective subscription for one client instance. All brokers compute the
+    /// Returns the subscription id for one client instance. All brokers compute the
     /// same id, so a client can send its metrics to a broker that it has not asked.
     pub(crate) fn id(&self, instance: u128) -> i32 {
         let start = crc32c_append(crc32c(&instance.to_be_bytes()), &self.interval_ms.to_be_bytes());

@@ -83,8 +83,9 @@ impl Instances {
         }
     }
 
-    /// Decides whether a client may ask for its subscription, which has `subscription_id` and `interval`.
-    /// It may do so once per interval. A client for which there is no memory is never throttled.
+    /// Decides whether a client may ask for its subscription, which has `subscription_id` and
+    /// `interval`. It may do so once per interval. A client for which there is no memory is never
+    /// throttled.
     pub(crate) fn ask(
         &mut self,
         now: Instant,

@@ -7,8 +7,8 @@ unsafe extern "C" {
     safe fn mi_collect(force: bool);
 }
 
-/// Returns this thread's free pages of mimalloc, for [`crate::RuntimeConfig::trim_allocator`]. mimalloc
-/// does this by itself only during later allocations, which an idle shard does not make.
+/// Returns this thread's free pages of mimalloc, for [`crate::RuntimeConfig::trim_allocator`].
+/// mimalloc does this by itself only during later allocations, which an idle shard does not make.
 ///
 /// A program that uses this function must link mimalloc. Other programs need not, because an inline
 /// function is compiled only where it is used.

@@ -1,4 +1,4 @@
-//! The state of a runtime that is a guest in the process of another program. See
+//! The state of a runtime that runs in the process of another program. See
 //! [`crate::run_contained`].
 //!
 //! Invariant: each thread of a contained runtime has that runtime's [`Containment`], because a new

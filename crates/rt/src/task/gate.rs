@@ -1,5 +1,5 @@
-//! Orderly shutdown of tasks: a [`Gate`] counts the tasks that are working, and an [`StopRequest`] asks
-//! tasks to stop.
+//! Orderly shutdown of tasks: a [`Gate`] counts the tasks that are working, and a [`StopRequest`]
+//! asks tasks to stop.
 
 use ailurus_base::sync::{Notify, Watch};
 use std::cell::Cell;
@@ -73,7 +73,7 @@ struct AbortState {
 }
 
 impl StopRequest {
-    /// Creates an `StopRequest` that has not been requested.
+    /// Creates a `StopRequest` that has not been made yet.
     pub fn new() -> Self {
         Self::default()
     }

@@ -42,8 +42,8 @@ struct ByGrantee {
 #[derive(Clone, Debug, Default)]
 struct ByHost {
     anywhere: Patterns,
-    /// The ACLs for addresses and ranges, grouped by [`AddressRange::free_bits`]. An address is in at
-    /// most one range of each size.
+    /// The ACLs for addresses and ranges, grouped by [`AddressRange::free_bits`]. An address is in
+    /// at most one range of each size.
     by_size: Vec<(u32, HashMap<AddressRange, Patterns>)>,
 }
 

@@ -7,8 +7,8 @@
 //! Invariants:
 //! - Each event is counted in exactly one record: its own kind's, or one that reports drops.
 //! - An accepted event is never displaced by a later one.
-//! - The record of an event's [`AuditTicket`] has equal fields. It counts the event, or an equal one
-//!   that happened less than one window earlier.
+//! - The record of an event's [`AuditTicket`] has equal fields. It counts the event, or an equal
+//!   one that happened less than one window earlier.
 //!
 //! A client chooses its client id, and could fill its room by varying it. Once a source holds half
 //! of its limit, its new events are therefore added without the client id. Changes always keep it.

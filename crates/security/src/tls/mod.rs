@@ -2,7 +2,7 @@
 //! from a client's certificate to its principal.
 //!
 //! The callers read the files and pass a clock. A mistake that can be found without a connection is
-//! an [`TlsConfigError`] or a warning of the [`Context`], and its text says how to correct it.
+//! a [`TlsConfigError`] or a warning of the [`Context`], and its text says how to correct it.
 //!
 //! Reading order:
 //! - `error`; `formats`, `pem`: the files; `name`, `certificate`: the fields of a certificate;

@@ -1,5 +1,4 @@
-//! How far the journal has come with the entries of one log, and which of its files the log still
-//! needs.
+//! The progress of one log in the journal, and the journal files that the log still needs.
 
 use std::collections::VecDeque;
 

@@ -27,9 +27,10 @@ use crate::shared::SharedStorage;
 
 /// The log of one partition replica. It is used only on the shard that owns it.
 ///
-/// This type answers queries about positions. Each other job has a type of its own, which borrows
-/// the log: [`Log::writer`], [`Log::reader`], [`Log::copy_source`], [`Log::copy_receiver`],
-/// [`Log::repair`], [`Log::checkpointer`] and [`Log::retention`] return them.
+/// This type answers queries about positions, and takes note of commits, settings and failures.
+/// Each other job has a type of its own, which borrows the log: [`Log::writer`], [`Log::reader`],
+/// [`Log::copy_source`], [`Log::copy_receiver`], [`Log::repair`], [`Log::checkpointer`] and
+/// [`Log::retention`] return them.
 pub struct Log {
     id: LogId,
     shared: Rc<SharedStorage>,
@@ -462,7 +463,6 @@ impl Log {
     }
 }
 
-/// The parts.
 impl Log {
     /// Returns the functions through which the log asks for the state of producers.
     pub fn hooks(&self) -> &LogHooks {
@@ -492,7 +492,7 @@ impl Log {
     }
 
     /// Borrows the state for a change. A change of the tail, the committed index or the status must
-    /// be followed by [`TailBudget::charge`].
+    /// be followed by [`Log::charge`]. The borrow must end before the next await.
     pub(super) fn state_mut(&self) -> RefMut<'_, LogState> {
         self.state.borrow_mut()
     }

@@ -64,7 +64,8 @@ impl<'a> SegmentOpener<'a> {
         self.drop_before(at.start).await
     }
 
-    /// Lists the segments that `checkpoint` covers, and changes none of them.
+    /// Lists the segments that `checkpoint` covers, and changes none of them. Completes interrupted
+    /// merges and copies, and removes temporary files.
     pub(super) async fn adopt(&self, checkpoint: &SegmentCheckpoint, start: LogPosition) -> Result<(), SegmentError> {
         if self.files.list().dir_exists() {
             self.finish_merges().await?;

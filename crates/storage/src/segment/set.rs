@@ -156,7 +156,6 @@ impl SegmentSet {
     }
 }
 
-/// The parts and the jobs.
 impl SegmentSet {
     pub(crate) fn files(&self) -> &Rc<SegmentFiles> {
         &self.files

@@ -150,7 +150,8 @@ pub struct StoredReplica {
     pub id: u64,
 }
 
-/// The whole state of the cluster, as returned by [`crate::metadata::state::ClusterState::snapshot`].
+/// The whole state of the cluster, as returned by
+/// [`crate::metadata::state::ClusterState::snapshot`].
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct Snapshot {
     /// Number of deltas that led to this state.

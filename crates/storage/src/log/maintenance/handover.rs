@@ -14,7 +14,7 @@ use crate::recovery::checkpoint::{CheckpointFile, encode_names};
 use crate::recovery::collect::RecoveredLog;
 use crate::segment::SegmentCheckpoint;
 
-/// Begins and ends the time of one log on this shard.
+/// Adds one log to this shard, or removes it.
 #[derive(Clone, Copy)]
 pub(crate) struct Handover<'a> {
     log: &'a Rc<Log>,

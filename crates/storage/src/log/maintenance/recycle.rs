@@ -12,7 +12,7 @@ use crate::log::replica_log::Log;
 const STALLED_WEIGHT: u64 = 4;
 const _: () = assert!(STALLED_WEIGHT * crate::journal::BYTES_PER_LIVE >= 16, "copies slow down the other logs");
 
-/// Tells what one log needs from old journal files, and writes it again.
+/// Finds the entries of one log in old journal files, and writes them again.
 #[derive(Clone, Copy)]
 pub(crate) struct Recycler<'a> {
     log: &'a Rc<Log>,

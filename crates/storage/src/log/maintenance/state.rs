@@ -1,4 +1,4 @@
-//! The state through which the background tasks on one log keep out of each other's way.
+//! The lock and the flags that coordinate the background tasks of one log.
 
 use std::cell::Cell;
 use std::rc::Rc;

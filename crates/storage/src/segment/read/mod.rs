@@ -3,7 +3,7 @@
 //!
 //! Modules in reading order:
 //! - `walker`: the frames of one file, in order.
-//! - `source`: finds and opens segments. All readers get their bytes from it.
+//! - `source`: finds and opens segments. Reads by offset, index or time get their bytes from it.
 //! - [`lru`], [`cache`]: the caches that all logs of a shard share.
 //! - `consumers`, `readers`: the positions of a log's readers, which decide what is cached and read
 //!   ahead.

@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn an_expression_that_needs_a_raised_limit_still_matches_once_it_is_stored() {
-        let expression = format!("{}|b", "a".repeat(70_000));
+        let expression = format!("{}|b", "a".repeat(30_000));
         assert!(RegexPattern::compile(&expression, BYTES_MAX).unwrap_err().contains("max.regex.bytes"));
         assert!(RegexPattern::compile(&expression, COMPILED_BYTES_MAX).unwrap().matches("b"));
         assert!(RegexPattern::compile_stored(&expression).unwrap().matches("b"));

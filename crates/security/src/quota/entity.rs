@@ -78,7 +78,7 @@ impl Entity {
 fn parse_name(entity_type: &str, name: Option<&str>, bytes_max: usize) -> Result<Name, SecurityRefusal> {
     let Some(name) = name else { return Ok(Name::Default) };
     if !(1..=bytes_max).contains(&name.len()) {
-        let why = format!("the name of the {entity_type} must have 1 to {bytes_max} bytes");
+        let why = format!("the name of the {entity_type} must have 1 to {bytes_max} bytes (max.name.bytes)");
         if !name.is_empty() {
             ailurus_rt::Limit::NameBytes.reached(&why);
         }

@@ -49,7 +49,8 @@ impl ScramServer {
         names: NameLimit,
         own_nonce: &str,
     ) -> Result<(ScramServer, Vec<u8>), Failure> {
-        if message.len() > 6 * names.0 + FIRST_BYTES_EXTRA {
+        let fits = message.len() <= 6 * names.0 + FIRST_BYTES_EXTRA;
+        if !ailurus_rt::Limit::NameBytes.admits(fits, "the first SCRAM message is too long") {
             return Err(MALFORMED);
         }
         let FirstMessage { header, acts_as, body } = FirstMessage::parse(message)?;

@@ -132,9 +132,9 @@ impl Users {
 pub fn check_name(user: &str, NameLimit(bytes_max): NameLimit) -> Result<(), SecurityRefusal> {
     let fits = Limit::NameBytes.admits(user.len() <= bytes_max, "the name of a user is too long");
     match user.is_empty() || !fits || user.contains(char::is_control) {
-        true => {
-            Err(SecurityRefusal::Invalid(format!("a user name has 1 to {bytes_max} bytes and no control characters")))
-        }
+        true => Err(SecurityRefusal::Invalid(format!(
+            "a user name has 1 to {bytes_max} bytes (max.name.bytes) and no control characters"
+        ))),
         false => Ok(()),
     }
 }

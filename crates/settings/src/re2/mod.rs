@@ -15,7 +15,7 @@ use thiserror::Error;
 use self::class::{CODE_MAX, Class};
 
 /// The greatest compiled size that a setting can allow. Stored expressions are compiled with it.
-pub const COMPILED_BYTES_MAX: usize = 4 << 20;
+pub const COMPILED_BYTES_MAX: usize = 1 << 20;
 
 /// The length that a translation may always have. A class of three bytes can take a hundred in it.
 const TRANSLATION_BYTES_MIN: usize = 256 << 10;

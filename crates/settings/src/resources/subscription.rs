@@ -10,6 +10,10 @@ use crate::schema::setting::excerpt;
 use crate::table::SubscriptionConfig;
 use crate::{Invalid, Texts, re2, registry};
 
+/// Maximum compiled size of an expression that keeps its capture groups. A match needs memory for
+/// each pair of a state and a group. A larger expression is translated, which removes the groups.
+const CAPTURING_BYTES_MAX: usize = 16 << 10;
+
 /// The reason why the settings of a subscription are refused.
 pub(crate) enum SubscriptionError {
     Invalid(Invalid),
@@ -114,10 +118,23 @@ fn parse(conditions: &[String]) -> Result<BTreeMap<ClientProperty, &str>, String
 /// `\Q...\E` and `\p{Lu}`.
 fn whole_match(expression: &str, bytes_max: usize) -> Result<Regex, RegexError> {
     let build = |text: &str| re2::build(text, bytes_max);
+    let as_written = |text: &str| re2::build(text, bytes_max.min(CAPTURING_BYTES_MAX));
     // The expression is first compiled alone, because `a)(b` would be valid within parentheses.
-    let regex = build(expression).and_then(|_| build(&format!("^(?:{expression})$")));
+    let regex = as_written(expression).and_then(|_| as_written(&format!("^(?:{expression})$")));
     regex.or_else(|error| match re2::translate(expression, bytes_max) {
         Ok(translation) if !translation.differs_in_java => build(&format!("^(?:{})$", translation.text)),
         _ => Err(error),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_expression_captures_nothing() {
+        for expression in ["(a)".repeat(2300), format!("(?:{}){{0}}()a{{400}}", "()".repeat(16_000))] {
+            assert_eq!(whole_match(&expression, re2::COMPILED_BYTES_MAX).unwrap().captures_len(), 1);
+        }
+    }
 }

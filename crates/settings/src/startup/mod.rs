@@ -66,22 +66,28 @@ impl BrokerSettings {
             let reason = format!("is {sessions}, which is less than group.share.max.size ({size})");
             return Err(Invalid { name: "group.share.max.share.sessions".into(), reason }.into());
         }
-        check_names(&config)?;
+        check_totals(&config)?;
         listeners::check(self, &config)?;
         group::check_defaults(self)?;
         TopicOverrides::default().check_with(self).map_err(StartupError::from)
     }
 }
 
-/// Checks that longer names leave the users and quotas within the size that their greatest number
-/// has with the default lengths. A snapshot of the controller's log has them in one record.
-fn check_names(config: &crate::BrokerConfig) -> Result<(), Invalid> {
-    let length = i64::from(config.max_name_bytes);
-    let counts = [("max.users", config.max_users, 255), ("max.quota.entities", config.max_quota_entities, 512)];
-    for (name, count, default_length) in counts {
-        let count_max = 100_000 * default_length / length.max(default_length);
-        if i64::from(count) > count_max {
-            let reason = format!("is {count}, but max.name.bytes={length} allows at most {count_max}");
+/// Checks that a raised size does not let all items of a kind grow beyond their greatest number at
+/// the default size. A snapshot of the controller's log has all users and quotas in one record, and
+/// each shard compiles all telemetry subscriptions.
+fn check_totals(config: &crate::BrokerConfig) -> Result<(), Invalid> {
+    let names = ("max.name.bytes", config.max_name_bytes);
+    let patterns = ("telemetry.max.regex.bytes", config.telemetry_max_regex_bytes);
+    let totals = [
+        ("max.users", config.max_users, names, 100_000 * 255),
+        ("max.quota.entities", config.max_quota_entities, names, 100_000 * 512),
+        ("telemetry.max.subscriptions", config.telemetry_max_subscriptions, patterns, 10_000 * 16_384),
+    ];
+    for (name, count, (size_name, size), total_max) in totals {
+        let count_max = total_max / size;
+        if count > count_max {
+            let reason = format!("is {count}, but {size_name}={size} allows at most {count_max}");
             return Err(Invalid { name: name.into(), reason });
         }
     }

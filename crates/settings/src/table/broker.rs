@@ -186,10 +186,10 @@ settings! {
     max_quota_entities: i32 = "max.quota.entities" { default: Some("10000"), valid: Between(1, 100_000), example: "50000" }
     "Maximum number of roles of one principal. Each check of a right looks at all of them. The controller applies its own value."
     max_principal_roles: i32 = "max.principal.roles" { default: Some("32"), valid: Between(1, 10_000), example: "100" }
-    "Maximum length of the name of a user or a role, and of the host of an ACL. Resources of ACLs and entities of quotas may have 512 bytes and principals 1,024, or this length if it is greater. Each broker applies its own value, also to clients that authenticate."
+    "Maximum length of the name of a user or a role, and of the host of an ACL. Resources of ACLs and entities of quotas may have 512 bytes and principals 1,024, or this length if it is greater. Each broker applies its own value, also to clients that authenticate. A greater length lowers the greatest allowed `max.users` and `max.quota.entities` in proportion: at 2,048 bytes, to 12,451 and 25,000."
     max_name_bytes: i32 = "max.name.bytes" { unit: Bytes, default: Some("255"), valid: Between(255, 2048), example: "1024" }
     "Maximum compiled size of a regular expression with which a consumer subscribes or a client lists transactions. A literal character takes 32 bytes. The time for a match grows with the size."
-    max_regex_bytes: i32 = "max.regex.bytes" { unit: Bytes, default: Some("262144"), valid: Between(4 << 10, 4 << 20), example: "1048576" }
+    max_regex_bytes: i32 = "max.regex.bytes" { unit: Bytes, default: Some("262144"), valid: Between(4 << 10, 1 << 20), example: "1048576" }
     "Maximum number of settings of listeners that clients can set for one broker or for all brokers. The controller applies its own value."
     max_listener_configs: i32 = "max.listener.configs" { default: Some("100"), valid: Between(1, 1000), example: "500" }
     "Maximum number of groups with settings of their own. The settings may take 420 bytes per group on average, and 4 MiB in any case. Each shard has a copy of them. The controller applies its own value."
@@ -411,8 +411,8 @@ settings! {
     telemetry_enable: bool = "telemetry.enable" { default: Some("false"), example: "true" }
     "Maximum size of the metrics that a client sends at a time, before and after decompression."
     telemetry_max_bytes: i32 = "telemetry.max.bytes" { unit: Bytes, default: Some("1048576"), valid: Between(1, 16 << 20), example: "262144" }
-    "Maximum compiled size of each regular expression in a telemetry subscription. A literal character takes 32 bytes. The controller applies its own value."
-    telemetry_max_regex_bytes: i32 = "telemetry.max.regex.bytes" { unit: Bytes, default: Some("16384"), valid: Between(1 << 10, 4 << 20), example: "262144" }
+    "Maximum compiled size of each regular expression in a telemetry subscription. A literal character takes 32 bytes. A greater size lowers the greatest allowed `telemetry.max.subscriptions` in proportion: at 1 MiB, to 156. The controller applies its own value."
+    telemetry_max_regex_bytes: i32 = "telemetry.max.regex.bytes" { unit: Bytes, default: Some("16384"), valid: Between(1 << 10, 1 << 20), example: "262144" }
     "Maximum number of telemetry subscriptions. Each new client is matched against all of them. Their settings may take 1,311 bytes each on average, and 128 KiB in any case. The controller applies its own value."
     telemetry_max_subscriptions: i32 = "telemetry.max.subscriptions" { default: Some("100"), valid: Between(1, 10_000), example: "1000" }
     "Memory for the latest metrics of all clients. When it is used up, the metrics of further clients are refused. Scrapes copy the metrics, so `telemetry.enable` takes four times this size from `memory.bytes`. By default a part of `memory.bytes`, at most the value shown here."

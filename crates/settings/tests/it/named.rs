@@ -134,14 +134,16 @@ fn stored_expressions_compile_with_every_value_of_their_limits() {
 }
 
 #[test]
-fn longer_names_allow_fewer_users_and_quotas() {
+fn larger_items_lower_the_greatest_number() {
     let check = |name, count| {
         let mut settings = BrokerSettings::default();
         settings.set(Layer::Flags, "max.name.bytes", "2048").unwrap();
+        settings.set(Layer::Flags, "telemetry.max.regex.bytes", "1048576").unwrap();
         settings.set(Layer::Flags, name, count).unwrap();
         settings.check().map_err(|error| error.to_string())
     };
     assert_eq!([check("max.users", "12451"), check("max.quota.entities", "25000")], [Ok(()), Ok(())]);
     assert!(check("max.users", "12452").unwrap_err().contains("allows at most 12451"));
     assert!(check("max.quota.entities", "25001").unwrap_err().contains("allows at most 25000"));
+    assert!(check("telemetry.max.subscriptions", "157").unwrap_err().contains("allows at most 156"));
 }

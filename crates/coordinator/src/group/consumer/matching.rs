@@ -14,7 +14,8 @@ use crate::group::consumer::stored::Stored;
 use crate::group::format::consumer::{ConsumerRecord, Matches};
 use crate::pattern::RegexPattern;
 
-/// Work of one step, in the unit of [`RegexPattern::work`]. This takes a few milliseconds at worst.
+/// Work of one step, in the unit of [`RegexPattern::work`]. This takes a few milliseconds. A step
+/// matches at least one topic.
 const STEP_WORK: usize = 1 << 20;
 /// Work for visiting a topic without matching its name.
 const VISIT_WORK: usize = 128;

@@ -35,6 +35,8 @@ struct BrokerSlot {
     setup: BrokerSetup,
     /// `None` while the broker is stopped.
     thread: Option<BrokerThread>,
+    /// Whether the broker was decommissioned, and so cannot start again.
+    has_left: bool,
 }
 
 /// The options of an [`EmbeddedCluster`].
@@ -76,7 +78,7 @@ impl EmbeddedClusterBuilder {
         let directory = TemporaryDirectory::create()?;
         let setups = settings::for_cluster(brokers, &settings, directory.path())?;
         let bootstrap_servers = setups.iter().map(|setup| setup.address.as_str()).collect::<Vec<_>>().join(",");
-        let brokers = setups.into_iter().map(|setup| BrokerSlot { setup, thread: None }).collect();
+        let brokers = setups.into_iter().map(|setup| BrokerSlot { setup, thread: None, has_left: false }).collect();
         let mut cluster = EmbeddedCluster { brokers, bootstrap_servers, start_timeout, directory };
         cluster.start_all()?;
         Ok(cluster)
@@ -118,11 +120,13 @@ impl EmbeddedCluster {
     /// # Errors
     /// There is no such broker, or it has failed since its start. It is stopped in either case.
     pub fn stop_broker(&mut self, id: i32) -> Result<(), EmbeddedError> {
-        self.slot(id)?.thread.take().map_or(Ok(()), |thread| thread.stop(Departure::Alone))
+        let slot = self.slot(id)?;
+        let stopped = slot.thread.take().map_or(Ok(()), |thread| thread.stop(Departure::Alone));
+        stopped.inspect_err(|error| slot.has_left |= error.kind() == EmbeddedErrorKind::Decommissioned)
     }
 
     /// Starts a stopped broker with its data and its ports, and waits until it serves clients. Does
-    /// nothing if it runs. With it, a majority of the brokers must run; otherwise use
+    /// nothing if it runs. A majority, counting this broker, must run; otherwise use
     /// [`Self::start_all`].
     ///
     /// # Errors
@@ -133,12 +137,14 @@ impl EmbeddedCluster {
         self.start_stopped(|candidate| candidate == id)
     }
 
-    /// Starts all stopped brokers together, and waits until they serve clients.
+    /// Starts all stopped brokers together, except decommissioned ones, and waits until they serve
+    /// clients.
     ///
     /// # Errors
     /// [`Self::check`] fails, or a start fails. These brokers then all stay stopped.
     pub fn start_all(&mut self) -> Result<(), EmbeddedError> {
-        self.start_stopped(|_| true)
+        let left: Vec<i32> = self.slots().filter(|(_, slot)| slot.has_left).map(|(id, _)| id).collect();
+        self.start_stopped(|id| !left.contains(&id))
     }
 
     /// Stops all brokers and removes the directory. Dropping the cluster does the same, but can

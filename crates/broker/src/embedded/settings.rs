@@ -59,6 +59,8 @@ pub(super) fn for_cluster(
     dir: &Path,
 ) -> Result<Vec<BrokerSetup>, EmbeddedError> {
     let common = common(chosen)?;
+    let unusable = || EmbeddedError::invalid(format!("TMPDIR must be UTF-8 without a comma, unlike {dir:?}"));
+    let dir = dir.to_str().filter(|dir| !dir.contains(',')).ok_or_else(unusable)?;
     let ports = (0..count).map(|_| reserve()).collect::<Result<Vec<_>, _>>()?;
     let seeds: Vec<SocketAddr> = ports.iter().map(PortReservation::addr).collect();
     (1..).zip(ports).map(|(id, port)| for_broker(common.clone(), id, port, &seeds, dir)).collect()
@@ -83,7 +85,7 @@ fn for_broker(
     id: i32,
     cluster_port: PortReservation,
     seeds: &[SocketAddr],
-    dir: &Path,
+    dir: &str,
 ) -> Result<BrokerSetup, EmbeddedError> {
     let mut listeners = settings.config().listeners;
     let mut own = vec![("node.id", id.to_string()), ("cluster.listener", cluster_port.addr().to_string())];
@@ -94,7 +96,9 @@ fn for_broker(
         ports.push(port);
     }
     own.push(("listeners", comma_separated(&listeners)));
-    own.push(("log.dirs", dir.join(format!("broker-{id}")).display().to_string()));
+    own.push(("log.dirs", format!("{dir}/broker-{id}")));
+    // Brokers that share a folder would overwrite each other's records.
+    own.extend(settings.config().audit_file_dir.map(|shared| ("audit.file.dir", format!("{shared}/broker-{id}"))));
     own.extend((seeds.len() > 1).then(|| ("cluster.seeds", comma_separated(seeds))));
     for (name, value) in own {
         settings.set(Layer::Flags, name, &value).map_err(EmbeddedError::invalid)?;
@@ -127,4 +131,21 @@ fn reserve() -> Result<PortReservation, EmbeddedError> {
 
 fn comma_separated(items: &[impl ToString]) -> String {
     items.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_broker_has_its_own_audit_files() {
+        let setups = for_cluster(2, &[("audit.file.dir".into(), "/audit".into())], "/tmp".as_ref()).unwrap();
+        let folders: Vec<_> = setups.iter().filter_map(|setup| setup.options.config.audit_file_dir.clone()).collect();
+        assert_eq!(folders, ["/audit/broker-1", "/audit/broker-2"]);
+    }
+
+    #[test]
+    fn a_directory_that_no_setting_can_name_is_refused() {
+        assert!(for_cluster(1, &[], "/a,b".as_ref()).err().unwrap().to_string().contains("TMPDIR"));
+    }
 }

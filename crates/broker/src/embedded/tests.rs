@@ -219,6 +219,18 @@ fn a_decommissioned_broker_ends_alone() {
 }
 
 #[test]
+fn a_cluster_starts_again_without_its_decommissioned_broker() {
+    let mut cluster = EmbeddedCluster::start(2).unwrap();
+    let request = AlterBalanceRequest { action: "decommission".into(), broker_id: 2, ..Default::default() };
+    with_client(&cluster, async move |client| client.alter_balance(&request).await.unwrap());
+    until("the broker ends", || cluster.check().err());
+    assert_eq!(cluster.stop_broker(2).unwrap_err().kind(), Decommissioned);
+    cluster.stop_broker(1).unwrap();
+    cluster.start_all().unwrap();
+    assert!(is_listening(&cluster, 1) && !is_listening(&cluster, 2));
+}
+
+#[test]
 fn a_cluster_can_be_shared_between_threads() {
     fn shareable<T: Send + Sync + 'static>(value: T) -> T {
         value

@@ -100,7 +100,7 @@ async fn until_serving(cluster: Rc<ClusterShard>, brokers: &[i32]) {
     let serves = |id: &i32| {
         let status = cluster.broker_status(NodeId(*id));
         cluster.state().broker(NodeId(*id)).is_some_and(|broker| !broker.endpoints.is_empty())
-            && status.is_some_and(|status| status.presence == Presence::Serving)
+            && status.is_some_and(|status| matches!(status.presence, Presence::Serving | Presence::DiskFull))
     };
     cluster.changed().until(|| brokers.iter().all(serves).then_some(())).await;
 }

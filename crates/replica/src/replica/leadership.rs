@@ -167,8 +167,12 @@ impl<'a> Suspension<'a> {
 
 impl Drop for Suspension<'_> {
     fn drop(&mut self) {
-        self.0.consensus.stay();
-        self.0.advance();
+        // The state may be broken, and a second panic would abort the process of an embedded
+        // broker.
+        if !std::thread::panicking() {
+            self.0.consensus.stay();
+            self.0.advance();
+        }
     }
 }
 

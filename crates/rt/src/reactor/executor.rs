@@ -20,7 +20,7 @@ use crate::calls::hub::{BARRIERS, Hub, Inbound};
 use crate::calls::sharded::Lane;
 use crate::config::{RuntimeConfig, RuntimeError, Spin};
 use crate::fs::space::Space;
-use crate::process::containment::contain;
+use crate::process::containment::{Containment, contain};
 use crate::random::generator::{mix, seed_from_kernel};
 use crate::reactor::backend::climb;
 use crate::reactor::driver::Driver;
@@ -139,8 +139,11 @@ where
     let _watchdog = Watchdog::start(hub, pinner).map_err(|source| RuntimeError::Thread { shard: shards, source })?;
     let result = finish(threads, || results.try_recv().ok());
     // Blocking work that is still running may write to files. It must end before the next runtime
-    // in this process uses them.
-    pool.0.wait_idle();
+    // in this process uses them. A containment waits for the threads instead, because after a
+    // failure there may be jobs without a thread.
+    if Containment::current().is_none() {
+        pool.0.wait_idle();
+    }
     result
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Fatal, Lane, RuntimeConfig, RuntimeError, Sharded, TaskClass};
+use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 
 fn failure_of<F: Future<Output = ()> + 'static>(main: impl FnOnce() -> F + Send + 'static) -> RuntimeError {
     rt::run_contained(RuntimeConfig::small(), main).expect_err("the runtime fails")
@@ -90,4 +91,17 @@ fn a_lock_in_a_cycle_of_references_is_released() {
         assert!(matches!(error, RuntimeError::Fatal(Fatal::DiskFailed)), "{error}");
     }
     std::fs::remove_file(path).expect("the file exists");
+}
+
+#[test]
+fn a_refused_thread_is_an_error() {
+    let error = failure_of(|| async {
+        let calls = [libc::SYS_clone, libc::SYS_clone3].map(|call| (call, Vec::new())).into();
+        let (refuse, arch) = (SeccompAction::Errno(libc::EAGAIN as u32), std::env::consts::ARCH.try_into());
+        let filter = SeccompFilter::new(calls, SeccompAction::Allow, refuse, arch.expect("a known architecture"));
+        let program: BpfProgram = filter.expect("a filter").try_into().expect("a program");
+        seccompiler::apply_filter(&program).expect("a thread may refuse itself something");
+        rt::run_blocking(|| ()).await;
+    });
+    assert!(matches!(error, RuntimeError::Fatal(Fatal::System)), "{error}");
 }

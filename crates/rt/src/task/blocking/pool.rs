@@ -11,6 +11,8 @@
 //! thread. This is always the idle thread with the lowest number, so that the others stay idle and
 //! end. The threads of the pool decide among themselves which thread takes which job.
 
+use crate::process::containment::Containment;
+use crate::process::failure::{Fatal, FatalPayload};
 use crate::reactor::thread::start_thread_on;
 use crossbeam_queue::SegQueue;
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
@@ -131,6 +133,10 @@ impl Pool {
         let (pool, place) = (self.clone(), unused(threads).trailing_zeros() as usize);
         if let Err(error) = start_thread_on(self.cpus, "blocking", move || pool.work(place)) {
             let others = self.threads.fetch_and(!(1 << place), SeqCst) & !(1 << place);
+            if others == 0 && Containment::current().is_some() {
+                tracing::error!(%error, "no thread can be started for blocking work");
+                std::panic::resume_unwind(Box::new(FatalPayload(Fatal::System)));
+            }
             assert!(others != 0, "no thread can be started for blocking work: {error}");
         }
     }

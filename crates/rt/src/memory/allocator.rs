@@ -10,8 +10,7 @@ unsafe extern "C" {
 /// Returns this thread's free pages of mimalloc, for [`crate::RuntimeConfig::trim_allocator`].
 /// mimalloc does this by itself only during later allocations, which an idle shard does not make.
 ///
-/// A program that uses this function must link mimalloc. Other programs need not, because an inline
-/// function is compiled only where it is used.
+/// A program that uses this function must link mimalloc.
 #[inline]
 pub fn trim_mimalloc() {
     mi_collect(true);

@@ -1,8 +1,9 @@
 //! Memory limits: each request holds a permit for the bytes that it may occupy.
 //!
 //! The buffers are in [`dma`] (aligned, for direct I/O), `chunk` (shared while it is filled) and
-//! `parts` (several for one write). [`allocator`] returns free memory to the operating system.
+//! `parts` (several for one write). `allocator` returns free memory to the operating system.
 
+#[cfg(feature = "mimalloc")]
 pub mod allocator;
 pub(crate) mod budget;
 pub(crate) mod chunk;

@@ -193,3 +193,23 @@ fn every_crate_uses_the_lints_of_the_workspace() {
         assert_eq!(own, Some(true), "{folder}/Cargo.toml says `[lints] workspace = true`");
     }
 }
+
+/// Returns each package that a build with this selection compiles, with its features.
+fn packages_of_build(selection: &[&str]) -> std::collections::BTreeSet<String> {
+    let mut tree = std::process::Command::new(env!("CARGO"));
+    tree.args(["tree", "--locked", "--edges", "no-dev", "--prefix", "none", "--format", "{p} {f}"]);
+    let output = tree.args(selection).current_dir(root()).output().expect("cargo runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let lines = String::from_utf8_lossy(&output.stdout).replace(" (*)", "");
+    lines.lines().filter(|line| !line.is_empty() && !line.starts_with("xtask ")).map(str::to_owned).collect()
+}
+
+/// `cargo run` unifies the features of all default members, and the package and CI build only the
+/// binary. With a difference, one of them would compile the program again.
+#[test]
+fn the_binary_has_the_same_features_however_it_is_selected() {
+    let (all, alone) = (packages_of_build(&[]), packages_of_build(&["--package", "ailurus"]));
+    assert!(alone.iter().any(|line| line.starts_with("ailurus-broker ")), "the test does not see the packages");
+    let complaints: Vec<String> = all.symmetric_difference(&alone).cloned().collect();
+    no_complaints("`cargo build` and `cargo build --package ailurus` use the same features", &complaints);
+}

@@ -41,7 +41,7 @@ pub struct Acquired {
     pub deliveries: u8,
 }
 
-/// What a member says about a record that it has acquired.
+/// The kind of a member's acknowledgement of a record that it has acquired.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AcknowledgeType {
     /// There is no record at the offset.

@@ -5,11 +5,11 @@ use std::pin::pin;
 use ailurus_rt as rt;
 use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 
-use crate::api::{
-    acls, api_versions, balance, configs, consumer_groups, damage, delete_records, fetch, find_coordinator, groups,
-    health, list_offsets, log_dirs, metadata, offsets, produce, producers, quorum, quotas, reassignments, sasl, share,
-    telemetry, topics, transactions, users,
-};
+use crate::api::cluster::{balance, configs, health, metadata, quorum, reassignments, topics};
+use crate::api::coordinator::{consumer_groups, find_coordinator, groups, offsets, producers, transactions};
+use crate::api::logs::{damage, delete_records, list_offsets, log_dirs};
+use crate::api::security::{acls, quotas, sasl, users};
+use crate::api::{api_versions, fetch, produce, share, telemetry};
 use crate::request::{Answer, Request};
 use crate::sasl::exchange;
 use crate::throttling::payer::paid_by;

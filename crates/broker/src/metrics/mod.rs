@@ -5,39 +5,32 @@
 //! others with the prefix `ailurus_`. Topics are labels, but partitions are not, so that a scrape
 //! of a thousand partitions stays small.
 //!
-//! Reading order: [`sources`] lists all subjects, and each subject has one file. `shard` collects
-//! the numbers for `topics`, `runtime` and `storage`.
+//! Reading order: [`sources`] lists all subjects, and each subject has one file. `shard` has
+//! topics, runtime and storage, which are collected together. `clients` and `security` group the
+//! subjects that concern clients and their access.
 
-mod acls;
-mod audit;
-mod certificates;
+mod clients;
 mod cluster;
 mod histogram;
-mod kafka;
-mod lag;
-mod listeners;
 mod process;
-mod quotas;
-mod runtime;
-mod sasl;
+mod security;
 mod shard;
-mod storage;
-mod telemetry;
 #[cfg(test)]
 mod tests;
-mod topics;
 
 use ailurus_admin::{Family, Source, Sources};
 use ailurus_cluster::ClusterShard;
 use ailurus_kafka::KafkaShard;
 use ailurus_rt::{Outside, Sharded};
 
-use self::kafka::{ask_kafka, kafka_families};
+use self::clients::kafka::{ask_kafka, kafka_families};
+use self::clients::{lag, quotas, telemetry};
 use self::process::{proc_file, process_families};
-use self::runtime::{disk_families, reactor_families, waiting_families};
+use self::security::{acls, audit, certificates, listeners, sasl};
+use self::shard::runtime::{disk_families, reactor_families, waiting_families};
+use self::shard::storage::{scrub_families, storage_families};
+use self::shard::topics::{damage_family, topic_families, transaction_families};
 use self::shard::{ShardMetrics, ask_shard};
-use self::storage::{scrub_families, storage_families};
-use self::topics::{damage_family, topic_families, transaction_families};
 use crate::admin::gather::gather;
 use crate::admin::{guard, probes};
 use crate::listen::certificates::Certificates;

@@ -15,7 +15,7 @@ use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_wire::ApiKey;
 
-use super::kafka::KafkaMetrics;
+use super::clients::kafka::KafkaMetrics;
 use super::shard::{Damaged, TopicCounts};
 use super::*;
 

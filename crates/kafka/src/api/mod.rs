@@ -2,30 +2,18 @@
 //!
 //! A handler translates: it decides from the request's version what the client means, asks the
 //! crates below, and builds the response. No handler knows connections or other handlers' requests.
+//!
+//! - [`produce`], [`fetch`] and [`share`] carry records; [`logs`] inspects and shortens logs.
+//! - [`coordinator`] serves groups and transactions.
+//! - [`cluster`] reads and changes the metadata; [`security`] has users, ACLs and quotas.
+//! - [`api_versions`] and [`telemetry`] concern the client itself.
 
-pub(crate) mod acls;
 pub(crate) mod api_versions;
-pub(crate) mod balance;
-pub(crate) mod configs;
-pub(crate) mod consumer_groups;
-pub(crate) mod damage;
-pub(crate) mod delete_records;
+pub(crate) mod cluster;
+pub(crate) mod coordinator;
 pub(crate) mod fetch;
-pub(crate) mod find_coordinator;
-pub(crate) mod groups;
-pub(crate) mod health;
-pub(crate) mod list_offsets;
-pub(crate) mod log_dirs;
-pub(crate) mod metadata;
-pub(crate) mod offsets;
+pub(crate) mod logs;
 pub(crate) mod produce;
-pub(crate) mod producers;
-pub(crate) mod quorum;
-pub(crate) mod quotas;
-pub(crate) mod reassignments;
-pub(crate) mod sasl;
+pub(crate) mod security;
 pub(crate) mod share;
 pub(crate) mod telemetry;
-pub(crate) mod topics;
-pub(crate) mod transactions;
-pub(crate) mod users;

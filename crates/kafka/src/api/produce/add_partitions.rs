@@ -22,7 +22,7 @@ use ailurus_wire::produce::ProduceResponse;
 
 use super::response::{Failure, Place, fill};
 use super::verify::Item;
-use crate::api::transactions;
+use crate::api::coordinator::transactions;
 use crate::errors;
 use crate::request::Request;
 use crate::routing::partitions::ask_leaders;

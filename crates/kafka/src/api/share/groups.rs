@@ -8,7 +8,7 @@ use ailurus_wire::share_group_describe::{self as describe, ShareGroupDescribeReq
 use ailurus_wire::share_group_heartbeat::{self as heartbeat, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::api::consumer_groups::{check_subscription, check_visible};
+use crate::api::coordinator::consumer_groups::{check_subscription, check_visible};
 use crate::errors::{self, Explained};
 use crate::request::Request;
 use crate::request::duplicates::once;

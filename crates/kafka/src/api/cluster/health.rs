@@ -17,7 +17,7 @@ use ailurus_wire::describe_health::{
 };
 use ailurus_wire::recover_partition::{RecoverPartitionRequest, RecoverPartitionResponse};
 
-use crate::api::balance::blocked_decommissions;
+use crate::api::cluster::balance::blocked_decommissions;
 use crate::errors;
 use crate::request::Request;
 use crate::routing::partitions;

@@ -5,13 +5,13 @@ use ailurus_admin::{Family, Source};
 use crate::listen::certificates::{Certificates, Status};
 
 /// Returns the source of the metrics of all certificates that were opened so far.
-pub(super) fn source(certificates: &Certificates) -> Source {
+pub(crate) fn source(certificates: &Certificates) -> Source {
     let all = certificates.statuses();
     Box::new(move || Box::pin(std::future::ready(Ok(families(all.iter().map(Status::numbers))))))
 }
 
 /// Returns the metrics of listeners, each with its time of expiry and whether it is stale.
-pub(super) fn families<'a>(listeners: impl IntoIterator<Item = (&'a str, i64, bool)>) -> Vec<Family> {
+pub(crate) fn families<'a>(listeners: impl IntoIterator<Item = (&'a str, i64, bool)>) -> Vec<Family> {
     let mut expiry = Family::gauge(
         "ailurus_tls_certificate_expiry_timestamp_seconds",
         "The time at which the first certificate of a listener's chain expires, or its CA. In seconds since 1970.",

@@ -1,5 +1,9 @@
 //! Collects the numbers of one shard, which `topics`, `runtime` and `storage` name.
 
+pub(crate) mod runtime;
+pub(crate) mod storage;
+pub(crate) mod topics;
+
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -16,48 +20,48 @@ const LATE_AFTER_MS: i64 = 5 * 60 * 1000;
 
 /// The numbers of one shard.
 #[derive(Default)]
-pub(super) struct ShardMetrics {
-    pub(super) reactor: ShardStats,
-    pub(super) storage: StorageStats,
+pub(crate) struct ShardMetrics {
+    pub(crate) reactor: ShardStats,
+    pub(crate) storage: StorageStats,
     /// Per topic: partitions on this shard; appended records, bytes and batches; bytes on disk.
-    pub(super) topics: BTreeMap<String, TopicCounts>,
-    pub(super) leaders: u64,
+    pub(crate) topics: BTreeMap<String, TopicCounts>,
+    pub(crate) leaders: u64,
     /// Number of partitions that this shard leads and that have a late transaction.
-    pub(super) late_transactions: u64,
-    pub(super) view: ClusterCounts,
-    pub(super) damages: Vec<Damaged>,
+    pub(crate) late_transactions: u64,
+    pub(crate) view: ClusterCounts,
+    pub(crate) damages: Vec<Damaged>,
 }
 
 /// A damaged range of offsets in a partition.
 #[derive(Default)]
-pub(super) struct Damaged {
-    pub(super) topic: String,
-    pub(super) partition: i32,
-    pub(super) from: i64,
-    pub(super) count: i64,
+pub(crate) struct Damaged {
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
+    pub(crate) from: i64,
+    pub(crate) count: i64,
 }
 
 /// Numbers about the whole cluster. They are the same on every shard, so only the first shard
 /// reports them.
 #[derive(Clone, Copy, Default)]
-pub(super) struct ClusterCounts {
-    pub(super) topics: u64,
-    pub(super) partitions: u64,
-    pub(super) without_leader: u64,
+pub(crate) struct ClusterCounts {
+    pub(crate) topics: u64,
+    pub(crate) partitions: u64,
+    pub(crate) without_leader: u64,
 }
 
 #[derive(Default)]
-pub(super) struct TopicCounts {
-    pub(super) partitions: u64,
-    pub(super) records: u64,
-    pub(super) bytes: u64,
-    pub(super) batches: u64,
-    pub(super) size: u64,
+pub(crate) struct TopicCounts {
+    pub(crate) partitions: u64,
+    pub(crate) records: u64,
+    pub(crate) bytes: u64,
+    pub(crate) batches: u64,
+    pub(crate) size: u64,
     /// Number of offsets between the last stable offsets and the high watermarks.
-    pub(super) unstable: u64,
+    pub(crate) unstable: u64,
 }
 
-pub(super) async fn ask_shard(cluster: &Rc<ClusterShard>) -> ShardMetrics {
+pub(crate) async fn ask_shard(cluster: &Rc<ClusterShard>) -> ShardMetrics {
     let mut topics: BTreeMap<String, TopicCounts> = BTreeMap::new();
     let (mut leaders, mut late_transactions) = (0, 0);
     let late_before_ms = rt::unix_ms() - i64::from(cluster.settings().transaction_max_timeout_ms) - LATE_AFTER_MS;
@@ -113,7 +117,7 @@ async fn view(cluster: &Rc<ClusterShard>) -> ClusterCounts {
 }
 
 /// Returns a family with one counter per shard.
-pub(super) fn counters(
+pub(crate) fn counters(
     shards: &[ShardMetrics],
     name: &'static str,
     help: &'static str,
@@ -124,7 +128,7 @@ pub(super) fn counters(
 }
 
 /// Returns a family with one fractional counter per shard.
-pub(super) fn amounts(
+pub(crate) fn amounts(
     shards: &[ShardMetrics],
     name: &'static str,
     help: &'static str,
@@ -135,7 +139,7 @@ pub(super) fn amounts(
 }
 
 /// Returns a family with one gauge per shard.
-pub(super) fn gauges(
+pub(crate) fn gauges(
     shards: &[ShardMetrics],
     name: &'static str,
     help: &'static str,

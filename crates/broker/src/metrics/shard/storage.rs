@@ -2,9 +2,9 @@
 
 use ailurus_admin::Family;
 
-use super::shard::{ShardMetrics, counters, gauges};
+use super::{ShardMetrics, counters, gauges};
 
-pub(super) fn storage_families(shards: &[ShardMetrics]) -> Vec<Family> {
+pub(crate) fn storage_families(shards: &[ShardMetrics]) -> Vec<Family> {
     vec![
         counters(shards, "ailurus_journal_commits_total", "Commits written to the journal.", |s| {
             s.storage.journal.commits
@@ -68,7 +68,7 @@ pub(super) fn storage_families(shards: &[ShardMetrics]) -> Vec<Family> {
     ]
 }
 
-pub(super) fn scrub_families(shards: &[ShardMetrics]) -> Vec<Family> {
+pub(crate) fn scrub_families(shards: &[ShardMetrics]) -> Vec<Family> {
     vec![
         counters(shards, "ailurus_scrub_passes_total", "Completed passes of the scrubber over all segments.", |s| {
             s.storage.scrub.passes

@@ -3,11 +3,11 @@
 use ailurus_admin::Family;
 use ailurus_rt as rt;
 
-use super::histogram::seconds;
-use super::shard::{ShardMetrics, amounts, counters, gauges};
+use super::{ShardMetrics, amounts, counters, gauges};
+use crate::metrics::histogram::seconds;
 
 /// Returns the families about the CPU of each shard, and about its waits for work.
-pub(super) fn waiting_families(shards: &[ShardMetrics]) -> Vec<Family> {
+pub(crate) fn waiting_families(shards: &[ShardMetrics]) -> Vec<Family> {
     vec![
         gauges(shards, "ailurus_shard_pinned", "1 while the shard is pinned to a CPU, otherwise 0.", |s| {
             s.reactor.is_pinned_now.into()
@@ -34,7 +34,7 @@ pub(super) fn waiting_families(shards: &[ShardMetrics]) -> Vec<Family> {
     ]
 }
 
-pub(super) fn reactor_families(shards: &[ShardMetrics]) -> Vec<Family> {
+pub(crate) fn reactor_families(shards: &[ShardMetrics]) -> Vec<Family> {
     let mut run = Family::counter("ailurus_group_run_seconds_total", "Seconds that tasks of a task class have run.");
     let mut crossings = Family::counter("ailurus_crossings_total", "Calls to other shards, by lane.");
     for (shard, stats) in shards.iter().enumerate() {
@@ -87,7 +87,7 @@ pub(super) fn reactor_families(shards: &[ShardMetrics]) -> Vec<Family> {
     ]
 }
 
-pub(super) fn disk_families(shards: &[ShardMetrics]) -> Vec<Family> {
+pub(crate) fn disk_families(shards: &[ShardMetrics]) -> Vec<Family> {
     let mut operations = Family::counter("ailurus_disk_operations_total", "Disk operations, by class and kind.");
     let mut bytes = Family::counter("ailurus_disk_bytes_total", "Bytes read and written, by class and kind.");
     let mut errors = Family::counter("ailurus_disk_errors_total", "Disk operations that failed, by class.");

@@ -13,7 +13,7 @@ use ailurus_wire::describe_producers::{
 };
 use ailurus_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
-use crate::api::transactions;
+use crate::api::coordinator::transactions;
 use crate::request::duplicates::once;
 use crate::request::{Request, enqueued};
 use crate::routing::partitions::{self, ask_replicas};

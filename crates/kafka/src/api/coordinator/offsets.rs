@@ -12,7 +12,7 @@ use ailurus_security::acl::{Operation, ResourceType};
 use ailurus_wire::{ErrorCode, Str};
 use ailurus_wire::{offset_commit, offset_delete, offset_fetch, txn_offset_commit};
 
-use crate::api::transactions;
+use crate::api::coordinator::transactions;
 use crate::errors;
 use crate::request::duplicates::{distinct, once};
 use crate::request::{Request, enqueued};

@@ -16,7 +16,7 @@ use ailurus_wire::offset_for_leader_epoch::{
     OffsetForLeaderTopicResult,
 };
 
-use super::fetch::READ_COMMITTED;
+use crate::api::fetch::READ_COMMITTED;
 use crate::errors;
 use crate::request::duplicates::repeated_numbers;
 use crate::request::{Request, enqueued};

@@ -21,7 +21,7 @@ use ailurus_wire::metadata::{
 };
 use ailurus_wire::{ErrorCode, Str, TopicId};
 
-use crate::api::topics::{copies_by_default, total_partitions};
+use crate::api::cluster::topics::{copies_by_default, total_partitions};
 use crate::errors;
 use crate::request::Request;
 use crate::request::duplicates::once;

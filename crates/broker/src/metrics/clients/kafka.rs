@@ -9,25 +9,25 @@ use ailurus_kafka::KafkaShard;
 use ailurus_rt as rt;
 use ailurus_wire::ApiKey;
 
-use super::histogram::seconds;
+use crate::metrics::histogram::seconds;
 
 /// The numbers of the Kafka API on one shard.
-pub(super) struct KafkaMetrics {
-    pub(super) requests: BTreeMap<ApiKey, rt::Histogram>,
-    pub(super) bytes_in: u64,
-    pub(super) bytes_fetched: u64,
-    pub(super) refused: u64,
-    pub(super) turned_away: u64,
-    pub(super) turned_away_per_ip: u64,
-    pub(super) turned_away_by_rate: u64,
-    pub(super) moved: u64,
-    pub(super) connections: u64,
-    pub(super) group_loaded_bytes: u64,
-    pub(super) transactions: TransactionCounts,
-    pub(super) memory_free: [(&'static str, u64); 7],
+pub(crate) struct KafkaMetrics {
+    pub(crate) requests: BTreeMap<ApiKey, rt::Histogram>,
+    pub(crate) bytes_in: u64,
+    pub(crate) bytes_fetched: u64,
+    pub(crate) refused: u64,
+    pub(crate) turned_away: u64,
+    pub(crate) turned_away_per_ip: u64,
+    pub(crate) turned_away_by_rate: u64,
+    pub(crate) moved: u64,
+    pub(crate) connections: u64,
+    pub(crate) group_loaded_bytes: u64,
+    pub(crate) transactions: TransactionCounts,
+    pub(crate) memory_free: [(&'static str, u64); 7],
 }
 
-pub(super) fn ask_kafka(kafka: &Rc<KafkaShard>) -> KafkaMetrics {
+pub(crate) fn ask_kafka(kafka: &Rc<KafkaShard>) -> KafkaMetrics {
     let stats = kafka.stats();
     KafkaMetrics {
         requests: stats.requests(),
@@ -45,7 +45,7 @@ pub(super) fn ask_kafka(kafka: &Rc<KafkaShard>) -> KafkaMetrics {
     }
 }
 
-pub(super) fn kafka_families(shards: Vec<KafkaMetrics>) -> Vec<Family> {
+pub(crate) fn kafka_families(shards: Vec<KafkaMetrics>) -> Vec<Family> {
     let mut requests: BTreeMap<ApiKey, rt::Histogram> = BTreeMap::new();
     for metrics in &shards {
         for (api, times) in &metrics.requests {

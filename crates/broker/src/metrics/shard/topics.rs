@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use ailurus_admin::Family;
 
-use super::shard::{ClusterCounts, Damaged, ShardMetrics, TopicCounts};
+use super::{ClusterCounts, Damaged, ShardMetrics, TopicCounts};
 
-pub(super) fn topic_families(shards: &[ShardMetrics]) -> Vec<Family> {
+pub(crate) fn topic_families(shards: &[ShardMetrics]) -> Vec<Family> {
     let mut topics: BTreeMap<&str, TopicCounts> = BTreeMap::new();
     for (name, counts) in shards.iter().flat_map(|shard| &shard.topics) {
         let sum = topics.entry(name).or_default();
@@ -49,7 +49,7 @@ pub(super) fn topic_families(shards: &[ShardMetrics]) -> Vec<Family> {
     ]
 }
 
-pub(super) fn transaction_families(shards: &[ShardMetrics]) -> [Family; 2] {
+pub(crate) fn transaction_families(shards: &[ShardMetrics]) -> [Family; 2] {
     let mut unstable: BTreeMap<&str, u64> = BTreeMap::new();
     for (topic, counts) in shards.iter().flat_map(|shard| &shard.topics) {
         *unstable.entry(topic).or_default() += counts.unstable;
@@ -71,7 +71,7 @@ pub(super) fn transaction_families(shards: &[ShardMetrics]) -> [Family; 2] {
 }
 
 /// Returns one sample for each damaged range of offsets, until its records are removed or deleted.
-pub(super) fn damage_family(shards: &[ShardMetrics]) -> Family {
+pub(crate) fn damage_family(shards: &[ShardMetrics]) -> Family {
     let family = Family::gauge(
         "ailurus_damaged_offsets",
         "Number of consecutive damaged offsets that begin with the offset in the label. Only damage that a reader or \

@@ -10,11 +10,13 @@
 //! - [`shard_assignment`]: the shard of each replica; `reconciler`: opens and removes replicas,
 //!   with `log_config` and `limits`.
 //! - `leading`: the duties of leaders; [`damage`]: damaged records.
+//! - [`locality`]: the replica from which a consumer reads.
 
 pub(crate) mod configs;
 pub mod damage;
 pub(crate) mod leading;
 pub(crate) mod limits;
+pub mod locality;
 pub(crate) mod log_config;
 pub(crate) mod reconciler;
 pub mod shard_assignment;

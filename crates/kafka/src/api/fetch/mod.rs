@@ -20,7 +20,6 @@
 
 pub(crate) mod calls;
 pub(crate) mod lasting;
-mod locality;
 pub(crate) mod owner;
 pub(crate) mod session;
 pub(crate) mod waits;
@@ -32,6 +31,7 @@ use std::time::Duration;
 use ailurus_base::HashMap;
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::state::Topic;
+use ailurus_cluster::shard::locality::Locality;
 use ailurus_model::{PartitionId, ShardId, TopicIdPartition};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_security::acl::Operation;
@@ -47,7 +47,6 @@ use crate::routing::leader_wait::until_succeeded;
 use crate::shard::KafkaShard;
 use calls::{OwnerCall, first_ends_the_others};
 use lasting::Part;
-use locality::Locality;
 use owner::{Advice, KEPT_PER_PARTITION, OwnerFetch, OwnerRead, PartitionRead};
 use session::{Fetchable, Key, PartitionFetch, SentOffsets, SessionRequest, TopicKey};
 use waits::Waiting;

@@ -4,6 +4,7 @@
 use std::rc::Rc;
 
 use ailurus_cluster::ClusterShard;
+use ailurus_cluster::shard::locality::Locality;
 use ailurus_model::{NodeId, Offset, Term, TopicIdPartition};
 use ailurus_partition::{
     AbortedTransaction, BatchesRead, CommittedRead, Divergence, Partition, Waiter, WaiterRegistration,
@@ -12,7 +13,6 @@ use ailurus_rt::{self as rt, Foreign, Instant, Notice, Permit};
 use ailurus_wire::ErrorCode;
 use bytes::Bytes;
 
-use super::locality::Locality;
 use super::session::{PartitionFetch, SentOffsets};
 use super::waits::Waiting;
 use crate::errors;

@@ -1,13 +1,14 @@
 //! Chooses the replica from which a consumer reads, by the consumer's rack (KIP-392).
 
-use ailurus_cluster::ClusterShard;
-use ailurus_cluster::shard::status::Presence;
 use ailurus_model::{NodeId, Offset};
 use ailurus_partition::Partition;
 
+use crate::shard::ClusterShard;
+use crate::shard::status::Presence;
+
 /// Where a consumer is, relative to this broker.
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Locality {
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Locality {
     /// The consumer reads from leaders.
     Anywhere,
     /// The consumer is in the rack of this broker.
@@ -19,7 +20,7 @@ pub(crate) enum Locality {
 impl Locality {
     /// Returns the locality of a consumer that names `rack`. Only leaders look at
     /// `replica.selector.class`, so brokers with different settings send nobody back and forth.
-    pub(crate) fn of(cluster: &ClusterShard, rack: &str, listener: &str) -> Locality {
+    pub fn of(cluster: &ClusterShard, rack: &str, listener: &str) -> Locality {
         if rack.is_empty() {
             return Locality::Anywhere;
         }
@@ -37,19 +38,14 @@ impl Locality {
     }
 
     /// Returns the broker to which the leader of `partition` sends a reader of `offset`.
-    pub(crate) fn closer_replica(
-        &self,
-        cluster: &ClusterShard,
-        partition: &Partition,
-        offset: Offset,
-    ) -> Option<NodeId> {
+    pub fn closer_replica(&self, cluster: &ClusterShard, partition: &Partition, offset: Offset) -> Option<NodeId> {
         let Locality::Near(brokers) = self else { return None };
         let status = cluster.status(partition.id())?;
         status.in_sync().iter().copied().find(|broker| brokers.contains(broker) && !status.has_deleted(*broker, offset))
     }
 
     /// Returns whether `follower` serves the consumer.
-    pub(crate) fn may_read_from(&self, cluster: &ClusterShard, follower: &Partition) -> bool {
+    pub fn may_read_from(&self, cluster: &ClusterShard, follower: &Partition) -> bool {
         matches!(self, Locality::Here)
             && follower.replica().hears_leader()
             && cluster.status(follower.id()).is_some_and(|status| status.in_sync().contains(&cluster.node()))

@@ -14,11 +14,12 @@
 //! requests, and the `cluster` crate decides which partitions exist and on which shards.
 //!
 //! Reading order: [`Partition`], [`append`], `acks`, [`read`], [`producers`], [`transactions`],
-//! `marker`, [`ProducerBudget`], `backlog`.
+//! `marker`, `deletion`, [`ProducerBudget`], `backlog`.
 
 mod acks;
 pub mod append;
 mod backlog;
+mod deletion;
 mod fields;
 mod marker;
 mod partition;
@@ -32,6 +33,7 @@ pub use ailurus_replica::{LeadError, ProposeError, Waiter, WaiterRegistration};
 pub use ailurus_storage::{Background, DamagedRange};
 pub use append::{AppendOutcome, AppendRefusal, AppendedBatch};
 pub use backlog::BacklogSlot;
+pub use deletion::DeletionRefusal;
 pub use partition::{EpochMismatch, Partition, PartitionInTransit, PartitionOpenError, Traffic};
 pub use producer_budget::ProducerBudget;
 pub use read::{AbortedTransaction, BatchesRead, CommittedRead, Divergence, OffsetAt, PartitionReadError};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ailurus_cluster::ClusterShard;
 use ailurus_model::{Offset, PartitionId, TopicId, TopicIdPartition};
-use ailurus_partition::Partition;
+use ailurus_partition::{DeletionRefusal, Partition};
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
@@ -74,14 +74,11 @@ fn deletable(cluster: &ClusterShard, name: &str) -> Result<TopicId, ErrorCode> {
 /// is -1. The returned future waits until the new log start is durable, and returns the log start
 /// of that time.
 fn delete_before(partition: Rc<Partition>, offset: i64) -> impl Future<Output = Result<i64, ErrorCode>> {
-    let begin = |high_watermark: Offset| {
-        let offset = if offset == -1 { high_watermark } else { Offset(offset) };
-        match (Offset::ZERO..=high_watermark).contains(&offset) {
-            true => partition.delete_records(offset).map_err(errors::of_deletion),
-            false => Err(ErrorCode::OffsetOutOfRange),
-        }
-    };
-    let begun = partition.high_watermark().ok_or(ErrorCode::NotLeaderOrFollower).and_then(begin);
+    let offset = (offset != -1).then_some(Offset(offset));
+    let begun = partition.delete_committed_records(offset).map_err(|refusal| match refusal {
+        DeletionRefusal::OutOfRange => ErrorCode::OffsetOutOfRange,
+        DeletionRefusal::Propose(error) => errors::of_deletion(error),
+    });
     async move {
         let start = partition.records_deleted(begun?).await;
         start.map(|start| start.0).map_err(errors::of_deletion)

@@ -1,0 +1,31 @@
+//! The range of offsets up to which a client may delete records.
+
+use ailurus_model::Offset;
+use ailurus_replica::{ProposeError, Receipt};
+
+use crate::partition::Partition;
+
+/// The reason why a deletion of records was not begun.
+#[derive(Debug)]
+pub enum DeletionRefusal {
+    /// The offset is negative, or after the high watermark.
+    OutOfRange,
+    /// The log is offline, or the partition does not lead.
+    Propose(ProposeError),
+}
+
+impl Partition {
+    /// Begins to delete the records before `offset`, or before the high watermark if it is `None`.
+    /// [`Partition::records_deleted`] waits until the deletion is committed.
+    ///
+    /// # Errors
+    /// [`DeletionRefusal`].
+    pub fn delete_committed_records(&self, offset: Option<Offset>) -> Result<Receipt, DeletionRefusal> {
+        let high_watermark = self.high_watermark().ok_or(DeletionRefusal::Propose(ProposeError::NotLeader))?;
+        let offset = offset.unwrap_or(high_watermark);
+        if !(Offset::ZERO..=high_watermark).contains(&offset) {
+            return Err(DeletionRefusal::OutOfRange);
+        }
+        self.delete_records(offset).map_err(DeletionRefusal::Propose)
+    }
+}
